@@ -4,20 +4,14 @@
 
 #include "client/refusal.h"
 #include "metadata/broker_config.h"
-#include "runtime/coordinators/group_coordinator.h"
 #include "wire/describe_configs.h"
-#include "wire/describe_share_group_offsets.h"
-#include "wire/list_groups.h"
 #include "wire/list_offsets.h"
 #include "wire/metadata.h"
-#include "wire/offset_fetch.h"
 
 namespace pabal::links {
 namespace {
 
 using client::NamedPartition;
-
-constexpr std::size_t most_in_request = 500;
 
 client::Brokers::Options options_for(std::vector<io::Address> bootstrap, std::string client_id,
                                      std::shared_ptr<rpc::Credentials> credentials) {
@@ -43,97 +37,11 @@ SeenTopic topic_in(const wire::MetadataResponse::MetadataResponseTopic& describe
     return topic;
 }
 
+}  // namespace
+
 bool serves(const client::Channel& channel, wire::ApiKey api, std::int16_t version) {
     return channel.served().version_of(api, channel.address(), {version, INT16_MAX}).ok();
 }
-
-// Adds the offsets of one group, from either form of the response.
-template <class Group>
-Status add_offsets(const std::string& id, const Group& group,
-                   const std::map<TopicId, std::string>& names,
-                   std::map<std::string, GroupOffsets>* groups) {
-    // The group was deleted since it was listed.
-    if (group.error_code == ErrorCode::group_id_not_found) return {};
-    if (group.error_code != ErrorCode::none) return refusal(group.error_code, "DESCRIBE", id);
-    for (const auto& topic : group.topics) {
-        std::string name = topic.name;
-        if constexpr (requires { topic.topic_id; }) {
-            if (name.empty() && names.contains(topic.topic_id)) name = names.at(topic.topic_id);
-        }
-        for (const auto& each : topic.partitions) {
-            const bool is_unstable = each.error_code == ErrorCode::unstable_offset_commit;
-            if (each.committed_offset < Offset(0) && !is_unstable) continue;
-            (*groups)[id][{name, each.partition_index}] = {
-                each.committed_offset, each.committed_leader_epoch, each.metadata.value_or("")};
-        }
-    }
-    return {};
-}
-
-// Adds the offsets of groups that `broker` coordinates. Before Kafka 3.0, each needs a request.
-io::Task<Status> fetch_offsets(client::Brokers* brokers, BrokerId broker,
-                               std::vector<std::string> ids,
-                               const std::map<TopicId, std::string>* names,
-                               std::map<std::string, GroupOffsets>* groups) {
-    const Duration timeout = ClusterReader::timeout;
-    auto channel = co_await brokers->channel(broker, client::Purpose::control);
-    if (!channel.ok()) co_return channel.error();
-    const bool takes_many = serves(**channel, wire::ApiKey::offset_fetch, 8);
-    while (!ids.empty()) {
-        wire::OffsetFetchRequest request;
-        const std::string only = takes_many ? "" : ids.back();
-        request.group_id = only;
-        request.require_stable = true;
-        if (!takes_many) {
-            request.topics.reset();
-            ids.pop_back();
-        }
-        for (; takes_many && !ids.empty() && request.groups.size() < most_in_request;
-             ids.pop_back())
-            request.groups.emplace_back().group_id = ids.back();
-        auto response =
-            co_await brokers->call<wire::OffsetFetchResponse>(broker, std::move(request), timeout);
-        if (!response.ok()) co_return response.error();
-        Status status = add_offsets(only, *response, *names, groups);
-        for (const auto& group : response->groups) {
-            if (status.ok()) status = add_offsets(group.group_id, group, *names, groups);
-        }
-        if (!status.ok()) co_return status;
-    }
-    co_return Status();
-}
-
-// The same for share groups.
-io::Task<Status> fetch_start_offsets(client::Brokers* brokers, BrokerId broker,
-                                     std::vector<std::string> ids,
-                                     std::map<std::string, GroupOffsets>* groups) {
-    const Duration timeout = ClusterReader::timeout;
-    while (!ids.empty()) {
-        wire::DescribeShareGroupOffsetsRequest request;
-        for (; !ids.empty() && request.groups.size() < most_in_request; ids.pop_back())
-            request.groups.push_back({ids.back(), std::nullopt});
-        auto response = co_await brokers->call<wire::DescribeShareGroupOffsetsResponse>(
-            broker, std::move(request), timeout);
-        if (!response.ok()) co_return response.error();
-        for (const auto& group : response->groups) {
-            const std::string& id = group.group_id;
-            if (group.error_code != ErrorCode::none)
-                co_return refusal(group.error_code, "DESCRIBE", id);
-            for (const auto& topic : group.topics) {
-                for (const auto& each : topic.partitions) {
-                    if (each.error_code != ErrorCode::none)
-                        co_return refusal(each.error_code, "DESCRIBE", id);
-                    if (each.start_offset < Offset(0)) continue;
-                    (*groups)[id][{topic.topic_name, each.partition_index}] = {
-                        each.start_offset, no_leader_epoch, "", true};
-                }
-            }
-        }
-    }
-    co_return Status();
-}
-
-}  // namespace
 
 Error refusal(ErrorCode code, std::string_view operation, const std::string& name) {
     return client::not_authorized(code, operation, name)
@@ -176,31 +84,32 @@ io::Task<Result<SeenCluster>> ClusterReader::describe(
 }
 
 io::Task<Result<std::map<std::string, Result<SeenSettings>>>> ClusterReader::settings(
-    std::vector<std::string> topics) {
+    std::vector<std::string> names, metadata::ResourceType type) {
+    const auto own = type == metadata::ResourceType::group ? metadata::ConfigSource::group
+                                                           : metadata::ConfigSource::topic;
     std::map<std::string, Result<SeenSettings>> all;
-    while (!topics.empty()) {
+    while (!names.empty()) {
         wire::DescribeConfigsRequest request;
-        for (; !topics.empty() && request.resources.size() < most_in_request; topics.pop_back()) {
+        for (; !names.empty() && request.resources.size() < most_in_request; names.pop_back()) {
             auto& resource = request.resources.emplace_back();
-            resource.resource_type = static_cast<std::int8_t>(metadata::ResourceType::topic);
-            resource.resource_name = topics.back();
+            resource.resource_type = static_cast<std::int8_t>(type);
+            resource.resource_name = names.back();
         }
         auto response =
             co_await brokers.call_any<wire::DescribeConfigsResponse>(std::move(request), timeout);
         if (!response.ok()) co_return response.error();
         for (const auto& result : response->results) {
-            const std::string& topic = result.resource_name;
+            const std::string& name = result.resource_name;
             if (result.error_code != ErrorCode::none) {
-                all.emplace(topic, refusal(result.error_code, "DESCRIBE_CONFIGS", topic));
+                all.emplace(name, refusal(result.error_code, "DESCRIBE_CONFIGS", name));
                 continue;
             }
             SeenSettings settings;
             for (const auto& each : result.configs) {
                 const auto source = static_cast<metadata::ConfigSource>(each.config_source);
-                if (each.value)
-                    settings[each.name] = {*each.value, source == metadata::ConfigSource::topic};
+                if (each.value) settings[each.name] = {*each.value, source == own};
             }
-            all.emplace(topic, std::move(settings));
+            all.emplace(name, std::move(settings));
         }
     }
     co_return all;
@@ -253,38 +162,6 @@ io::Task<std::map<NamedPartition, Result<Offset>>> ClusterReader::ends(
         }
     }
     co_return ends;
-}
-
-io::Task<Result<std::map<std::string, GroupOffsets>>> ClusterReader::groups(
-    const SeenCluster* cluster, const metadata::TopicPattern* pattern) {
-    const auto stored = cluster->topics.find(std::string(runtime::group_topic));
-    const auto is_leaderless = [](const auto& each) { return each.leader == no_broker; };
-    if (stored != cluster->topics.end() &&
-        std::ranges::any_of(stored->second.partitions, is_leaderless))
-        co_return Error{ErrorCode::coordinator_not_available, "some groups have no coordinator"};
-
-    std::map<TopicId, std::string> names;
-    for (const auto& [name, topic] : cluster->topics) names.emplace(topic.id, name);
-    std::map<std::string, GroupOffsets> groups;
-    for (const auto& entry : cluster->brokers) {
-        const BrokerId broker = entry.first;
-        wire::ListGroupsRequest listing;
-        auto listed =
-            co_await brokers.call<wire::ListGroupsResponse>(broker, std::move(listing), timeout);
-        if (!listed.ok()) co_return listed.error();
-        if (listed->error_code != ErrorCode::none)
-            co_return refusal(listed->error_code, "DESCRIBE", "the list of groups");
-        std::vector<std::string> ids, share_ids;
-        for (const auto& group : listed->groups) {
-            if (!pattern->matches(group.group_id)) continue;
-            (group.group_type == "share" ? share_ids : ids).push_back(group.group_id);
-        }
-        Status fetched = co_await fetch_offsets(&brokers, broker, std::move(ids), &names, &groups);
-        if (!fetched.ok()) co_return fetched.error();
-        fetched = co_await fetch_start_offsets(&brokers, broker, std::move(share_ids), &groups);
-        if (!fetched.ok()) co_return fetched.error();
-    }
-    co_return groups;
 }
 
 }  // namespace pabal::links

@@ -1,6 +1,6 @@
-// Reads topics, settings, end offsets and group offsets from a cluster, as its client: from the
-// source of a link, or from this cluster. Each call is tried once, because the link's next round
-// repeats it. Lives on the first shard.
+// Reads topics, settings and end offsets from a cluster, as its client: from the source of a link,
+// or from this cluster. Each call is tried once, because the link's next round repeats it. Lives on
+// the first shard.
 #pragma once
 
 #include <map>
@@ -29,39 +29,33 @@ struct SeenCluster {
 
 struct SeenSetting {
     std::string value;
-    bool is_set = false;  // For the topic itself; otherwise it is a default.
+    bool is_set = false;  // For the topic or group itself; otherwise it is a default.
 };
 using SeenSettings = std::map<std::string, SeenSetting>;
 
-struct GroupOffset {
-    Offset offset;  // -1 while a transaction is about to change it.
-    LeaderEpoch epoch;
-    std::string metadata;
-    bool is_shared = false;  // It is the start offset of a share group.
-};
-using GroupOffsets = std::map<client::NamedPartition, GroupOffset>;
-
+// Returns whether the broker serves this version of a request, or a later one.
+bool serves(const client::Channel& channel, wire::ApiKey api, std::int16_t version);
 // Returns an error with the code's name, or with the missing right.
 Error refusal(ErrorCode code, std::string_view operation, const std::string& name);
 
 class ClusterReader {
 public:
     static constexpr Duration timeout = Duration::seconds(5);
+    static constexpr std::size_t most_in_request = 500;  // Topics or groups.
 
     ClusterReader(const io::Ports* ports, std::vector<io::Address> bootstrap, std::string client_id,
                   std::shared_ptr<rpc::Credentials> credentials);
 
     // Describes these topics, or all. Fails for a cluster without topic ids.
     io::Task<Result<SeenCluster>> describe(std::optional<std::vector<std::string>> topics);
+    // Returns the settings of these topics or groups.
     io::Task<Result<std::map<std::string, Result<SeenSettings>>>> settings(
-        std::vector<std::string> topics);
+        std::vector<std::string> names,
+        metadata::ResourceType type = metadata::ResourceType::topic);
     // Returns the high watermark of each partition, or why it is unknown.
     io::Task<std::map<client::NamedPartition, Result<Offset>>> ends(
         const SeenCluster* cluster, std::vector<client::NamedPartition> partitions,
         BrokerId replica_id = no_broker);
-    // Returns the committed or start offsets of the groups that match. `cluster` has all topics.
-    io::Task<Result<std::map<std::string, GroupOffsets>>> groups(
-        const SeenCluster* cluster, const metadata::TopicPattern* pattern);
 
     client::Brokers brokers;
 };

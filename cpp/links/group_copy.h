@@ -1,7 +1,6 @@
-// Copies committed offsets from the source of a link to this cluster's coordinators: those of
-// topics that are being copied, at most up to this cluster's high watermark. The coordinator
-// refuses them for a group with members, and keeps an offset that is larger. Of a share group, only
-// the start offsets are copied.
+// Copies groups from the source of a link to this cluster: their settings, and their progress in
+// the topics that are being copied, at most up to this cluster's high watermark. A group with
+// members here is left alone, and progress is never taken back.
 #pragma once
 
 #include <map>
@@ -10,17 +9,24 @@
 
 #include "links/cluster_reader.h"
 #include "links/finding.h"
+#include "metadata/broker_config.h"
+#include "metadata/topic_pattern.h"
 
 namespace pabal::links {
 
 struct GroupCopy {
+    ClusterReader* source;
+    const SeenCluster* source_cluster;
     ClusterReader* home;  // This cluster.
+    const metadata::ConfigView* home_settings;
     const metadata::TopicPattern* pattern;
     std::set<std::string> topics;
-    std::map<std::string, GroupOffsets> at_source;
+    // Of the source's groups, from earlier rounds. Those that are missing are read and added.
+    std::map<std::string, Result<SeenSettings>>* source_settings;
 };
 
-// Returns what is to be said about single groups.
-io::Task<Result<Findings>> copy_groups(GroupCopy copy);
+// Adds what is to be said about single groups to `findings`. An error means that groups may have
+// been missed; the others are copied all the same.
+io::Task<Status> copy_groups(GroupCopy copy, Findings* findings);
 
 }  // namespace pabal::links

@@ -151,7 +151,7 @@ io::Task<Status> Watch::round(bool thorough) {
     }
     const Status topics = co_await copy_topics(seen, thorough);
     if (!topics.ok()) co_return topics;
-    const Status groups = co_await copy_offsets(seen);
+    const Status groups = co_await copy_offsets(seen, thorough);
     co_return groups;
 }
 
@@ -309,7 +309,7 @@ io::Task<Status> Watch::carry_out(TopicPlan* plan) {
     co_return Status();
 }
 
-io::Task<Status> Watch::copy_offsets(const SeenCluster* source) {
+io::Task<Status> Watch::copy_offsets(const SeenCluster* source, bool thorough) {
     auto pattern = metadata::TopicPattern::parse(settings_.groups);
     const auto image = broker_->partitions->image();
     std::set<std::string> topics;
@@ -322,9 +322,6 @@ io::Task<Status> Watch::copy_offsets(const SeenCluster* source) {
         sighting_.groups.clear();
         co_return Status();
     }
-    const metadata::TopicPattern* groups = &*pattern;
-    auto at_source = co_await source_->groups(source, groups);
-    if (!at_source.ok()) co_return at_source.error();
     const auto* self = image->broker(broker_->config->node_id());
     const auto* own = self ? self->endpoint(broker_->config->inter_broker_listener()) : nullptr;
     if (closed_ || !own) co_return Error{ErrorCode::broker_not_available, "the broker stops"};
@@ -333,11 +330,16 @@ io::Task<Status> Watch::copy_offsets(const SeenCluster* source) {
             broker_->ports, std::vector<io::Address>{{own->host, own->port}},
             "pabal-link-" + name_ + "-offsets", broker_->credentials);
     }
-    GroupCopy copy{home_.get(), groups, std::move(topics), std::move(*at_source)};
-    auto findings = co_await copy_groups(std::move(copy));
-    if (!findings.ok()) co_return findings.error();
-    report("group", std::move(*findings), &sighting_.groups);
-    co_return Status();
+    if (thorough) group_settings_.clear();
+    const metadata::ConfigView view(*broker_->config, *image);
+    GroupCopy copy{source_.get(),     source,          home_.get(), &view, &*pattern,
+                   std::move(topics), &group_settings_};
+    Findings findings;
+    const Status copied = co_await copy_groups(std::move(copy), &findings);
+    // What was said about the groups that this round has missed still holds.
+    if (!copied.ok()) findings.insert(sighting_.groups.begin(), sighting_.groups.end());
+    report("group", std::move(findings), &sighting_.groups);
+    co_return copied;
 }
 
 // Logs the problems that are new.

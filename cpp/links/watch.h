@@ -66,7 +66,7 @@ private:
     io::Task<void> list_ends(const SeenCluster* source);
     io::Task<Status> copy_topics(const SeenCluster* source, bool thorough);
     io::Task<Status> carry_out(TopicPlan* plan);
-    io::Task<Status> copy_offsets(const SeenCluster* source);
+    io::Task<Status> copy_offsets(const SeenCluster* source, bool thorough);
     void report(std::string_view kind, Findings found, Findings* known);
 
     const Surroundings* broker_;
@@ -80,6 +80,7 @@ private:
         std::make_shared<runtime::ReplicationQuota>();
     std::shared_ptr<const runtime::LinkSource> published_;
     SettingsOfTopics source_settings_;
+    std::map<std::string, Result<SeenSettings>> group_settings_;
     Sighting sighting_;
     bool woken_ = false;
     bool wants_thorough_ = true;
