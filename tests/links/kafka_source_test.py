@@ -31,6 +31,7 @@ KAFKA_SETTINGS = {
     "group.initial.rebalance.delay.ms": "0",
     "log.cleaner.backoff.ms": "100",
     "offsets.topic.num.partitions": "1",
+    "share.coordinator.state.topic.num.partitions": "1",
     "transaction.state.log.num.partitions": "1",
 }
 
@@ -309,6 +310,28 @@ def test_group_offsets_keep_their_metadata(move: Move) -> None:
             (found,) = consumer.committed([TopicPartition(move.topic, 0)], PATIENCE)
         assert (found.offset, found.metadata, found.leader_epoch) == (offset, metadata, 0)
     assert list(move.copy.groups()) == [move.topic]
+
+
+@pytest.mark.parametrize("retried", [(), (0, 50)], ids=["finished", "unfinished"])
+def test_a_queue_moves_with_its_finished_jobs(move: Move, retried: tuple[int, ...]) -> None:
+    """Kafka's start offset trails even behind a queue that has finished all its jobs."""
+    move.create()
+    write(move.old, move.topic, numbers(0, 100))
+    with pabal.Queue(move.old, move.topic, group=move.topic) as queue:
+        jobs: list[pabal.Job] = []
+        eventually(lambda: jobs.extend(queue.poll(0.1, 100)) or len(jobs) == 100, seconds=PATIENCE)
+        for job in jobs:
+            (job.release if job.offset in retried else job.accept)()
+        assert queue.flush()
+    move.link().promote(writers_stopped=True)
+
+    again: list[pabal.Job] = []
+    with move.copy.queue(move.topic, group=move.topic) as queue:
+        queue.run(again.append, until_empty=True)
+    assert sorted((job.offset, job.delivery_count) for job in again) == [(n, 2) for n in retried]
+    with move.copy.admin() as admin:
+        start = admin.describe_configs("group", move.topic)["share.auto.offset.reset"]
+    assert start.value == "earliest"
 
 
 # Joins the topic's group, reads so many values, commits and leaves.

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 
 from pabal.errors import PabalError
+from pabal.links.queues import check_queues
 from pabal.links.switch import Problem, Remark, Rollback, Switch
 
 __all__ = ["AFTER_CUT", "AFTER_RELEASE", "BEFORE_RELEASE", "CHECKS", "after_cut", "attempt", "run"]
@@ -12,7 +13,7 @@ __all__ = ["AFTER_CUT", "AFTER_RELEASE", "BEFORE_RELEASE", "CHECKS", "after_cut"
 Step = Callable[[Switch], Iterable[Remark]]
 
 # These change nothing. They run in a dry run, and right before the copies accept writes.
-CHECKS: tuple[Step, ...] = ()
+CHECKS: tuple[Step, ...] = (check_queues,)
 
 # The copies have their final records, and still refuse writes.
 BEFORE_RELEASE: tuple[Step, ...] = ()
