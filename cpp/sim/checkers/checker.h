@@ -150,6 +150,8 @@ public:
     virtual void acknowledged(const SentBatch&, Offset /*base_offset*/) {}
     // The batch was finally rejected; no attempt is pending.
     virtual void refused(const SentBatch&, const std::string& /*why*/) {}
+    // The same, but perhaps because the log has only a transaction marker of the producer.
+    virtual void refused_after_marker(const SentBatch&, const std::string& /*why*/) {}
     // `client` is about to send a request: the response will not be older than this moment.
     virtual void fetch_sent(std::int32_t /*client*/, const Partition&, LeaderEpoch) {}
     virtual void saw(const Sight&) {}

@@ -1,6 +1,8 @@
 // no-duplicate-for-idempotent: a record of an idempotent producer is in its partition only once,
 // however often it was sent, and after all earlier records of that producer. The producer's
-// sequence numbers are never rejected, unless a loss of power has removed the end of the log.
+// sequence numbers are never rejected, unless a loss of power has removed the end of the log,
+// or the log has a transaction marker of the producer but none of its batches any more.
+#include <algorithm>
 #include <map>
 
 #include "sim/checkers/checker.h"
@@ -20,6 +22,26 @@ public:
         if (!batch.idempotent || power_was_lost_) return;
         violated(text(batch.partition) + ": client " + std::to_string(batch.client) +
                  " was rejected although no data had been lost: " + why);
+    }
+
+    // A broker rebuilds its producer state from the log start offset or the last fail-over. If it
+    // finds only a marker of a producer, it expects sequence number 0, as Kafka does.
+    void refused_after_marker(const SentBatch& batch, const std::string& why) override {
+        auto& known = partitions_[batch.partition];
+        if (!known.may_start_at || known.ends[batch.client] > *known.may_start_at)
+            refused(batch, why);
+    }
+    void acknowledged(const SentBatch& batch, Offset base_offset) override {
+        partitions_[batch.partition].ends[batch.client] =
+            base_offset + static_cast<std::int64_t>(batch.numbers.size());
+    }
+    void delete_requested(const Partition& partition, Offset offset) override {
+        auto& start = partitions_[partition].may_start_at;
+        start = std::max(start.value_or(offset), offset);
+    }
+    // A copy will forget its producers when it fails over.
+    void copy_reported(const Partition& partition, Offset, Offset, bool) override {
+        partitions_[partition] = {Offset(0), {}};
     }
 
     void broker_died(Death death) override {
@@ -46,6 +68,12 @@ public:
     }
 
 private:
+    struct Known {
+        std::optional<Offset> may_start_at;   // Empty while the log has all its producers' batches.
+        std::map<std::int32_t, Offset> ends;  // By client: of its last acknowledged batch.
+    };
+
+    std::map<Partition, Known> partitions_;
     std::map<std::int32_t, bool> idempotent_;
     bool power_was_lost_ = false;
 };

@@ -16,8 +16,6 @@ public:
 
     void refused(const SentBatch& batch, const std::string& why) override {
         if (!has_failed_over_ || !batch.idempotent) return;
-        // As in Kafka, a log that has only a marker of a producer expects sequence number 0.
-        if (why.ends_with("last in the log: -1")) return;
         violated(text(batch.partition) + ": client " + std::to_string(batch.client) +
                  " was rejected after a fail-over: " + why);
     }

@@ -390,7 +390,13 @@ private:
             partition.error_code == ErrorCode::out_of_order_sequence_number;
         if (is_out_of_order && !batch.fenced) {
             const std::string why = partition.error_message.value_or("out of order");
-            self->each([&](Checker& checker) { checker.refused(batch, why); });
+            // Responses have no message before version 8.
+            if (!partition.error_message || why.ends_with("last in the log: -1")) {
+                REACHED("sequence-number-may-be-forgotten");
+                self->each([&](Checker& checker) { checker.refused_after_marker(batch, why); });
+            } else {
+                self->each([&](Checker& checker) { checker.refused(batch, why); });
+            }
         }
         co_return fate_of(partition.error_code);
     }
