@@ -59,6 +59,11 @@ public:
                  std::to_string(greatest->second.value()));
     }
 
+    void tail_given_up(const Partition& partition, Offset) override {
+        greatest_.erase(partition);
+        std::erase_if(least_, [&](const auto& each) { return each.first.first == partition; });
+    }
+
     void broker_died(Death death) override {
         if (is_replicated_ && death == Death::killed) return;
         least_.clear();

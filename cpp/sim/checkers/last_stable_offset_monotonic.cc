@@ -39,6 +39,10 @@ public:
         least = std::max(least, sight.last_stable_offset);
     }
 
+    void tail_given_up(const Partition& partition, Offset) override {
+        std::erase_if(least_, [&](const auto& each) { return each.first.first == partition; });
+    }
+
     void broker_died(Death death) override {
         if (is_replicated_ && death == Death::killed) return;
         least_.clear();

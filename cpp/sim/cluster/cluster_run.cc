@@ -47,8 +47,9 @@ private:
               cluster(static_cast<std::int32_t>(number / run->scenario_.brokers)),
               machine(run->scheduler_, run->network_, run->load_.hosts(cluster)[id],
                       run->scenario_.disk_bytes,
-                      run->load_.adjusted(broker_skew(run->scheduler_,
-                                                      "skew of broker " + std::to_string(number)))),
+                      run->load_.adjusted(
+                          broker_skew(run->scheduler_, "skew of broker " + std::to_string(number)),
+                          cluster)),
               broker(
                   run->scheduler_, machine, run->director_,
                   [run, make, this](ServerSeat seat) {

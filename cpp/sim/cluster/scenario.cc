@@ -199,7 +199,8 @@ std::string check_linked(const Scenario& scenario) {
         const std::string& kind = workload.kind;
         if (kind == "operate-links") {
             operators += workload.clients;
-        } else if (kind != "produce" && kind != "transact" && kind != "delete-records") {
+        } else if (kind != "produce" && kind != "consume" && kind != "transact" &&
+                   kind != "delete-records") {
             return "operate-links cannot be combined with " + kind;
         }
     }

@@ -67,6 +67,7 @@ private:
         request.topics[0].partitions[0].current_leader_epoch = epoch;
         load.ledger.each(
             [&](Checker& checker) { checker.fetch_sent(client.id(), partition, epoch); });
+        const Instant asked = load.scheduler.now();
         auto answer = co_await leader->ask<wire::FetchResponse>(request, version, patience);
         if (!answer.ok()) {
             if (!leader->garbled_response().empty()) self->garbled(leader->garbled_response());
@@ -89,6 +90,7 @@ private:
             client.route().forget(partition);
             co_return;
         }
+        if (asked < load.steady_since[static_cast<std::size_t>(partition.cluster)]) co_return;
         self->see(*consumer, partition, request, got);
     }
 

@@ -19,7 +19,7 @@ Skew skew_of(const Prng& random, std::int32_t client) {
 Client::Client(Load& load, std::int32_t id, std::int32_t cluster)
     : id_(id),
       machine_(load.scheduler, load.network, "client-" + std::to_string(id), 1 << 20,
-               load.adjusted(skew_of(load.scheduler.random("clients"), id))),
+               load.adjusted(skew_of(load.scheduler.random("clients"), id), cluster)),
       process_(machine_.boot()),
       cluster_(cluster),
       random_(load.scheduler.random("client " + std::to_string(id))) {
@@ -73,9 +73,16 @@ std::vector<Partition> Load::partitions(std::int32_t cluster) const {
     return all;
 }
 
-Skew Load::adjusted(Skew skew) const {
+// The operator of links has the first cluster's clock. So the timestamps of its compacted topic are
+// never ahead of a copy's clock, which deleted-keys-stay-deleted relies on.
+Skew Load::adjusted(Skew skew, std::int32_t cluster) const {
+    if (cluster_count() == 1) return skew;
+    Prng random = scheduler.random("clock of the second cluster");
+    // Mostly little, because a control record from the future delays compaction by as much.
+    const std::int64_t most = random.chance(1, 4) ? 100'000 : 2000;
+    const Duration ahead = Duration::milliseconds(cluster == 0 ? 0 : random.between(0, most));
     // The offset of link time moves the wall clock too.
-    if (cluster_count() > 1) skew.wall_offset = Duration() - skew.offset;
+    skew.wall_offset = ahead - skew.offset;
     return skew;
 }
 

@@ -3,6 +3,7 @@
 // links to the brokers can be cut and its clock differs.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -76,9 +77,9 @@ public:
         return cluster == 0 ? broker_hosts : linked_hosts;
     }
     std::int32_t cluster_count() const { return linked_hosts.empty() ? 1 : 2; }
-    // Returns `skew` for a machine of this run. Links compare wall clocks with delete.retention.ms,
-    // so with two clusters these have to agree.
-    Skew adjusted(Skew skew) const;
+    // Returns `skew` for a machine of this run. With two clusters, the wall clocks within each one
+    // agree, and those of the second are ahead by up to 100 seconds.
+    Skew adjusted(Skew skew, std::int32_t cluster) const;
     // Cuts the connections between the two clusters, in one or both directions.
     void cut_line(Prng& random);
 
@@ -103,6 +104,9 @@ public:
     bool stopping = false;
     // The run has failed, so clients do not complete their work.
     bool abandoned = false;
+    // By cluster: since when its logs have only grown, in the scheduler's time. It is never while
+    // an unplanned fail-over or the way back may take away what consumers read there.
+    std::array<Instant, 2> steady_since;
     KnownBatches batches;
 
 private:

@@ -139,6 +139,8 @@ private:
 
     io::Task<void> fail_over(bool is_planned) {
         tell(is_planned ? "promotes the copy" : "fails over");
+        // The transactions that it aborts may be committed at the source.
+        if (!is_planned) steady_since(copy()) = Instant::never();
         each([&](Checker& checker) { checker.opened(copy()); });
         co_await set_state(copy(), "failed-over");
         const auto reports = co_await await_reports(copy(), "failed-over");
@@ -149,6 +151,7 @@ private:
                 checker.failed_over(partition, report.copied_end, is_planned);
             });
         }
+        if (!is_planned) steady_since(source_) = load_.scheduler.now();
         // After an unplanned fail-over, both clusters accept writes for a while.
         co_await pause(client_->random().between(0, 1000));
         const auto end = co_await find_high_watermark(in(source_), place(source_));
@@ -160,6 +163,7 @@ private:
     io::Task<void> reverse(bool was_planned) {
         tell("makes the old source the copy");
         const auto reports = co_await seal(copy());
+        steady_since(copy()) = Instant::never();
         co_await show_old_source(was_planned);
         const Offset copied_end = copied_ends_[place(copy())];
         while (!load_.abandoned) {
@@ -185,6 +189,8 @@ private:
         co_await change(copy(), changes);
         co_await catch_up();
         copied_ends_.clear();
+        co_await await_health(copy());
+        steady_since(copy()) = load_.scheduler.now();
     }
 
     io::Task<Reports> seal(std::int32_t cluster) {
@@ -430,6 +436,9 @@ private:
     }
 
     std::int32_t copy() const { return 1 - source_; }
+    Instant& steady_since(std::int32_t cluster) {
+        return load_.steady_since[static_cast<std::size_t>(cluster)];
+    }
     std::string link_name() const { return source_ == 0 ? "first" : "second"; }
     // The partition that the group reads.
     Partition place(std::int32_t cluster) const { return load_.partitions(cluster).front(); }
