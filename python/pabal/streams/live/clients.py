@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
@@ -43,7 +44,12 @@ class Clients(clients.Clients):
     @cached_property
     def local_cluster(self) -> LocalCluster | None:
         """The cluster, if this process has started it."""
-        return next((one for one in open_clusters if one.cluster_id == self.cluster_id), None)
+        wanted = self.cluster_id
+        for cluster in open_clusters:
+            with suppress(RuntimeError):  # A cluster may not know its id while it is down.
+                if cluster.cluster_id == wanted:
+                    return cluster
+        return None
 
     def member_count(self, program_id: str) -> int:
         """Return the number of instances in a program's group."""
