@@ -97,6 +97,26 @@ def test_a_sink_warns_if_its_target_is_ahead_of_a_fail_over(seoul, tokyo, link, 
     assert not warns_after(tokyo, 7)
 
 
+def test_a_stream_program_starts_while_another_cluster_is_down(seoul):
+    with pabal.Cluster() as one, pabal.Cluster() as other:
+        one.broker(0).kill()
+        other.broker(0).kill()
+        assert totals_after(seoul, {"ann": 1}) == {"ann": 1}
+
+
+def test_a_topic_that_was_recreated_after_a_promotion_can_fail_back(seoul, tokyo, link):
+    link.promote()
+    tokyo.delete_topic("orders")
+    seoul.delete_topic("orders")
+    tokyo.create_topic("orders")
+    send(tokyo, "tea")
+    back = seoul.link(tokyo, name="back")
+    back.promote()
+    send(seoul, "cake")
+    back.reverse().wait_until_in_sync()
+    assert values(tokyo) == ["tea", "cake"]
+
+
 def test_copies_move_between_shards_and_brokers(seoul):
     seoul.create_topic("events", partitions=6)
     with pabal.Cluster(config=RESTLESS_SHARDS) as tokyo, seoul.producer() as producer:

@@ -236,6 +236,10 @@ class WayBack:
         save_to: str | os.PathLike[str] | None,
     ) -> LostRecords:
         """Make the sealed topics copies."""
+        # The link remembers a deleted topic by its name, which a new topic may have taken.
+        known = self.old.link(link)
+        if stale := [key for topic in self._kept if (key := f"deleted.{topic}") in known]:
+            self.old.alter_link(link, dict.fromkeys(stale))
         self.old.alter_link(link, {"cluster.id": self.home.cluster_id, "paused": None})
         turn = {"pabal.link": link, STATE: "copying"}
         self.old.alter_topics(dict.fromkeys(self._kept, turn), {})
