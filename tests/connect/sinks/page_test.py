@@ -43,8 +43,8 @@ def test_the_query_reads_the_newest_row_of_a_key(
 
 def test_the_configurations_are_valid(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("ARCHIVE_SECRET", "dummy-secret")
-    tables = pytest.importorskip("tomllib").loads(example("toml"))["connectors"].values()
-    assert [configured(table).is_local() for table in tables] == [False]
+    tables = pytest.importorskip("tomllib").loads("\n".join(blocks(PAGE, "toml")))["connectors"]
+    assert [configured(table).is_local() for table in tables.values()] == [True, False]
 
 
 def test_the_guide_captures_changes_with_its_own_sql(postgres: Postgres, tmp_path: Path) -> None:

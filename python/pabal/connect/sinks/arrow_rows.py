@@ -8,7 +8,7 @@ their types. Importing this module needs pyarrow.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -108,12 +108,17 @@ class RowReader:
         pieces, self._pieces = self._pieces, []
         return pa.Table.from_batches(pieces) if pieces else None
 
-    def warnings(self, rows: Any) -> Iterator[str]:
+    def warnings(self, rows: Any, *, is_log: bool = True) -> Iterator[str]:
         """Yield what a reader of these rows might take for the source's values by mistake."""
         if rows["_unchanged"].null_count < len(rows):
+            remedy = (
+                "so queries have to take it from earlier rows"
+                if is_log
+                else "if the table lacks the earlier row: run pabal connect snapshot"
+            )
             yield (
                 "updates leave out large values that they did not change; such a column is null "
-                "and is listed in _unchanged, so queries have to take it from earlier rows"
+                f"and is listed in _unchanged, {remedy}"
             )
         for name, kind in zip(rows.schema.names, rows.schema.types, strict=True):
             if self._declared.get(name) == "bytes" and kind in arrow_types.TEXTS:
@@ -351,6 +356,18 @@ def with_schema(rows: Any, schema: Any) -> Any:
     nulls = pa.nulls(len(rows))
     columns = [arrow_types.widened_column(old.get(field.name, nulls), field) for field in schema]
     return pa.record_batch(columns, schema=schema)
+
+
+def in_groups(batches: Iterable[Any], group_bytes: int) -> Iterator[list[Any]]:
+    """Yield Arrow batches in lists of about so many bytes."""
+    group, size = [], 0
+    for batch in batches:
+        group.append(batch)
+        if (size := size + batch.nbytes) >= group_bytes:
+            yield group
+            group, size = [], 0
+    if group:
+        yield group
 
 
 def _check_names(names: Sequence[str]) -> None:

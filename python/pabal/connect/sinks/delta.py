@@ -1,9 +1,10 @@
-"""Appends topics to tables of Delta Lake."""
+"""Writes topics to tables of Delta Lake."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from types import ModuleType
@@ -20,7 +21,7 @@ _ROW_GROUP_BYTES = 4 << 20
 
 @dataclass
 class DeltaSink(Location, LakeSink):
-    """Appends topics to Delta tables, exactly once. `Location` and `LakeSink` have the settings.
+    """Writes topics to Delta tables, exactly once. `Location` and `LakeSink` have the settings.
 
     ``path`` is the table. With ``{topic}`` or ``{table}`` in it, each topic has its own.
 
@@ -77,32 +78,43 @@ class DeltaSink(Location, LakeSink):
         return offset
 
     def append(self, table: Any, rows: Any, offsets: Mapping[str, int]) -> None:
-        delta = _library()
-        # The library refuses a commit if a version after `table` has one of these transactions.
-        transactions = [delta.Transaction(key, offset) for key, offset in offsets.items()]
-        try:
-            delta.write_deltalake(
+        with _committing(offsets) as properties:
+            _library().write_deltalake(
                 table,
                 rows,
                 mode="append",
                 schema_mode="merge",
                 writer_properties=_writer_properties(rows),
-                commit_properties=delta.CommitProperties(app_transactions=transactions),
+                commit_properties=properties,
             )
-        except delta.exceptions.CommitFailedError as error:
-            raise Conflict(error) from None
-        except delta.exceptions.DeltaError as error:
-            if re.search("failed validation check|Invariant violations", str(error)):
-                raise ConstraintViolated(error) from None
-            raise
+
+    def _merge(self, table: Any, rows: Any, keys: Any, offsets: Mapping[str, int]) -> None:
+        # A merge that adds columns itself takes the rows that it does not match for nulls.
+        if set(rows.schema.names) - set(self.schema_of(table).names):
+            self.append(table, rows.schema.empty_table(), {})
+            raise Conflict("the table has got new columns")
+        names = (f"`{name.replace('`', '``')}`" for name in rows.schema.names)
+        values = {name: f"new.{name}" for name in names}
+        with _committing(offsets) as properties:
+            merge = table.merge(
+                rows,
+                "old._key = new._key",
+                source_alias="new",
+                target_alias="old",
+                writer_properties=_writer_properties(rows),
+                commit_properties=properties,
+            )
+            merge = merge.when_matched_delete("new._op = 'delete'").when_matched_update(values)
+            merge.when_not_matched_insert(values).execute()
 
     def _is_ours(self, table: Any) -> bool:
         return bool(table.metadata().description == COMMENT)
 
-    def _scan(self, table: Any) -> Iterator[Any]:
+    def _scan(self, table: Any, columns: Sequence[str] | None = None) -> Iterator[Any]:
         dataset = table.to_pyarrow_dataset()
+        names = [name for name in dataset.schema.names if columns is None or name in columns]
         for file in dataset.get_fragments():  # Given all, the library would read far ahead.
-            yield from file.to_batches(dataset.schema)
+            yield from file.to_batches(dataset.schema, columns=names)
 
     def _replace(self, table: Any, batches: Any) -> None:
         delta = _library()
@@ -130,6 +142,22 @@ class DeltaSink(Location, LakeSink):
         if self.is_plain_http():
             options["allow_http"] = "true"
         return options
+
+
+@contextmanager
+def _committing(offsets: Mapping[str, int]) -> Iterator[Any]:
+    """Yield the properties of a commit with offsets, and translate its errors."""
+    delta = _library()
+    # The library refuses a commit if a version after the loaded one has one of these transactions.
+    transactions = [delta.Transaction(key, offset) for key, offset in offsets.items()]
+    try:
+        yield delta.CommitProperties(app_transactions=transactions)
+    except delta.exceptions.CommitFailedError as error:
+        raise Conflict(error) from None
+    except delta.exceptions.DeltaError as error:
+        if re.search("failed validation check|Invariant violations", str(error)):
+            raise ConstraintViolated(error) from None
+        raise
 
 
 def _writer_properties(rows: Any) -> Any:

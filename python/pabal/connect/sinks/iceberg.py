@@ -1,4 +1,4 @@
-"""Appends topics to tables of Apache Iceberg.
+"""Writes topics to tables of Apache Iceberg.
 
 Offsets are properties of the table, which each commit sets together with its snapshot. Unlike the
 properties of a snapshot, they remain when other programs compact the table and expire snapshots.
@@ -7,7 +7,7 @@ Those of the snapshots count only after the table has been rolled back.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import KW_ONLY, dataclass, field
 from pathlib import Path
@@ -28,7 +28,7 @@ _NEW_TABLE = {
 
 @dataclass
 class IcebergSink(LakeSink):
-    """Appends topics to Iceberg tables, exactly once. `LakeSink` has more settings.
+    """Writes topics to Iceberg tables, exactly once. `LakeSink` has more settings.
 
     Parameters
     ----------
@@ -125,8 +125,9 @@ class IcebergSink(LakeSink):
     def _is_ours(self, table: Any) -> bool:
         return bool(table.properties.get("comment") == COMMENT)
 
-    def _scan(self, table: Any) -> Iterator[Any]:
-        scan = table.scan()
+    def _scan(self, table: Any, columns: Sequence[str] | None = None) -> Iterator[Any]:
+        names = [name for name in self.schema_of(table).names if name in (columns or ())]
+        scan = table.scan(selected_fields=tuple(names) or ("*",))
         reader = require("pyiceberg.io.pyarrow", _PACKAGE).ArrowScan(
             table.metadata, table.io, scan.projection(), scan.row_filter
         )
@@ -134,6 +135,8 @@ class IcebergSink(LakeSink):
             yield from reader.to_record_batches([file])
 
     def _replace(self, table: Any, batches: Any) -> None:
+        from pabal.connect.sinks.arrow_rows import in_groups
+
         arrow, old = require("pyarrow", "pyarrow"), self.schema_of(table)
         changed = [new for new in batches.schema if new != old.field(new.name)]
         with self._transaction(table) as transaction:
@@ -143,7 +146,7 @@ class IcebergSink(LakeSink):
                     update.delete_column((column.name,))
             with transaction.update_schema() as update:
                 update.union_by_name(arrow.schema(changed))
-            for group in _in_groups(batches, self.batch_bytes):
+            for group in in_groups(batches, self.batch_bytes):
                 transaction.append(arrow.Table.from_batches(group))
 
     @contextmanager
@@ -165,6 +168,17 @@ class IcebergSink(LakeSink):
         return errors.ForbiddenError, errors.NotInstalledError, errors.ValidationError, ValueError
 
     def append(self, table: Any, rows: Any, offsets: Mapping[str, int]) -> None:
+        self._overwrite(table, rows, [], offsets)
+
+    def _merge(self, table: Any, rows: Any, keys: Any, offsets: Mapping[str, int]) -> None:
+        # PyIceberg's upsert can neither delete rows nor compare lists.
+        is_kept = require("pyarrow.compute", "pyarrow").not_equal(rows["_op"], "delete")
+        self._overwrite(table, rows.filter(is_kept.fill_null(True)), keys.to_pylist(), offsets)
+
+    def _overwrite(
+        self, table: Any, rows: Any, keys: Sequence[str], offsets: Mapping[str, int]
+    ) -> None:
+        """Commit rows in place of those with some keys."""
         properties = {key: str(offset) for key, offset in offsets.items()}
         existing = {column.name: column.type for column in self.schema_of(table)}
         changed = [
@@ -175,6 +189,8 @@ class IcebergSink(LakeSink):
         ]
         try:
             with self._transaction(table) as transaction:
+                if keys:
+                    transaction.delete(require("pyiceberg.expressions", _PACKAGE).In("_key", keys))
                 if changed:
                     with transaction.update_schema() as update:
                         update.union_by_name(rows.select(changed).schema)
@@ -182,17 +198,6 @@ class IcebergSink(LakeSink):
                 transaction.set_properties(properties)
         except OverflowError:  # PyIceberg's statistics are Python's dates.
             raise ConstraintViolated("a date or time is not in the years 1 to 9999") from None
-
-
-def _in_groups(batches: Iterable[Any], group_bytes: int) -> Iterator[list[Any]]:
-    group, size = [], 0
-    for batch in batches:
-        group.append(batch)
-        if (size := size + batch.nbytes) >= group_bytes:
-            yield group
-            group, size = [], 0
-    if group:
-        yield group
 
 
 def _property(snapshot: Any, key: str) -> str | None:

@@ -1,4 +1,4 @@
-"""The base of the sinks that append to the tables of a data lake."""
+"""The base of the sinks that write the tables of a data lake."""
 
 from __future__ import annotations
 
@@ -7,16 +7,18 @@ import tempfile
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import cache, cached_property
-from typing import Any, ClassVar
+from functools import cache, cached_property, partial
+from typing import Any, ClassVar, Literal
 
 from pabal.connect.api import ConfigError, Sink, require
 from pabal.connect.sinks.targets import Fenced, SharedTargets, blocking
-from pabal.connect.sinks.values import check_types
+from pabal.connect.sinks.values import check_choices, check_types
 from pabal.records import TopicPartition
 
 _ATTEMPTS = 5  # Of one commit, before the worker pauses the task and shows the error.
+_CURRENT_ROWS = "pabal/upsert"  # Stored like an offset, in a table that is not a log.
 _Stored = tuple[int | None, int | None]
+_Commit = Callable[[Any, Any, Mapping[str, int]], None]  # See `LakeSink.append`.
 
 
 class Conflict(Exception):
@@ -29,16 +31,20 @@ class ConstraintViolated(Exception):
 
 @dataclass(kw_only=True)
 class LakeSink(Sink, ABC):
-    """Appends rows and their offsets to a table in one commit.
+    """Writes rows and their offsets to a table in one commit.
 
     Parameters
     ----------
+    mode : {"append", "upsert"}
+        "append" adds a row for each record. "upsert" keeps the current row of each record key, and
+        lets tombstones delete rows.
     types : mapping
         The types of columns that the sink creates, e.g. ``{"price": "decimal(8,2)"}``.
     batch_records, batch_bytes, batch_seconds
         A commit is made when one of these limits is reached.
     """
 
+    mode: Literal["append", "upsert"] = "append"
     types: Mapping[str, str] = field(default_factory=dict)
     batch_records: int = 1_000_000
     batch_bytes: int = 64 << 20
@@ -48,6 +54,7 @@ class LakeSink(Sink, ABC):
 
     def __post_init__(self) -> None:
         check_types(self.types)
+        check_choices(self, "mode")
         # The offset and the digest of the topic's id, as this task has read or written them last.
         self._offsets: dict[TopicPartition, _Stored] = {}
         self._shared = SharedTargets(self._template())
@@ -80,8 +87,12 @@ class LakeSink(Sink, ABC):
         """Return whether a sink has created a table, and so may `_replace` it."""
         return False
 
-    def _scan(self, table: Any) -> Iterator[Any]:
-        """Yield all rows, in Arrow batches."""
+    def _scan(self, table: Any, columns: Sequence[str] | None = None) -> Iterator[Any]:
+        """Yield all rows in Arrow batches, with all columns or with those of some that exist."""
+        raise NotImplementedError
+
+    def _merge(self, table: Any, rows: Any, keys: Any, offsets: Mapping[str, int]) -> None:
+        """Like `append`, in place of the rows with some ``_key``. Deletes among rows add none."""
         raise NotImplementedError
 
     def _replace(self, table: Any, batches: Any) -> None:
@@ -104,7 +115,7 @@ class LakeSink(Sink, ABC):
             with blocking(group, *self._table_errors()):
                 if (table := self.load(name)) is not None:
                     empty = self.schema_of(table).empty_table()
-                    self._commit(table, empty, {at: offsets[at] for at in group})
+                    self._commit(table, empty, {at: offsets[at] for at in group}, self.append)
 
     def write_arrow(self, batch: Any) -> None:
         from pabal.connect.sinks.arrow_rows import by_partition
@@ -163,18 +174,41 @@ class LakeSink(Sink, ABC):
                 self.create(name, rows.schema)
                 del rows  # They are not needed while the records are read again.
                 continue
-            for warning in reader.warnings(rows):
-                self._warn_once("table %s: %s", name, warning)
             try:
                 if wider := self._retyped(table, rows.schema, reader.learned):
                     del rows
                     self._widen(name, table, wider)
                     continue
-                self._commit(table, rows, offsets)
+                commit: _Commit = self.append
+                if self.mode == "upsert":
+                    rows, commit = self._as_merge(name, table, rows)
+                for warning in reader.warnings(rows, is_log=self.mode == "append"):
+                    self._warn_once("table %s: %s", name, warning)
+                self._commit(table, rows, offsets, commit)
                 return
             except Conflict as conflict:
                 reason = str(conflict)
         raise Conflict(f"cannot commit to table {name} in {_ATTEMPTS} attempts: {reason}")
+
+    def _as_merge(self, name: str, table: Any, changes: Any) -> tuple[Any, _Commit]:
+        """Return the net effect of changes, and the function that commits it."""
+        from pabal.connect.sinks.current_rows import plan_merge
+
+        marks = {} if self.stored_offset(table, _CURRENT_ROWS) else {_CURRENT_ROWS: 1}
+        if marks and any(map(len, self._scan(table))):
+            raise ConfigError(
+                f"table {name} has rows that were not written with mode upsert, which cannot "
+                "replace them: choose a new table"
+            )
+        rows, keys = plan_merge(changes, partial(self._scan, table))
+
+        def commit(table: Any, rows: Any, offsets: Mapping[str, int]) -> None:
+            if len(keys):
+                self._merge(table, rows, keys, offsets)
+            else:
+                self.append(table, rows, {**offsets, **marks})
+
+        return rows, commit
 
     def _retyped(self, table: Any, schema: Any, learned: Iterable[str]) -> list[Any]:
         """Return the fields whose new types need other data files."""
@@ -211,10 +245,12 @@ class LakeSink(Sink, ABC):
     def _warn_once(self) -> Callable[..., None]:
         return cache(self.context.log.warning)
 
-    def _commit(self, table: Any, rows: Any, offsets: Mapping[TopicPartition, int]) -> None:
+    def _commit(
+        self, table: Any, rows: Any, offsets: Mapping[TopicPartition, int], commit: _Commit
+    ) -> None:
         numbers = {self._key(at): offset for at, offset in offsets.items()}
         numbers |= {f"{self._key(at)}/id": self._digest(at) for at in offsets}
-        self.append(table, rows, numbers)
+        commit(table, rows, numbers)
         self._offsets.update({at: (offset, self._digest(at)) for at, offset in offsets.items()})
 
     def _stored_offsets(
@@ -244,5 +280,5 @@ class LakeSink(Sink, ABC):
         for topic in self.context.topics:
             name = self.name_of(topic)
             state = "the new table" if self.load(name) is None else "table"
-            lines.append(f"would append {topic} to {state} {name}")
+            lines.append(f"would {self.mode} {topic} to {state} {name}")
         return lines

@@ -1,0 +1,118 @@
+"""Reduces the changes of a batch to what a lake's table needs to hold the current rows.
+
+The column ``_key`` identifies a row. As it has the whole key of the record, a composite key, a key
+with a null and a table that gets another key need no special care. This module needs pyarrow.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any, NamedTuple
+
+from pabal.connect.api import ConfigError
+from pabal.connect.sinks.arrow_rows import in_groups, pc, with_schema
+from pabal.connect.sinks.arrow_types import pa
+from pabal.connect.sinks.targets import without_metadata_names
+from pabal.rows.json_values import from_json, to_json
+
+__all__ = ["Merge", "plan_merge"]
+
+# Yields the rows of a table in Arrow batches: with some columns, or with all.
+Scan = Callable[[Sequence[str] | None], Iterator[Any]]
+
+_IDENTIFYING = ["_key", "_partition", "_timestamp", "_op"]
+_GROUP_BYTES = 16 << 20
+
+
+class Merge(NamedTuple):
+    """What a commit does to a table."""
+
+    rows: Any  # The newest change of each key, and the rows without a key.
+    replaced_keys: Any  # Those of their keys that the table has. Each delete has one of them.
+
+
+def plan_merge(changes: Any, scan: Scan) -> Merge:
+    """Return the net effect on a table of changes that `RowReader` has read."""
+    has_unchanged = changes["_unchanged"].null_count < len(changes)
+    columns = changes.schema.names if has_unchanged else _IDENTIFYING
+    stored = _stored(changes.select(columns), scan(None if has_unchanged else columns))
+    versions = pa.concat_tables([stored, changes.select(columns)])
+    is_delete = [operation == "delete" for operation in versions["_op"].to_pylist()]
+    earlier, newest = _succession(versions, is_delete)
+    stored_keys = set(stored["_key"].to_pylist())
+    changed = {key: at for key, at in newest.items() if at >= len(stored)}
+    places = sorted(at for key, at in changed.items() if key in stored_keys or not is_delete[at])
+    if has_unchanged:
+        rows = _completed(versions, places, earlier)
+    else:
+        rows = changes.take(pa.array([at - len(stored) for at in places], pa.int64()))
+    return Merge(rows, pa.array(sorted(stored_keys & changed.keys()), pa.string()))
+
+
+def _stored(changes: Any, batches: Iterator[Any]) -> Any:
+    """Return the rows that have the key of a change, with the columns of the changes."""
+    keys = changes["_key"].unique().drop_null()
+    found: list[Any] = []
+    # The keys are hashed anew for each call, so small batches are joined.
+    for group in in_groups(batches, _GROUP_BYTES):
+        rows = pa.Table.from_batches([with_schema(batch, changes.schema) for batch in group])
+        found += rows.filter(pc.is_in(rows["_key"], keys)).to_batches()
+    return pa.Table.from_batches(found, changes.schema)
+
+
+def _succession(
+    versions: Any, is_delete: Sequence[bool]
+) -> tuple[dict[int, int], dict[str | int, int]]:
+    """Return the index of the row that each version replaces, and of the newest of each key.
+
+    A row without a key is listed under its index.
+    """
+    partitions = versions["_partition"].to_pylist()
+    times = versions["_timestamp"].cast(pa.int64()).fill_null(0).to_pylist()
+    earlier: dict[int, int] = {}
+    newest: dict[str | int, int] = {}
+    for at, key in enumerate(versions["_key"].to_pylist()):
+        if key is None and is_delete[at]:
+            raise ConfigError(
+                "mode upsert needs a key to delete a row: give the source's table a primary key, "
+                "or use mode append"
+            )
+        if (old := newest.get(key)) is not None:
+            # A key moves to another partition if its type changes, or if partitions are added.
+            # In the first case, the source sends the delete before the new row.
+            is_older = (times[at], not is_delete[at]) < (times[old], not is_delete[old])
+            if is_older and partitions[at] != partitions[old]:
+                continue
+            if not is_delete[old]:
+                earlier[at] = old
+        newest[at if key is None else key] = at
+    return earlier, newest
+
+
+def _completed(versions: Any, places: Sequence[int], earlier: dict[int, int]) -> Any:
+    """Return some versions, with the values of earlier ones in the columns that they left out."""
+    listed = versions["_unchanged"].to_pylist()
+    left_out: dict[str | None, list[str]] = {text: from_json(text) for text in set(listed) if text}
+    left_out[None] = []
+    spellings = {name.lower(): name for name in versions.schema.names}
+    origins: dict[str, list[int]] = {}  # For some columns, the version that has each value.
+    lacking: list[str | None] = []
+    for row, place in enumerate(places):
+        unknown = []
+        for name in left_out[listed[place]]:
+            origin: int | None = place
+            while origin is not None and name in left_out[listed[origin]]:
+                origin = earlier.get(origin)
+            (column,) = without_metadata_names({name: None})
+            if origin is None or column.lower() not in spellings:
+                unknown.append(name)
+                continue
+            if (column := spellings[column.lower()]) not in origins:
+                origins[column] = list(places)
+            origins[column][row] = origin
+        lacking.append(to_json(unknown) if unknown else None)
+    columns = {
+        name: versions[name].take(pa.array(origins.get(name, places), pa.int64()))
+        for name in versions.schema.names
+    }
+    return pa.table(columns | {"_unchanged": pa.array(lacking, pa.string())}, versions.schema)

@@ -1,0 +1,99 @@
+"""Delta and Iceberg tables that hold the current rows."""
+
+from __future__ import annotations
+
+import random
+
+import pytest
+
+from connect.sinks.contract_test import ODD
+from connect.sinks.targets import Row, Target, record
+from pabal.connect.sinks.targets import Fenced
+from pabal.connect.tasks.blocked_topics import Blocked
+from pabal.connect.transforms import ConnectRecord
+from pabal.records import TopicPartition
+
+pytestmark = pytest.mark.parametrize("kind", ["delta", "iceberg"])
+
+
+def keyed(number: int, **fields: object) -> ConnectRecord:
+    return record({"id": number, **fields}, {"id": number})
+
+
+def test_random_changes_leave_the_table_equal_to_a_model(
+    target: Target, caplog: pytest.LogCaptureFixture
+) -> None:
+    types = {"id": "int32", "shop": "text", "cups": "int32", "tags": "text[]"}
+    model: dict[int, Row] = {}
+    generator = random.Random(1)
+    for size in (1, 300, 2, 300, 30):
+        batch = []
+        for cups in range(size):
+            number, choice = generator.randrange(60), generator.random()
+            key = {"id": number, "shop": None if number % 2 else "a"}
+            if choice < 0.2:
+                model.pop(number, None)
+                batch.append(record(None, key, op="delete", columns=types))
+            elif choice < 0.7 and number in model:
+                model[number]["cups"] = cups
+                row = key | {"cups": cups}
+                batch.append(record(row, key, op="update", columns=types, unchanged=["tags"]))
+            else:
+                model[number] = key | {"cups": cups or None, "tags": [str(choice)]}
+                batch.append(record(model[number], key, op="insert", columns=types))
+        task = target.task(mode="upsert")
+        task.write(*batch)
+        assert target.rows() == [model[number] for number in sorted(model)]
+        assert task.rejected == {}
+    task.write(*(record(None, {"id": n, "shop": row["shop"]}) for n, row in model.items()))
+    task.write(record(None, {"id": 99}))
+    assert (target.rows(), target.task().offset) == ([], task.offset)
+    assert "_unchanged" not in caplog.text
+
+
+def test_a_merge_adds_and_widens_columns(target: Target) -> None:
+    task, odd = target.task(mode="upsert"), dict.fromkeys([*ODD, "Upper"], "x")
+    task.write(keyed(1, cups=1), keyed(2, cups=2), {"id": 3, "cups": 3})
+    row = {"id": 1, "cups": "many", **odd}
+    task.write(record(row, {"id": 1}, op="update", columns={"cups": "text"}))
+    others = [{"id": number, "cups": str(number), **dict.fromkeys(odd)} for number in (2, 3)]
+    assert (target.rows(), task.rejected) == ([row, *others], {})
+
+
+def test_a_key_that_has_moved_to_another_partition_keeps_its_newest_row(target: Target) -> None:
+    old, new = (target.task(TopicPartition("orders", n), mode="upsert") for n in (0, 1))
+    new.write(keyed(1, cups=2).replace(timestamp=5))
+    old.write(keyed(1, cups=1).replace(timestamp=4), record(None, {"id": 1}).replace(timestamp=5))
+    assert target.rows() == [{"id": 1, "cups": 2}]
+
+
+def test_a_rival_merges_after_the_offsets_were_compared(
+    target: Target, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    target.task(mode="upsert").write(keyed(1, cups=0), keyed(2, cups=0))
+
+    def overtaken(partition: int, rivals_row: ConnectRecord, own_row: ConnectRecord) -> None:
+        task = target.task(mode="upsert")
+        rival = target.task(TopicPartition("orders", partition), mode="upsert")
+
+        def after_rival(*arguments: object) -> None:
+            monkeypatch.undo()
+            rival.write(rivals_row)
+            task.sink._merge(*arguments)
+
+        monkeypatch.setattr(task.sink, "_merge", after_rival)
+        task.write(own_row)
+
+    with pytest.raises(Fenced):
+        overtaken(0, keyed(1, cups=1), keyed(1, cups=-1))
+    overtaken(1, keyed(2, cups=2), keyed(1, cups=3))
+    assert target.rows() == [{"id": 1, "cups": 3}, {"id": 2, "cups": 2}]
+
+
+def test_a_log_and_a_delete_without_a_key_are_refused(target: Target) -> None:
+    target.task().write(keyed(1), keyed(1))
+    with pytest.raises(Blocked, match="not written with mode upsert"):
+        target.task(mode="upsert").write(keyed(2))
+    task = target.task(TopicPartition("notes", 0), mode="upsert")
+    with pytest.raises(Blocked, match="needs a key to delete a row"):
+        task.write(record({"id": 1}, op="insert"), record(None, op="delete", before={"id": 1}))
