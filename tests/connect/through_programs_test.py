@@ -3,11 +3,14 @@
 import random
 import sqlite3
 import subprocess
+from collections import Counter
 from contextlib import closing
+from operator import itemgetter
 
 import duckdb
 import pytest
 
+from connect.sinks.targets import DeltaTarget
 from pabal.connect import ParquetSink, PostgresSink, PostgresSource, SqliteSink, SqliteSource
 from pabal.streams import Streams, col
 from streams.live import command
@@ -151,6 +154,35 @@ def test_the_command_runs_a_program_on_a_table_that_is_still_empty(cluster, work
     words = command("run", file, "-b", cluster.bootstrap_servers, "--until", "end")
     printed = subprocess.run(words, capture_output=True, text=True, check=True, timeout=90).stdout
     assert printed == "<pabal.streams.Table db.orders (id: int, item: str)>\n"
+
+
+def test_groups_with_nulls_reach_a_table_and_a_lake(cluster, worker, tmp_path):
+    groups = {"states": ["state"], "places": ["country", "state"]}
+    with closing(sqlite3.connect(tmp_path / "shop.db", isolation_level=None)) as database:
+        database.execute("create table t (id integer primary key, country text, state text)")
+        worker.create("db", SqliteSource(tmp_path / "shop.db", tables=["t"]))
+        worker.wait_until_caught_up()
+        program = Streams("places", servers=cluster)
+        table = program.table("db.t")
+        for topic, key in groups.items():
+            table.group_by(*key).agg(n=col("id").len()).to(topic)
+        worker.create("copy", SqliteSink(tmp_path / "shop.db"), topics=list(groups))
+        lake = DeltaTarget("delta", path=str(tmp_path / "{topic}"))
+        worker.create("lake", {**lake.config, "mode": "upsert", "topics": list(groups)})
+        for change in (
+            "insert into t values (1, 'US', 'CA'), (2, 'NO', null), (3, null, null)",
+            "update t set state = 'CA'",
+        ):
+            database.execute(change)
+            worker.wait_until_caught_up()
+            program.run(until="end")
+            worker.wait_until_caught_up()
+            for topic, key in groups.items():
+                names = ", ".join(key)
+                query = f"select {names}, count(*) from t group by {names}"
+                expected = Counter(database.execute(query))
+                assert Counter(database.execute(f"select {names}, n from {topic}")) == expected
+                assert Counter(map(itemgetter(*key, "n"), lake.read(topic))) == expected
 
 
 def test_a_sink_follows_a_key_of_bytes_and_refuses_a_key_that_was_changed(

@@ -109,6 +109,7 @@ class Context:
     _warn: Callable[[str], None] = logging.getLogger("pabal.connect").warning
     # Whether the other partitions of a sink's topic have unwritten records before a timestamp.
     _are_others_behind: Callable[[TopicPartition, int], bool] = lambda partition, timestamp: False
+    _has_other_tasks: bool = False  # Other tasks of a sink write further partitions.
 
 
 class Connector:

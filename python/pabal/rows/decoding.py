@@ -183,6 +183,8 @@ def _named_key(change: Change, data: bytes, names: Sequence[str], had_schema: bo
             raise ValueError(f"the key does not have the columns {', '.join(names)}")
         return dict(zip(names, values, strict=True))
     text = to_text(change.key) if had_schema else key_text(data)
+    if text == changes.NULL_KEY and (change.row or {}).get(names[0]) is None:
+        return {names[0]: None}
     kind = change.types.get(names[0], "text")
     if kind == "bytes":
         return {names[0]: (change.row or {}).get(names[0], spelled(data))}

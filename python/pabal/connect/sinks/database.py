@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Any, ClassVar, Literal
+from typing import Any, ClassVar, Literal, NamedTuple
 
 from pabal.connect.drivers import quoted
 from pabal.connect.sinks.targets import COMMENT
@@ -26,6 +26,7 @@ Cause = Literal["table", "lock", "duplicate", "foreign key"]
 
 LOCK_SECONDS = 3  # How long a statement waits for a lock, before the other tables get their turn.
 STAGED = "_pabal_rows"
+NULLABLE_KEY = "_pabal_key"  # The unique constraint that takes the place of a primary key.
 # The types of SQL that would round or cut a value without an error.
 _FIXED_POINT = re.compile(r"(?:numeric|decimal|float|double)\((\d+),(-?\d+)\)")
 _SECONDS = re.compile(r"(?:time|interval)[a-z ]*\((\d)\)")
@@ -45,6 +46,9 @@ class Table:
     key: Sequence[str]
     is_ours: bool = False  # A sink created it, and so may widen its columns.
     generated: Sequence[str] = ()  # Columns that the database computes.
+    loose: Sequence[str] = ()  # Columns in which different texts may be equal, as "a" and "A".
+    has_nullable_key: bool = False  # The key is a unique constraint that a sink has made.
+    null_key_columns: Sequence[str] = ()  # Statements find only the rows with null in these.
 
     def __str__(self) -> str:
         return ".".join(self.name)
@@ -52,6 +56,19 @@ class Table:
     def has_key(self, columns: Iterable[str]) -> bool:
         """Return whether these columns are the key, in any order and case."""
         return set(map(str.lower, columns)) == set(map(str.lower, self.key))
+
+    def loose_among(self, columns: Iterable[str]) -> list[str]:
+        """Return those of the columns in which different texts may be equal."""
+        return [column for column in columns if column in self.loose]
+
+
+class ForeignKey(NamedTuple):
+    """A foreign key between a table and another one, or itself."""
+
+    other: Name  # With its schema.
+    is_in_default_schema: bool
+    is_incoming: bool  # The other table refers to this one.
+    cascades: bool  # It deletes or changes the rows that refer to a changed row.
 
 
 class Database(ABC):
@@ -92,6 +109,18 @@ class Database(ABC):
         """Return the sessions that hold a lock on a table, as far as the database tells."""
         return "another session"
 
+    def foreign_keys(self, table: Table) -> list[ForeignKey]:
+        """Return the foreign keys from and to a table, if any of this database's can cascade."""
+        return []
+
+    def obstacle_to_suspension(self, table: Table) -> str | None:
+        """Return what the user has to do before `enforce_foreign_keys` may turn them off."""
+        return None
+
+    def enforce_foreign_keys(self, *, is_on: bool) -> None:
+        """Turn the checks and the actions of `foreign_keys` on or off for this connection."""
+        raise NotImplementedError
+
     def close(self) -> None:
         """Close the connection."""
         self.connection.close()
@@ -100,6 +129,10 @@ class Database(ABC):
         """Run a statement, and return the cursor."""
         self.cursor.execute(sql, parameters)
         return self.cursor
+
+    def execute_many(self, sql: str, rows: Rows) -> None:
+        """Run a statement with each row as its parameters."""
+        self.cursor.executemany(sql, rows)
 
     def changed_count(self) -> int:
         """Return how many rows the last statement has changed."""
@@ -204,11 +237,13 @@ class Database(ABC):
         sql = f"SELECT 1 FROM {self.quote(*table.name)} {where} LIMIT 1"
         return bool(self.execute(sql).fetchall())
 
-    def definition(self, name: Name, sql_types: Mapping[str, str], key: Sequence[str]) -> str:
+    def definition(
+        self, name: Name, sql_types: Mapping[str, str], key: Sequence[str], constraint: str
+    ) -> str:
         """Return the statement that creates a table."""
         parts = [f"{self.quote(column)} {sql_type}" for column, sql_type in sql_types.items()]
         if key:
-            parts.append(f"PRIMARY KEY ({self.listed(key)})")
+            parts.append(f"{constraint} ({self.listed(key)})")
         return f"CREATE TABLE {self.quote(*name)} ({', '.join(parts)})"
 
     def create(self, name: Name, types: Mapping[str, str], key: Sequence[str]) -> None:
@@ -216,11 +251,13 @@ class Database(ABC):
         sql_types = {column: self.sql_type(kind) for column, kind in types.items()}
         sql_types |= self.key_types({column: types[column] for column in key})
         with self.transaction():
-            self.create_marked(name, sql_types, key)
+            self.create_marked(name, sql_types, key, "PRIMARY KEY")
 
-    def create_marked(self, name: Name, sql_types: Mapping[str, str], key: Sequence[str]) -> None:
-        """Create a table, and mark it as a sink's."""
-        self.execute(self.definition(name, sql_types, key))
+    def create_marked(
+        self, name: Name, sql_types: Mapping[str, str], key: Sequence[str], constraint: str
+    ) -> None:
+        """Create a table with a constraint on its key, and mark it as a sink's."""
+        self.execute(self.definition(name, sql_types, key, constraint))
         self.execute(f"COMMENT ON TABLE {self.quote(*name)} IS '{COMMENT}'")
 
     def add_column(self, table: Table, column: str, kind: str) -> None:
@@ -245,6 +282,10 @@ class Database(ABC):
     def change_key(self, table: Table, key: Mapping[str, str]) -> bool:
         """Give a table a key with these types if it is empty, and return whether it was."""
 
+    @abstractmethod
+    def make_key_nullable(self, table: Table) -> None:
+        """Replace the primary key by a unique constraint, which `describe` takes for the key."""
+
     # Rows
 
     def run(self, statement: Statement, table: Table, columns: Sequence[str], rows: Rows) -> None:
@@ -253,14 +294,19 @@ class Database(ABC):
         A database that can load rows in bulk overrides this. It passes the name of their temporary
         table as the second argument of ``statement``.
         """
-        indexes = []
+        self.execute_many(*self.bound(lambda value: statement(value, ""), columns, rows))
+
+    def bound(
+        self, sql: Callable[[Value], str], columns: Sequence[str], rows: Rows
+    ) -> tuple[str, Rows]:
+        """Return SQL with a parameter for each value, and the parameters for each row."""
+        indexes: list[int] = []
 
         def parameter(column: str) -> str:
             indexes.append(columns.index(column))
             return self.PARAMETER
 
-        sql = statement(parameter, "")
-        self.cursor.executemany(sql, [[row[index] for index in indexes] for row in rows])
+        return sql(parameter), [[row[index] for index in indexes] for row in rows]
 
     def on_conflict(self, columns: Sequence[str], key: Sequence[str]) -> str:
         """Return the clause that makes an insert an upsert."""
@@ -281,11 +327,16 @@ class Database(ABC):
 
     def upsert(self, table: Table, columns: Sequence[str], rows: Rows, key: Sequence[str]) -> None:
         """Update the rows that exist, and add the others. No two rows have the same key."""
-        is_whole = len(columns) + len(table.generated) == len(table.types)
-        if is_whole and set(key) == set(table.key):
+        if self.conflicts_find_rows(table, columns, key) and not table.loose_among(key):
             self.insert(table, columns, rows, self.on_conflict(columns, key))
-        else:  # ON CONFLICT needs a unique index, and checks NOT NULL even if the row exists.
+        else:
             self.update_or_insert(table, columns, rows, key)
+
+    def conflicts_find_rows(self, table: Table, columns: Sequence[str], key: Sequence[str]) -> bool:
+        """Return whether `on_conflict` updates the rows that exist."""
+        # It needs a unique index, in which nulls differ. It checks NOT NULL even if the row exists.
+        is_whole = len(columns) + len(table.generated) == len(table.types)
+        return is_whole and set(key) == set(table.key) and not table.null_key_columns
 
     def update_or_insert(
         self, table: Table, columns: Sequence[str], rows: Rows, key: Sequence[str]
@@ -317,9 +368,9 @@ class Database(ABC):
 
     def has(self, table: Table, key: Sequence[str], values: Sequence[object]) -> bool:
         """Return whether there is a row with this key."""
-        where = self.where(table, key, lambda _: self.PARAMETER)
+        where, (parameters,) = self.bound(partial(self.where, table, key), key, [values])
         sql = f"SELECT 1 FROM {self.quote(*table.name)} {where} LIMIT 1"
-        return bool(self.execute(sql, *values).fetchall())
+        return bool(self.execute(sql, *parameters).fetchall())
 
     def delete(self, table: Table, key: Sequence[str], rows: Rows) -> None:
         """Delete the rows with these keys."""
@@ -336,7 +387,7 @@ class Database(ABC):
             rows = self._delete_all_equal(table, columns, rows)
         if rows:
             equal = " AND ".join(self.is_equal(table, column) for column in columns)
-            self.cursor.executemany(self.delete_one(self.quote(*table.name), equal), rows)
+            self.execute_many(self.delete_one(self.quote(*table.name), equal), rows)
 
     def _delete_all_equal(self, table: Table, columns: Sequence[str], rows: Rows) -> Rows:
         """Delete in two scans, instead of one for each row.
@@ -375,6 +426,10 @@ class Database(ABC):
     def is_equal(self, table: Table, column: str) -> str:
         """Return the condition that a column equals a parameter, or that both are null."""
 
+    @abstractmethod
+    def is_same_text(self, left: str, right: str, sql_type: str) -> str:
+        """Return the condition that two values are equal, whatever their column's collation."""
+
     def _insert_into(self, table: Table, columns: Sequence[str]) -> str:
         return (
             f"INSERT INTO {self.quote(*table.name)} ({self.listed(columns)}){self.INSERT_OPTIONS}"
@@ -382,5 +437,11 @@ class Database(ABC):
 
     def where(self, table: Table, key: Sequence[str], value: Value) -> str:
         """Return the clause that finds a row by its key."""
-        equal = (f"{self.quote(table.name[-1], column)} = {value(column)}" for column in key)
-        return f"WHERE {' AND '.join(equal)}"
+        conditions = []
+        for column in key:
+            name = self.quote(table.name[-1], column)
+            is_null = column in table.null_key_columns
+            conditions.append(f"{name} IS NULL" if is_null else f"{name} = {value(column)}")
+            if column in table.loose and not is_null:  # Only the first condition can use an index.
+                conditions.append(self.is_same_text(name, value(column), table.sql_types[column]))
+        return f"WHERE {' AND '.join(conditions)}"

@@ -95,16 +95,22 @@ class _Duckdb(EmbeddedDatabase):
         return int(self.cursor.fetchall()[0][0])
 
     def describe(self, name: Name) -> Table | None:
-        comments = self._look_up("SELECT comment FROM duckdb_tables()", name)
-        if not comments:
+        found = self._look_up("SELECT comment, sql FROM duckdb_tables()", name)
+        if not found:
             return None
+        comment, definition = found[0]
         columns = self.execute(f"DESCRIBE {self.quote(*name)}").fetchall()
+        is_ours = comment == COMMENT
+        unique = [column for column, _, _, key, *_ in columns if key == "UNI" and is_ours]
+        texts = [column for column, sql_type, *_ in columns if sql_type == "VARCHAR"]
         return Table(
             name,
             types={column: self.kind_of(sql_type) for column, sql_type, *_ in columns},
             sql_types={column: sql_type for column, sql_type, *_ in columns},
-            key=[column for column, _, _, key, *_ in columns if key == "PRI"],
-            is_ours=comments == [(COMMENT,)],
+            key=[column for column, _, _, key, *_ in columns if key == "PRI"] or unique,
+            is_ours=is_ours,
+            loose=texts if "COLLATE" in definition else [],
+            has_nullable_key=bool(unique),
         )
 
     def _look_up(self, query: str, name: Name) -> Rows:
@@ -181,7 +187,13 @@ class _Duckdb(EmbeddedDatabase):
         return f"md5(CAST([{texts}] AS varchar))"
 
     def is_equal(self, table: Table, column: str) -> str:
-        return f"{self.quote(column)} IS NOT DISTINCT FROM {_cast('?', table, column)}"
+        name, value = self.quote(column), _cast("?", table, column)
+        if column in table.loose:
+            return self.is_same_text(name, value, table.sql_types[column])
+        return f"{name} IS NOT DISTINCT FROM {value}"
+
+    def is_same_text(self, left: str, right: str, sql_type: str) -> str:
+        return f"encode({left}) IS NOT DISTINCT FROM encode({right})"
 
 
 def _cast(value: str, table: Table, column: str) -> str:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import groupby
 
 from pabal.connect.sinks.database import Database, Rows, Table
@@ -15,7 +15,7 @@ from pabal.rows.type_names import INTEGER_DIGITS
 _OF_BYTES = ("bytes", "any")
 _MAX_INCOMPLETE = 10_000
 
-Identity = tuple[str, ...]  # The values of a key, as texts.
+Identity = tuple[str | None, ...]  # The values of a key, as texts.
 
 
 @dataclass(slots=True)
@@ -28,6 +28,13 @@ class Edit:
     is_delete: bool = False
     is_plain: bool = False  # Not a change record, which would have its documents within strings.
     unchanged: Sequence[str] = ()  # The columns that an update has left out.
+
+    @property
+    def null_key_columns(self) -> tuple[str, ...]:
+        """The columns of the key that are null."""
+        if None not in map(self.row.get, self.key):  # The usual case, for speed.
+            return ()
+        return tuple(column for column in self.key if self.row[column] is None)
 
 
 def read_as_declared(table: Table, edits: Sequence[Edit], types: Mapping[str, str]) -> None:
@@ -63,26 +70,38 @@ def apply(
     ``incomplete`` has the keys of rows that were created by an update with unchanged columns.
     """
     for key, group in groupby(edits, lambda edit: edit.key):
-        run = list(group)
         if not key:
-            _apply_without_key(database, table, run)
-        elif mode == "insert":
-            _apply_in_order(database, table, run)
-        else:
-            deleted, written = _net_effect(database, table, key, run)
-            for columns, rows in _grouped(database, table, deleted.values()):
-                database.delete(table, columns, rows)
-            unchanged = {column for edit in run for column in edit.unchanged}
-            if (unchanged or incomplete) and mode == "upsert":
-                partial = {at: row for at, row in written.items() if not unchanged <= row.keys()}
-                incomplete.difference_update(deleted, written.keys() - partial.keys())
-                keys = _values(database, table, key, list(partial.values()))
-                for identity, values in zip(partial, keys, strict=True):
-                    if len(incomplete) < _MAX_INCOMPLETE and not database.has(table, key, values):
-                        incomplete.add(identity)
-            write = database.update if mode == "update" else database.upsert
-            for columns, rows in _grouped(database, table, written.values()):
-                write(table, columns, rows, key)
+            _apply_without_key(database, table, list(group))
+            continue
+        by_nulls: dict[tuple[str, ...], list[Edit]] = {}
+        for edit in group:
+            by_nulls.setdefault(edit.null_key_columns, []).append(edit)
+        for nulls, run in by_nulls.items():
+            part = replace(table, null_key_columns=nulls)
+            if mode == "insert":
+                _apply_in_order(database, part, run)
+            else:
+                _apply_net_effect(database, part, run, mode, incomplete)
+
+
+def _apply_net_effect(
+    database: Database, table: Table, edits: Sequence[Edit], mode: str, incomplete: set[Identity]
+) -> None:
+    key = edits[0].key
+    deleted, written = _net_effect(database, table, key, edits)
+    for columns, rows in _grouped(database, table, deleted.values()):
+        database.delete(table, columns, rows)
+    unchanged = {column for edit in edits for column in edit.unchanged}
+    if (unchanged or incomplete) and mode == "upsert":
+        partial = {at: row for at, row in written.items() if not unchanged <= row.keys()}
+        incomplete.difference_update(deleted, written.keys() - partial.keys())
+        keys = _values(database, table, key, list(partial.values()))
+        for identity, values in zip(partial, keys, strict=True):
+            if len(incomplete) < _MAX_INCOMPLETE and not database.has(table, key, values):
+                incomplete.add(identity)
+    write = database.update if mode == "update" else database.upsert
+    for columns, rows in _grouped(database, table, written.values()):
+        write(table, columns, rows, key)
 
 
 def _apply_without_key(database: Database, table: Table, edits: Sequence[Edit]) -> None:
@@ -126,7 +145,9 @@ def _net_effect(
     for edit, values in zip(
         edits, _values(database, table, key, [edit.row for edit in edits]), strict=True
     ):
-        identity = tuple(map(str, values))  # The key "7" of a tombstone is that of the row 7.
+        identity: Identity = tuple(map(str, values))  # A tombstone's key "7" is that of the row 7.
+        if table.null_key_columns:
+            identity = tuple(None if value is None else str(value) for value in values)
         if edit.is_delete:
             deleted[identity] = edit.row
             written.pop(identity, None)

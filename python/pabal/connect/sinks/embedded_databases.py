@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from abc import abstractmethod
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 
 from pabal.connect.sinks.database import Database, Table
 
@@ -20,8 +21,13 @@ class EmbeddedDatabase(Database):
     def change_key(self, table: Table, key: Mapping[str, str]) -> bool:
         with self.transaction():
             if is_empty := self.is_empty(table):
+                table = replace(table, has_nullable_key=False)
                 self._recreate(table, self.key_types(key), list(key), {})
         return is_empty
+
+    def make_key_nullable(self, table: Table) -> None:
+        with self.transaction():
+            self._recreate(replace(table, has_nullable_key=True), {}, table.key, {})
 
     def widen_key(self, table: Table, column: str, sql_type: str, value: str) -> None:
         """Give a column of the key a wider type. ``value`` is the SQL that converts it."""
@@ -34,7 +40,8 @@ class EmbeddedDatabase(Database):
         name, attachments = self.quote(*table.name), self.attachments(table)
         self.execute(f"CREATE TEMPORARY TABLE {_KEPT} AS SELECT * FROM {name}")
         self.execute(f"DROP TABLE {name}")
-        self.create_marked(table.name, table.sql_types | changed, key)
+        constraint = "UNIQUE" if table.has_nullable_key else "PRIMARY KEY"
+        self.create_marked(table.name, table.sql_types | changed, key, constraint)
         selected = ", ".join(values.get(column, self.quote(column)) for column in table.types)
         columns = self.listed(table.types)
         self.execute(f"INSERT INTO {name} ({columns}) SELECT {selected} FROM {_KEPT}")

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import chain
 from typing import Any, ClassVar
 
@@ -14,9 +14,11 @@ from pabal.connect.api import ConfigError
 from pabal.connect.drivers.mysql import connect, parse_dsn, pymysql
 from pabal.connect.sinks.database import (
     LOCK_SECONDS,
+    NULLABLE_KEY,
     STAGED,
     Cause,
     Database,
+    ForeignKey,
     Name,
     Rows,
     Table,
@@ -39,18 +41,29 @@ _CAUSES: dict[int, Cause] = {
     **dict.fromkeys((1117, 1118, 1170, 1288, 1347, 1356, 1442, 1471, 1832, 1833, 3750), "table"),
 }
 _LACKED_MOMENT = re.compile(r"-?infinity|([+-]\d+|\d{5,})-\d\d-\d\d.*|[\d-]{10}.* BC")
+_TEXT = re.compile(r"(var)?char|\w*text")
 _ACCESS_DENIED = 1044
-_KEYS_PER_DELETE = 100
+_KEYS_PER_STATEMENT = 100
 _KEY_BYTES = 3072  # InnoDB's limit.
 _OTHER_KEY_BYTES = 144  # The most of a column that is no text: a UUID.
 _OF_TABLE = "WHERE table_schema = coalesce(%s, database()) AND table_name = %s"
 _COLUMNS = f"""
-SELECT column_name, column_type, column_key = 'PRI', generation_expression <> ''
+SELECT column_name, column_type, column_key = 'PRI', generation_expression <> '', collation_name
 FROM information_schema.columns {_OF_TABLE} ORDER BY ordinal_position
 """
 _COMMENT = f"SELECT table_comment FROM information_schema.tables {_OF_TABLE}"
 _UNIQUE_INDEXES = f"""
 SELECT DISTINCT index_name FROM information_schema.statistics {_OF_TABLE} AND NOT non_unique
+"""
+_NULLABLE_KEY = f"""
+SELECT column_name FROM information_schema.statistics {_OF_TABLE} AND index_name = '{NULLABLE_KEY}'
+"""
+# Only within a database: a search in all of them would open every table of a MariaDB server.
+_FOREIGN_KEYS = """
+SELECT constraint_schema, constraint_schema = database(), table_name, referenced_table_name,
+       delete_rule, update_rule
+FROM information_schema.referential_constraints
+WHERE constraint_schema = coalesce(%s, database()) AND %s IN (table_name, referenced_table_name)
 """
 _INDEXABLE = {"longtext": "varchar", "longblob": "varbinary"}
 _KINDS = {
@@ -136,14 +149,35 @@ class _Mysql(Database):
         columns = self._look_up(_COLUMNS, name)
         if not columns:
             return None
+        key = [column for column, _, in_key, *_ in columns if in_key]
+        unique = [] if key else [column for (column,) in self._look_up(_NULLABLE_KEY, name)]
         return Table(
             name,
-            types={column: self.kind_of(sql_type) for column, sql_type, _, _ in columns},
-            sql_types={column: sql_type for column, sql_type, _, _ in columns},
-            key=[column for column, _, in_key, _ in columns if in_key],
+            types={column: self.kind_of(sql_type) for column, sql_type, *_ in columns},
+            sql_types={column: sql_type for column, sql_type, *_ in columns},
+            key=key or unique,
             is_ours=self._look_up(_COMMENT, name) == [(COMMENT,)],
-            generated=[column for column, _, _, is_generated in columns if is_generated],
+            generated=[column for column, _, _, is_generated, _ in columns if is_generated],
+            loose=[
+                column
+                for column, sql_type, *_, collation in columns
+                if _TEXT.match(sql_type) and not collation.endswith(("nopad_bin", "0900_bin"))
+            ],
+            has_nullable_key=bool(unique),
         )
+
+    def foreign_keys(self, table: Table) -> list[ForeignKey]:
+        own, keys = table.name[-1].lower(), []
+        for schema, is_default, child, parent, *rules in self._look_up(_FOREIGN_KEYS, table.name):
+            is_incoming = parent.lower() == own
+            other = schema, child if is_incoming else parent
+            cascades = not {"RESTRICT", "NO ACTION"}.issuperset(rules)
+            keys.append(ForeignKey(other, bool(is_default), is_incoming, cascades))
+        return keys
+
+    def enforce_foreign_keys(self, *, is_on: bool) -> None:
+        if self.connection.open:  # Otherwise this would hide the error that has closed it.
+            self.execute(f"SET foreign_key_checks = {'DEFAULT' if is_on else 0}")
 
     def _look_up(self, sql: str, name: Name) -> Rows:
         if len(name) > 2:
@@ -210,7 +244,8 @@ class _Mysql(Database):
 
     def change_key(self, table: Table, key: Mapping[str, str]) -> bool:
         name = self.quote(*table.name)
-        changes = ["DROP PRIMARY KEY"] if table.key else []
+        constraint = f"INDEX {NULLABLE_KEY}" if table.has_nullable_key else "PRIMARY KEY"
+        changes = [f"DROP {constraint}"] if table.key else []
         for column in [column for column in table.key if column not in key]:
             changes.append(f"MODIFY {self.quote(column)} {self.sql_type(table.types[column])} NULL")
         for column, sql_type in self.key_types(key).items():
@@ -226,12 +261,20 @@ class _Mysql(Database):
             self.execute("UNLOCK TABLES")
         return is_empty
 
-    def create_marked(self, name: Name, sql_types: Mapping[str, str], key: Sequence[str]) -> None:
+    def make_key_nullable(self, table: Table) -> None:
+        changes = [f"MODIFY {self.quote(one)} {table.sql_types[one]} NULL" for one in table.key]
+        changes.append(f"ADD UNIQUE {NULLABLE_KEY} ({self.listed(table.key)})")
+        name = self.quote(*table.name)
+        self.execute(f"ALTER TABLE {name} DROP PRIMARY KEY, {', '.join(changes)}")
+
+    def create_marked(
+        self, name: Name, sql_types: Mapping[str, str], key: Sequence[str], constraint: str
+    ) -> None:
         # With other collations, keys that differ in case or in trailing spaces are equal.
         is_mariadb = "MariaDB" in self.connection.get_server_info()
         collation = "utf8mb4_nopad_bin" if is_mariadb else "utf8mb4_0900_bin"
         options = f"ENGINE InnoDB COLLATE {collation} COMMENT '{COMMENT}'"
-        self.execute(f"{self.definition(name, sql_types, key)} {options}")
+        self.execute(f"{self.definition(name, sql_types, key, constraint)} {options}")
 
     def widen_column(self, table: Table, column: str, sql_type: str) -> None:
         if column in table.key and sql_type in _INDEXABLE:
@@ -241,38 +284,51 @@ class _Mysql(Database):
         self.execute(f"ALTER TABLE {self.quote(*table.name)} MODIFY {definition}")
 
     def on_conflict(self, columns: Sequence[str], key: Sequence[str]) -> str:
-        updates = (f"{column} = VALUES({column})" for column in map(self.quote, columns))
-        return f"ON DUPLICATE KEY UPDATE {', '.join(updates)}"
+        others = [self.quote(column) for column in columns if column not in key]
+        updates = ", ".join(f"{column} = VALUES({column})" for column in others)
+        nothing = f"{self.quote(key[0])} = {self.quote(key[0])}"
+        return f"ON DUPLICATE KEY UPDATE {updates or nothing}"
 
     def upsert(self, table: Table, columns: Sequence[str], rows: Rows, key: Sequence[str]) -> None:
         # With a second unique index, ON DUPLICATE KEY could overwrite the row of another key.
         # PyMySQL does not unescape a percent sign in that clause.
-        if len(self._look_up(_UNIQUE_INDEXES, table.name)) > 1 or "%" in "".join(columns):
+        is_unsafe = len(self._look_up(_UNIQUE_INDEXES, table.name)) > 1 or "%" in "".join(columns)
+        if is_unsafe or not self.conflicts_find_rows(table, columns, key):
             self.update_or_insert(table, columns, rows, key)
-        else:
-            super().upsert(table, columns, rows, key)
+            return
+        self.insert(table, columns, rows, self.on_conflict(columns, key))
+        if table.loose_among(key):  # Counting afterwards is much faster than `update_or_insert`.
+            parts = self._with_keys(table, columns, rows, key)
+            counts = (self.execute(f"SELECT count(*) {sql}", *values) for sql, values in parts)
+            if sum(cursor.fetchone()[0] for cursor in counts) < len(rows):
+                self.insert(table, columns, rows)  # Has the server refuse the duplicate key.
 
     def update_or_insert(
         self, table: Table, columns: Sequence[str], rows: Rows, key: Sequence[str]
     ) -> None:
         # An INSERT that leaves out a required column fails even if it selects no row.
-        where = self.where(table, key, lambda _: self.PARAMETER)
-        exists = f"SELECT 1 FROM {self.quote(*table.name)} {where} LIMIT 1"
         old: list[Sequence[object]] = []
         new: list[Sequence[object]] = []
         for row in rows:
-            found = self.execute(exists, *(row[columns.index(name)] for name in key)).fetchone()
+            found = self.has(table, key, [row[columns.index(name)] for name in key])
             (old if found else new).append(row)
         self.update(table, columns, old, key)
         self.insert(table, columns, new)
 
     def delete(self, table: Table, key: Sequence[str], rows: Rows) -> None:
         # PyMySQL joins only inserts, and would send a statement for each row.
-        equal = self.where(table, key, lambda _: self.PARAMETER).removeprefix("WHERE ")
-        for start in range(0, len(rows), _KEYS_PER_DELETE):
-            some = rows[start : start + _KEYS_PER_DELETE]
-            where = " OR ".join([equal] * len(some))
-            self.execute(f"DELETE FROM {self.quote(*table.name)} WHERE {where}", *chain(*some))
+        for sql, values in self._with_keys(table, key, rows, key):
+            self.execute(f"DELETE {sql}", *values)
+
+    def _with_keys(
+        self, table: Table, columns: Sequence[str], rows: Rows, key: Sequence[str]
+    ) -> Iterator[tuple[str, Iterable[object]]]:
+        """Yield the clauses FROM and WHERE that find some rows at a time, with their parameters."""
+        where, keys = self.bound(partial(self.where, table, key), columns, rows)
+        for start in range(0, len(keys), _KEYS_PER_STATEMENT):
+            some = keys[start : start + _KEYS_PER_STATEMENT]
+            condition = " OR ".join([where.removeprefix("WHERE ")] * len(some))
+            yield f"FROM {self.quote(*table.name)} WHERE {condition}", chain(*some)
 
     def delete_one(self, table: str, condition: str) -> str:
         return f"DELETE FROM {table} WHERE {condition} LIMIT 1"
@@ -291,6 +347,10 @@ class _Mysql(Database):
             return f"{name} <=> CAST(%s AS json)"
         if sql_type.startswith("float"):
             return f"CAST({name} AS float) <=> CAST(%s AS float)"
-        if re.match(r"(var)?char|\w*text", sql_type):  # A collation may ignore case and spaces.
-            return f"CAST(CONVERT({name} USING utf8mb4) AS binary) <=> CAST(%s AS binary)"
+        if _TEXT.match(sql_type):  # A collation may ignore case and spaces.
+            return self.is_same_text(name, self.PARAMETER, sql_type)
         return f"{name} <=> %s"
+
+    def is_same_text(self, left: str, right: str, sql_type: str) -> str:
+        value = f"RTRIM({right})" if sql_type.startswith("char") else right  # As it is stored.
+        return f"CAST(CONVERT({left} USING utf8mb4) AS binary) <=> CAST({value} AS binary)"

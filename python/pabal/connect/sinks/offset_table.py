@@ -16,6 +16,7 @@ _VALUES = {
     "target_table": "text",
     "key_types": "text",
     "key_timestamp": "int64",
+    "least_rows": "int32",
 }
 
 
@@ -28,6 +29,8 @@ class Stored(NamedTuple):
     # The key's columns, as JSON, and the timestamp of the newest row of a pabal source.
     key_types: str | None = None
     key_timestamp: int | None = None
+    # 1 if the table is known to have a row, else 0. None before the partition's first row.
+    least_rows: int | None = None
 
 
 class OffsetTable:
@@ -45,6 +48,11 @@ class OffsetTable:
             except Exception as error:
                 if database.cause(error) != "table":
                     raise
+                if column == "least_rows":
+                    self._columns.remove(column)
+                    message = "cannot add least_rows integer to %s (%s), so %s may go unnoticed"
+                    log.warning(message, _NAME, error, "a table that is dropped or emptied")
+                    return
                 self._columns = ["next_offset"]
                 added = ", ".join(f"{one} {database.sql_type(_VALUES[one])}" for one in _VALUES)
                 log.warning(
@@ -55,9 +63,14 @@ class OffsetTable:
                 return
 
     @property
-    def has_all_columns(self) -> bool:
+    def has_details(self) -> bool:
         """Whether more than the offsets can be stored."""
-        return len(self._columns) == len(_VALUES)
+        return len(self._columns) > 1
+
+    @property
+    def has_least_rows(self) -> bool:
+        """Whether `Stored.least_rows` can be stored."""
+        return "least_rows" in self._columns
 
     def of_connector(self, connector: str) -> dict[TopicPartition, Stored]:
         """Return all offsets of a connector."""
@@ -77,7 +90,7 @@ class OffsetTable:
             self._execute(f"{sql} {self._database.on_conflict(key, key)}", connector, *at, *values)
         else:
             equal = dict(zip([*key, "next_offset"], (connector, *at, old.next_offset), strict=True))
-            if self.has_all_columns:
+            if self.has_details:
                 equal["coalesce(topic_id, '')"] = old.topic_id or ""
             changes = ", ".join(f"{column} = ?" for column in self._columns)
             where = " AND ".join(f"{column} = ?" for column in equal)

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import re
+import uuid
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 from itertools import compress
 from typing import Any, ClassVar
 
@@ -13,9 +15,11 @@ from pabal.connect.drivers import quoted
 from pabal.connect.drivers.postgres import connect
 from pabal.connect.sinks.database import (
     LOCK_SECONDS,
+    NULLABLE_KEY,
     STAGED,
     Cause,
     Database,
+    ForeignKey,
     Name,
     Rows,
     Statement,
@@ -45,18 +49,37 @@ WHERE relation = to_regclass(%s) AND granted AND pid <> pg_backend_pid()
   AND database = (SELECT oid FROM pg_database WHERE datname = current_database())
 ORDER BY pid
 """
-_PRIMARY_KEY = """
-SELECT conname FROM pg_constraint WHERE conrelid = to_regclass(%s) AND contype = 'p'
+_KEY = f"""
+SELECT conname, conkey, contype FROM pg_constraint
+WHERE conrelid = to_regclass(%s) AND (contype = 'p' OR starts_with(conname, '{NULLABLE_KEY}'))
+ORDER BY contype LIMIT 1
+"""
+_FOREIGN_KEYS = """
+SELECT nspname, relname, pg_table_is_visible(other.oid), confrelid = own,
+       confdeltype NOT IN ('a', 'r') OR confupdtype NOT IN ('a', 'r')
+FROM to_regclass(%s) AS own
+JOIN pg_constraint ON own IN (conrelid, confrelid) AND contype = 'f' AND conparentid = 0
+JOIN pg_class AS other ON other.oid = CASE confrelid WHEN own THEN conrelid ELSE confrelid END
+JOIN pg_namespace ON pg_namespace.oid = relnamespace
+"""
+# The triggers that session_replication_role turns off or on, besides those of foreign keys.
+_OTHER_TRIGGERS = """
+SELECT tgname FROM to_regclass(%s) AS own
+JOIN pg_trigger ON tgrelid = own OR tgrelid IN (SELECT relid FROM pg_partition_tree(own))
+LEFT JOIN pg_constraint ON pg_constraint.oid = tgconstraint
+WHERE tgenabled IN ('O', 'R') AND contype IS DISTINCT FROM 'f'
 """
 _BEFORE_CHRIST = re.compile(r"-\d+|0000")
 _BEYOND_CENTS = re.compile(r"\.\d\d+[1-9]0*$")
-_DESCRIBE = """
+_DESCRIBE = f"""
 SELECT attname,
        format_type(coalesce(nullif(typbasetype, 0), atttypid), greatest(atttypmod, typtypmod)),
-       attnum = ANY (conkey), attgenerated <> '', obj_description(attrelid, 'pg_class')
+       attnum = ANY (conkey), attgenerated <> '', obj_description(attrelid, 'pg_class'),
+       NOT collisdeterministic OR typoutput::text ~ 'citextout$', contype
 FROM pg_attribute
 JOIN pg_type ON pg_type.oid = atttypid
-LEFT JOIN pg_constraint ON conrelid = attrelid AND contype = 'p'
+LEFT JOIN pg_collation ON pg_collation.oid = attcollation
+LEFT JOIN ({_KEY}) AS key ON true
 WHERE attrelid = to_regclass(%s) AND attnum > 0 AND NOT attisdropped
 ORDER BY attnum
 """
@@ -129,12 +152,12 @@ class _Postgres(Database):
 
     def describe(self, name: Name) -> Table | None:
         try:
-            columns = self.execute(_DESCRIBE, quoted(*name)).fetchall()
+            columns = self.execute(_DESCRIBE, quoted(*name), quoted(*name)).fetchall()
         except (self._psycopg.NotSupportedError, self._psycopg.errors.SyntaxError) as error:
             raise ConfigError(f"{error}; name the table as schema.table") from None
         if not columns:
             return None
-        names, sql_types, in_key, generated, comments = zip(*columns, strict=True)
+        names, sql_types, in_key, generated, comments, loose, kinds = zip(*columns, strict=True)
         return Table(
             name,
             types=dict(zip(names, map(self.kind_of, sql_types), strict=True)),
@@ -142,6 +165,8 @@ class _Postgres(Database):
             key=list(compress(names, in_key)),
             is_ours=comments[0] == COMMENT,
             generated=list(compress(names, generated)),
+            loose=list(compress(names, loose)),
+            has_nullable_key=kinds[0] == "u",
         )
 
     def kind_of(self, sql_type: str) -> str:
@@ -203,15 +228,70 @@ class _Postgres(Database):
         pids = [str(pid) for (pid,) in self.execute(_LOCK_HOLDERS, quoted(*name))]
         return f"process {' or '.join(pids)}" if pids else super().lock_holders(name)
 
+    def foreign_keys(self, table: Table) -> list[ForeignKey]:
+        rows = self.execute(_FOREIGN_KEYS, quoted(*table.name)).fetchall()
+        return [ForeignKey((schema, name), *facts) for schema, name, *facts in rows]
+
+    def obstacle_to_suspension(self, table: Table) -> str | None:
+        if trigger := self.execute(_OTHER_TRIGGERS, quoted(*table.name)).fetchone():
+            return f"run ALTER TABLE {table} ENABLE ALWAYS TRIGGER {quoted(*trigger)}"
+        if not self._may_set_replication_role:
+            role = quoted(self.connection.info.user)
+            grant = f"GRANT SET ON PARAMETER session_replication_role TO {role}"
+            return f"run {grant} and restart the sink"
+        return None
+
+    @cached_property
+    def _may_set_replication_role(self) -> bool:
+        try:  # Hosted servers grant this in ways that the catalog does not show.
+            self.enforce_foreign_keys(is_on=True)
+        except self._psycopg.errors.InsufficientPrivilege:
+            return False
+        return True
+
+    def enforce_foreign_keys(self, *, is_on: bool) -> None:
+        # A rollback restores the setting, and a failed transaction takes no statement.
+        if self.connection.info.transaction_status != self._psycopg.pq.TransactionStatus.INERROR:
+            self.execute(f"SET session_replication_role = {'DEFAULT' if is_on else 'replica'}")
+
+    def execute_many(self, sql: str, rows: Rows) -> None:
+        # After a refused row, the end of the pipeline may fail too. psycopg logs that second error
+        # as a warning, unless the first one is caught within the pipeline.
+        errors: list[Exception] = []
+        try:
+            with self.connection.pipeline():
+                try:
+                    super().execute_many(sql, rows)
+                except self._psycopg.Error as error:
+                    errors.append(error)
+        except self._psycopg.Error as error:
+            errors.append(error)
+        if errors:
+            raise errors[0]
+
+    def _without_key(self, table: Table) -> list[str]:
+        """Return the actions of ALTER TABLE that drop the key."""
+        constraints = self.execute(_KEY, quoted(*table.name)).fetchall()
+        changes = [f"DROP CONSTRAINT {self.quote(one)}" for one, _, _ in constraints]
+        return changes + [f"ALTER {self.quote(column)} DROP NOT NULL" for column in table.key]
+
+    def make_key_nullable(self, table: Table) -> None:
+        name = self.quote(*table.name)
+        unique = f"ADD CONSTRAINT {NULLABLE_KEY}_{uuid.uuid4().hex} UNIQUE"
+        with self.transaction():
+            self.execute(f"LOCK TABLE {name}")
+            # A published table with neither a primary key nor this identity cannot be updated.
+            changes = [*self._without_key(table), "REPLICA IDENTITY FULL"]
+            for change in [*changes, f"{unique} ({self.listed(table.key)})"]:
+                self.execute(f"ALTER TABLE {name} {change}")
+
     def change_key(self, table: Table, key: Mapping[str, str]) -> bool:
         name = self.quote(*table.name)
         with self.transaction():
             self.execute(f"LOCK TABLE {name}")
             if not self.is_empty(table):
                 return False
-            constraints = self.execute(_PRIMARY_KEY, quoted(*table.name)).fetchall()
-            changes = [f"DROP CONSTRAINT {self.quote(one)}" for (one,) in constraints]
-            changes += [f"ALTER {self.quote(column)} DROP NOT NULL" for column in table.key]
+            changes = self._without_key(table)
             for column, kind in key.items():
                 change = "ALTER {} TYPE {} USING NULL" if column in table.types else "ADD {} {}"
                 changes.append(change.format(self.quote(column), self.sql_type(kind)))
@@ -243,4 +323,8 @@ class _Postgres(Database):
     def is_equal(self, table: Table, column: str) -> str:
         # As text, because json, xml and point have no equality.
         sql_type = table.sql_types[column].replace("%", "%%")
-        return f"{self.quote(column)}::text IS NOT DISTINCT FROM %s::{sql_type}::text"
+        return self.is_same_text(self.quote(column), f"%s::{sql_type}", sql_type)
+
+    def is_same_text(self, left: str, right: str, sql_type: str) -> str:
+        value = f"{right}::bpchar" if sql_type.startswith("character(") else right
+        return f'{left}::text COLLATE "C" IS NOT DISTINCT FROM {value}::text'

@@ -6,7 +6,7 @@ import zlib
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from decimal import Decimal
 from typing import Literal
 
@@ -121,6 +121,7 @@ class SqlSink(Sink, ABC):
         return lines
 
     def status(self) -> Mapping[str, object]:
+        self._writer.follow_refills()
         problems = self._writer.problems()
         return {"problems": problems} if problems else {}
 
@@ -172,10 +173,25 @@ class SqlSink(Sink, ABC):
             for edit in self._edits(change, message.place, table)
         ]
         if table := self._fitted(name, table, edits):
+            table = self._with_nullable_key(table, edits)
             read_as_declared(table, edits, self.types)
             if table.is_ours and messages[-1].key is not None:
                 self._warn_of_base64(table, edits)
         return table, edits
+
+    def _with_nullable_key(self, table: Table, edits: Sequence[Edit]) -> Table:
+        """Return the table, after letting its key take nulls if the edits need that."""
+        nulls = {name for edit in edits if not edit.is_delete for name in edit.null_key_columns}
+        if table.has_nullable_key or nulls.isdisjoint(table.key):
+            return table
+        if not (table.is_ours and self.alter_tables):  # The database might number such a row.
+            raise ValueError(
+                f"the row has null in {min(nulls.intersection(table.key))}, which is in the "
+                f"primary key of table {table}: make that key a unique constraint"
+            )
+        self.context.log.info("making the key of table %s a unique constraint, for nulls", table)
+        self._database.make_key_nullable(table)
+        return replace(table, has_nullable_key=True)
 
     def _warn_of_base64(self, table: Table, edits: Sequence[Edit]) -> None:
         for column, kind in edits[-1].types.items() if edits else ():
@@ -290,7 +306,9 @@ class SqlSink(Sink, ABC):
             if not names:
                 raise ValueError(f"the record's {self.key_from} has no fields for the row's key")
         key = {name: fields.get(name) for name in names}
-        if None in key.values():
+        if None in key.values() and not all(
+            value is not None or _is_null_in_key(change, name) for name, value in key.items()
+        ):
             raise ValueError(f"the record lacks a value for its key ({', '.join(names)})")
         return key
 
@@ -300,6 +318,13 @@ def _shortened(name: str, max_bytes: int) -> str:
     if len(data := name.encode()) <= max_bytes:
         return name
     return f"{data[: max_bytes - 9].decode(errors='ignore')}_{zlib.crc32(data):08x}"
+
+
+def _is_null_in_key(change: Change, column: str) -> bool:
+    """Return whether null is a value of a table's key, as in a group, and not a missing one."""
+    is_of_table = change.has_named_key or change.operation is not None
+    has_type = change.row is None or column in change.types
+    return is_of_table and has_type and column in change.key_fields()
 
 
 def _require_equal_key(key: Row, row: Row, types: Mapping[str, str]) -> None:

@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import KW_ONLY, dataclass
+from functools import partial
 from itertools import groupby
 
 from pabal.connect.api import ConfigError, Context
+from pabal.connect.sinks.cascades import Cascades
 from pabal.connect.sinks.database import Cause, Database, Name, Table
 from pabal.connect.sinks.edits import Edit, Identity, apply
 from pabal.connect.sinks.evolution import fold
@@ -19,6 +21,9 @@ from pabal.connect.sinks.wait_limit import Patience
 from pabal.connect.tasks.blocked_topics import Blocked
 from pabal.records import TopicPartition
 from pabal.rows.json_values import to_json
+
+# The offsets of all that write a table, as `OffsetTable.of_table` has them, and the table.
+_Look = tuple[list[tuple[str, str, Stored]], Table | None]
 
 
 class _Refused(Exception):
@@ -49,6 +54,8 @@ class SqlWriter:
         self._names: dict[str, Name] = {}  # The tables of all topics of the connector.
         self._incomplete: dict[str, set[Identity]] = {}  # By table.
         self._described: dict[Name, Table | None] = {}  # Just now, for the next transaction.
+        self._refilled: dict[Name, int] = {}  # The sum of a table's offsets before its last refill.
+        self._cascades = Cascades(self.database, self._table, self._topics_of, self.context._warn)
 
     def offsets(self, partitions: Sequence[TopicPartition]) -> dict[TopicPartition, int]:
         """Return the stored offsets, from which this task goes on."""
@@ -94,22 +101,86 @@ class SqlWriter:
     def _write_first(self, messages: Sequence[Message]) -> int:
         """Write the messages before the next change of a key, and return their number."""
         count, self._described = len(messages), {}
-        if self.follows_keys and self._table.has_all_columns:
-            warn = self.context._warn
-            count = count_before_change(messages, self._history, self._change_key, warn)
+        if self._table.has_details:
+            last = {message.place[0]: message for message in messages if message.changes}
+            history = partial(self._history, dict(map(self._look, last.values())))
+            if self.follows_keys:
+                count = count_before_change(messages, history, self._change_key, self.context._warn)
         self._write_or_halve(messages[:count])
         return count
 
+    # Tables that were dropped or emptied
+
+    def _look(self, message: Message) -> tuple[Name, _Look]:
+        """Return a message's table. If that has lost all rows, fill it again or warn."""
+        with self._explained([message]):
+            name = self.table_of(topic := message.place[0])
+            # In this order: a table gets its new key before a row with that key is noted.
+            offsets = self._table.of_table(text := ".".join(name))
+            table = self._described[name] = self.database.describe(name)
+            is_lost = _has_lost_rows(self.database, table, [one for _, _, one in offsets])
+        # If the offsets have changed meanwhile, another task may have deleted the rows.
+        if is_lost and self._table.of_table(text) == offsets:
+            what = f"table {text} was {'emptied' if table else 'dropped'}"
+            is_alone = {(by, fed_by) for by, fed_by, _ in offsets} == {(self.context.name, topic)}
+            is_ours = is_alone and self._is_copy(message) and (table is None or table.is_ours)
+            # A table that loses its rows while it is filled must not hold up the sink for ever.
+            progress = sum(one.next_offset for _, _, one in offsets)
+            if is_ours and progress > self._refilled.get(name, 0):
+                self._refilled[name] = progress
+                self._refill(text, what)
+            else:
+                self.context._warn(
+                    f"{what}, so it lacks the earlier rows of {topic}; to write them again, empty "
+                    "it and reset the sink's offsets for that topic"
+                )
+        return name, (offsets, table)
+
+    def _is_copy(self, message: Message) -> bool:
+        """Return whether a message is a change of a table with a key, which can be repeated."""
+        change = message.changes[-1]
+        is_of_table = change.has_named_key or change.operation is not None
+        is_followed = self.follows_keys and self.mode == "upsert"
+        return is_followed and is_of_table and bool(change.key_fields())
+
+    def _refill(self, table: str, what: str) -> None:
+        """Set the offsets of a table back to the start, and have the worker read them again."""
+        connector = self.context.name
+        with self.database.transaction():
+            for at, old in sorted(self._table.of_connector(connector).items()):
+                start = Stored(0, old.topic_id, table)
+                is_due = old.target_table == table and old != start
+                if is_due and not self._table.swap(connector, at, old, start):
+                    raise Fenced(at)
+        self.context._warn(
+            f"{what}, and is filled again from its topic; if retention has deleted rows from the "
+            "topic, run pabal connect verify --repair"
+        )
+        self._follow_refills()
+
+    def follow_refills(self) -> None:
+        """Have the worker go back in the partitions whose table another task fills again."""
+        if self.context._has_other_tasks:
+            self._follow_refills()
+
+    def _follow_refills(self) -> None:
+        stored = self._table.of_connector(self.context.name)
+        rewound = {
+            at: new
+            for at, old in self._offsets.items()
+            if old and (new := stored.get(at)) and new.next_offset == 0 < old.next_offset
+        }
+        if rewound:
+            self._offsets.update(rewound)
+            raise Blocked(rewound, "a table to be filled again", is_waiting=True)
+
     # Changes of keys
 
-    def _history(self, message: Message) -> KeyHistory | None:
+    def _history(self, looks: Mapping[Name, _Look], message: Message) -> KeyHistory | None:
         """Return the history of a message's table, unless other topics feed it too."""
         at, connector = message.partition, self.context.name
-        with self._explained([message]):
-            name = self.table_of(at.topic)
-            # In this order: a table gets its new key before a row with that key is noted.
-            offsets = self._table.of_table(".".join(name))
-            table = self._described[name] = self.database.describe(name)
+        name = self.table_of(at.topic)
+        offsets, table = looks[name]
         if ({topic for _, topic, _ in offsets} | self._topics_of(name)) - {at.topic}:
             return None
         own = (one for by, _, one in offsets if (by, one.topic_id) == (connector, self._id(at)))
@@ -195,8 +266,19 @@ class SqlWriter:
             # Another row may have given up a unique value, in the same millisecond too.
             if self.mode != "insert" and self._are_others_behind(message, message.timestamp + 1):
                 self._wait(message, f"a row of another partition: {reason}")
+        if cause == "duplicate":
+            reason += self._collation_hint(message)
         self.context.reject(message.place, reason)
         self._commit([Message(message.place, [])])
+
+    def _collation_hint(self, message: Message) -> str:
+        table = self.database.describe(self.table_of(message.place[0]))
+        if not (table and (loose := table.loose_among(table.key))):
+            return ""
+        return (
+            f"; keys that differ only in case, accents or spaces may be equal in {named(loose)} of "
+            f"table {table}, unless it has a binary collation"
+        )
 
     def _require_same_key(self, message: Message) -> None:
         """Block a partition whose rows collide because the table has another key than they."""
@@ -227,13 +309,51 @@ class SqlWriter:
                 table = described.get(name) or self.database.describe(name)
                 prepared.append((run, *self.prepare(name, table, run)))
         offsets = self._offsets_after(messages)
+        writes = []
+        for run, table, edits in prepared:
+            if table and edits:
+                with self._explained(run):
+                    is_suspended = self._cascades.are_suspended(table, edits, offsets.values())
+                writes.append((run, table, edits, is_suspended))
+                offsets |= self._with_least_rows(offsets, run)
         with self._refusing(), self.database.transaction():
             self._swap(offsets)
-            for run, table, edits in prepared:
-                if table:
-                    with self._explained(run):
-                        self._apply(table, edits)
+            for run, table, edits, is_suspended in writes:
+                with self._explained(run), self._cascades.suspended(is_suspended):
+                    self._apply(table, edits)
+                    if any(edit.is_delete for edit in edits):
+                        offsets |= self._note_if_empty(table, offsets)
         self._offsets.update(offsets)
+
+    def _with_least_rows(
+        self, offsets: Mapping[TopicPartition, Stored], messages: Sequence[Message]
+    ) -> dict[TopicPartition, Stored]:
+        """Return the offsets of the messages' partitions, with what they know of the table."""
+        noted = {}
+        for message in {one.place[:2]: one for one in messages if one.changes}.values():
+            # After a delete, only a single task can tell reliably whether rows are left.
+            is_known = message.has_row or not self.context._has_other_tasks
+            count = int(is_known and self._is_copy(message))
+            noted[message.partition] = offsets[message.partition]._replace(least_rows=count)
+        return noted
+
+    def _note_if_empty(
+        self, table: Table, pending: Mapping[TopicPartition, Stored]
+    ) -> dict[TopicPartition, Stored]:
+        """Store that deletes have left a table empty, and return the offsets that this changes."""
+        filled = {
+            at: one
+            for at, one in {**self._offsets, **pending}.items()
+            if one and one.least_rows and one.target_table == str(table)
+        }
+        is_single = self._table.has_least_rows and not self.context._has_other_tasks
+        if not (filled and is_single and self.database.is_empty(table)):
+            return {}
+        emptied = {at: one._replace(least_rows=0) for at, one in filled.items()}
+        for at in sorted(emptied):
+            if not self._table.swap(self.context.name, at, filled[at], emptied[at]):
+                raise Fenced(at)
+        return emptied
 
     def _apply(self, table: Table, edits: Sequence[Edit]) -> None:
         apply(
@@ -248,8 +368,9 @@ class SqlWriter:
     def problems(self) -> dict[str, str]:
         """Return the tables that have rows of which only a part has arrived."""
         return {
-            table: f"its row {', '.join(min(keys))} lacks the large values that an update left out "
-            "as unchanged, and others may: have the table sent again with pabal connect snapshot"
+            table: f"its row {', '.join(map(str, min(keys, key=str)))} lacks the large values "
+            "that an update left out as unchanged, and others may: have the table sent again with "
+            "pabal connect snapshot"
             for table, keys in self._incomplete.items()
             if keys
         }
@@ -262,7 +383,7 @@ class SqlWriter:
             if old and (old.topic_id, old.target_table) == (stored.topic_id, stored.target_table):
                 stored = old._replace(next_offset=stored.next_offset)
             row = next((one for one in run[::-1] if one.key is not None and one.has_row), None)
-            if self.follows_keys and row:
+            if row:
                 timestamp = max(row.timestamp, stored.key_timestamp or 0)
                 stored = stored._replace(key_types=to_json(row.key), key_timestamp=timestamp)
             offsets[at] = stored
@@ -318,3 +439,10 @@ class SqlWriter:
             self.database.roll_back()
             what = f"a lock on table {'.'.join(name)}, held by {self.database.lock_holders(name)}"
             raise Blocked(partitions, what, is_waiting=True) from error
+
+
+def _has_lost_rows(database: Database, table: Table | None, offsets: Sequence[Stored]) -> bool:
+    """Return whether a table is missing or empty although its offsets say otherwise."""
+    if table is None:
+        return any(one.least_rows is not None or one.key_types for one in offsets)
+    return any(one.least_rows for one in offsets) and database.is_empty(table)

@@ -26,6 +26,10 @@ _MARK = f"/* {COMMENT} */"
 # The texts that a column for numbers turns into one.
 _NUMERIC = re.compile(r"\s*[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d+)?\s*", re.ASCII)
 _OF_TABLE = re.compile("no such|has no column|view|drop column|reserved|too many col|not match")
+_UNIQUE = """
+SELECT info.name FROM pragma_index_list(?) AS list, pragma_index_info(list.name) AS info
+WHERE origin = 'u'
+"""
 _to_integer, _to_real, _to_bytes = map(converter, ("int64", "float64", "bytes"))
 
 
@@ -99,14 +103,20 @@ class _Sqlite(EmbeddedDatabase):
         columns = self.execute(sql, *name).fetchall()
         if not columns:
             return None
-        sql = "SELECT 1 FROM sqlite_master WHERE name = ? COLLATE NOCASE AND instr(sql, ?)"
+        sql = "SELECT sql FROM sqlite_master WHERE name = ? COLLATE NOCASE"
+        definition = "".join(text for (text,) in self.execute(sql, *name).fetchall())
+        is_ours = _MARK in definition
+        unique = [column for (column,) in self.execute(_UNIQUE, *name)] if is_ours else []
         return Table(
             name,
             types={column: self.kind_of(sql_type) for column, sql_type, _, _ in columns},
             sql_types={column: sql_type for column, sql_type, _, _ in columns},
-            key=[column for column, _, in_key, _ in columns if in_key],
-            is_ours=bool(self.execute(sql, *name, _MARK).fetchall()),
+            key=[column for column, _, in_key, _ in columns if in_key] or unique,
+            is_ours=is_ours,
             generated=[column for column, _, _, is_hidden in columns if is_hidden],
+            # No pragma tells the collation of a column.
+            loose=[column for column, *_ in columns] if "COLLATE" in definition.upper() else [],
+            has_nullable_key=bool(unique),
         )
 
     def kind_of(self, sql_type: str) -> str:
@@ -153,8 +163,11 @@ class _Sqlite(EmbeddedDatabase):
         is_of_table = isinstance(error, sqlite3.OperationalError) and _OF_TABLE.search(text)
         return "table" if is_of_table else None
 
-    def create_marked(self, name: Name, sql_types: Mapping[str, str], key: Sequence[str]) -> None:
-        self.execute(f"{self.definition(name, sql_types, key).removesuffix(')')} {_MARK})")
+    def create_marked(
+        self, name: Name, sql_types: Mapping[str, str], key: Sequence[str], constraint: str
+    ) -> None:
+        definition = self.definition(name, sql_types, key, constraint)
+        self.execute(f"{definition.removesuffix(')')} {_MARK})")
 
     def attachments(self, table: Table) -> list[str]:
         sql = "SELECT sql FROM sqlite_master WHERE tbl_name = ? COLLATE NOCASE AND type <> 'table'"
@@ -181,7 +194,10 @@ class _Sqlite(EmbeddedDatabase):
         return f"_pabal_digest(CAST({parts[0]} AS blob))"
 
     def is_equal(self, table: Table, column: str) -> str:
-        return f"{self.quote(column)} IS ?"
+        return f"{self.quote(column)} IS ? COLLATE BINARY"
+
+    def is_same_text(self, left: str, right: str, sql_type: str) -> str:
+        return f"{left} = {right} COLLATE BINARY"
 
 
 def _digest(data: bytes) -> str:

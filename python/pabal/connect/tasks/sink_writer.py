@@ -61,6 +61,7 @@ class Writer:
             topic_ids=topic_ids,
             _warn=task.warn,
             _are_others_behind=self._are_others_behind,
+            _has_other_tasks=len(task.entry.tasks) > 1,
         )
         self.sink: Sink = stack.enter_context(opened)
 
