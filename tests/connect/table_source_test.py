@@ -125,3 +125,21 @@ def test_null_in_the_polled_column_is_a_problem(polled: Polled) -> None:
     polled.cursor.execute(f"insert into {NAME} (id, version) values (1, null), (2, 1)")
     assert polled.ids(column="version") == [2]
     assert "null in version" in polled.reader.status["problems"][ODD_NAME]
+
+
+def test_a_row_from_the_future_hides_no_later_change(
+    polled: Polled, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    def add(number: int, year: int) -> None:
+        polled.cursor.execute(f"insert into {NAME} values ({number}, '{year}-01-31 12:00:00')")
+
+    monkeypatch.setattr(table, "PAGE_ROWS", 4)
+    add(1, 2001)
+    add(2, 2037)
+    assert polled.ids(column="at", delay=0) == [1, 2]
+    add(3, 2002)
+    assert polled.ids() == [3]
+    assert (polled.ids(), caplog.text) == ([], "")
+    add(4, 2037)  # Too many to list.
+    assert polled.ids() == [4]
+    assert "ahead of the database's clock" in caplog.text

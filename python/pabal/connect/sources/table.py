@@ -3,7 +3,8 @@
 Rows do not appear in the order of their ids or times, because a transaction that took a lower one
 may commit later. So the offset has a ``floor`` that only passes values which were already in the
 table ``delay`` seconds ago. The rows above it are read again at each poll, and ``sent`` has a
-digest of those that are sent. If they are too many to list, they wait for the floor.
+digest of those that are sent. If they are too many to list, they wait for the floor. Nor does the
+floor pass the database's clock, so that a row from the future hides no later change.
 
 A table is read from its start again when its ``columns`` change, or when it has lost both its
 highest number and its ``first`` row, as after a truncation.
@@ -14,6 +15,7 @@ from __future__ import annotations
 import hashlib
 import importlib
 import math
+import re
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing
@@ -37,6 +39,7 @@ PollOffset = dict[str, list[Any]]
 
 PAGE_ROWS = 2000  # Also the most rows that an offset lists.
 _NULLS_SECONDS = 300  # Between two searches for nulls, which may read the whole table.
+_ISO_DAY = re.compile(r"\d{4}-\d\d-\d\d")
 _PLACEHOLDERS = {"qmark": "?", "format": "%s", "pyformat": "%s", "numeric": ":{}", "named": ":p{}"}
 # Drivers for databases that have the standard's FETCH, but no LIMIT.
 _WITHOUT_LIMIT = ("oracledb", "cx_Oracle", "pymssql", "mssql_python", "pyodbc", "firebird.driver")
@@ -174,7 +177,7 @@ class TableSource(PollingSource[PollOffset]):
                 current = revised
                 yield Offset(current)
             self._look_for_nulls(table)
-            observed, settled = self._settled(table)
+            observed, settled = self._settled(table, current)
             while settled is not None and (rows := self._page(table, current, settled)):
                 item = self._unsent(table, rows, current, self._floor(rows[-1]))
                 if not current["floor"]:
@@ -234,14 +237,35 @@ class TableSource(PollingSource[PollOffset]):
                 f"{count}: give them a value, or poll a view that does"
             )
 
-    def _maximum(self, table: str) -> object:
-        query = f"select max({self._quoted(self._order[0])}) from {self._quoted(*table.split('.'))}"
-        return self._query(query)[1][0][0]
+    def _maximum(self, table: str, offset: PollOffset) -> object:
+        """Return the highest value of the column, apart from a few times in the future."""
+        column, source = self._quoted(self._order[0]), f"from {self._quoted(*table.split('.'))}"
+        highest = self._query(f"select max({column}) {source}")[1][0][0]
+        if isinstance(highest, date):
+            is_ahead = f"{column} > current_timestamp"
+        elif self.driver == "sqlite3" and isinstance(highest, str) and _ISO_DAY.match(highest):
+            # Texts have several spellings of a time. The first condition can use an index.
+            is_ahead = f"{column} >= date('now', '-1 day') and datetime({column}) > datetime()"
+        else:
+            return highest
+        query = f"select count(*), min({column}) {source} where {is_ahead}"
+        count, first = self._query(query)[1][0]
+        if not count:
+            return highest
+        is_passed = offset["floor"] and str(first) <= offset["floor"][0][2]
+        if count < PAGE_ROWS // 2 and not is_passed:
+            return self._query(f"select max({column}) {source} where not ({is_ahead})")[1][0][0]
+        self.context._warn(
+            f"polling has passed times in column {self._order[0]} of {table} that are ahead of the "
+            "database's clock, so it misses rows that are written with the present time; unless "
+            "all writers use one time zone, correct these rows and reset the offsets"
+        )
+        return highest
 
-    def _settled(self, table: str) -> tuple[float, object]:
+    def _settled(self, table: str, offset: PollOffset) -> tuple[float, object]:
         """Return the latest maximum of the column that is ``delay`` old, and when it was seen."""
         now = real_time.monotonic()
-        self._maxima.append((now, self._maximum(table)))
+        self._maxima.append((now, self._maximum(table, offset)))
         settled: tuple[float, object] = (0.0, None)
         while self._maxima and self._maxima[0][0] <= now - self.delay:
             settled = self._maxima.popleft()
