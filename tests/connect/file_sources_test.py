@@ -364,3 +364,21 @@ def test_a_table_gets_the_rows_with_their_types(pabal_worker: Worker, path: Path
     with closing(sqlite3.connect(database)) as copy:
         found = copy.execute("select * from orders order by id").fetchall()
     assert found == [tuple(row.values()) for row in ROWS]
+
+
+@pytest.mark.parametrize(
+    ("cells", "keys", "note"),
+    [
+        ("1.1 1.2 1.10", ["1.1", "1.2", "1.10"], "stays text, because of '1.10'"),
+        ("1 1.0", ["1", "1.0"], "stays text, because of '1.0'"),
+        ("9.50 9.75", [9.5, 9.75], "set its type to text to keep them apart"),
+        ("1 1.25 10", [1, 1.25, 10], None),
+    ],
+)
+def test_different_cells_of_a_key_do_not_become_one_number(
+    path: Path, cells: str, keys: list[Any], note: str | None
+) -> None:
+    path.write_text("section,title\n" + "".join(f"{cell},a\n" for cell in cells.split()))
+    reader = csv_reader(path, key=["section"])
+    assert [record.key["section"] for record in reader.read()] == keys
+    assert note in reader.status["notes"][0] if note else "notes" not in reader.status

@@ -54,6 +54,8 @@ class Column:
         The conventions that the user has named.
     prefers_point : bool
         Whether ``1.234`` is a fraction if nothing else is known, as between commas.
+    is_key : bool
+        Whether the cells identify rows, so that ``1.1`` and ``1.10`` must not become one number.
 
     Examples
     --------
@@ -70,7 +72,11 @@ class Column:
         decimal: str | None = None,
         date_order: str | None = None,
         prefers_point: bool = True,
+        is_key: bool = False,
     ) -> None:
+        self._is_key = is_key and not declared
+        self._scales: set[int] = set()  # How many digits the fractions of a key have had.
+        self._padded = ""  # A cell of a key whose fraction ends in a zero.
         self._declared = declared
         self._named = {decimal, date_order}
         self.hints: set[str] = set()  # The conventions that other columns of the file show.
@@ -115,6 +121,18 @@ class Column:
                 closest = max(before, key=lambda one: sum(bool(one.fits(c)) for c in sample))
                 self._misfit = min(cell for cell in values if not closest.fits(cell))
         self._example = max(self._example, longest, key=_length)
+        if self._is_key and self._spellings and family_of(self._spellings[0].kind) == "number":
+            self._observe_fractions(values)
+
+    def _observe_fractions(self, values: Iterable[str]) -> None:
+        """Make a key text if two of its cells could be the same number."""
+        standard = self._spellings[0].standard
+        fractions = {cell: standard(cell).partition(".")[2] for cell in values}
+        self._scales.update(map(len, fractions.values()))
+        padded = (cell for cell, fraction in fractions.items() if fraction.endswith("0"))
+        self._padded = self._padded or min(padded, default="")
+        if self._padded and len(self._scales) > 1:
+            self._spellings, self._misfit = [], self._padded
 
     def _doubt(self) -> str | None:
         """Return the setting that the cells alone cannot be read without."""
@@ -162,6 +180,11 @@ class Column:
             return f"stays text, since {self._example!r} is ambiguous: set {doubt}"
         if spelling and _SHORTENED.fullmatch(self._example):
             return f"has {self._example!r}: a spreadsheet may have dropped digits of a long number"
+        if spelling and self._padded:
+            return (
+                f"is read as numbers, so the key {self._padded!r} equals one without the last "
+                "zero: set its type to text to keep them apart"
+            )
         if not spelling or not self._example or spelling.convention in ("", *self._named):
             return None
         if (standard := spelling.standard(self._example)) != self._example:

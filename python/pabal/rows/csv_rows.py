@@ -59,7 +59,7 @@ class CsvRows(FileRows):
     ['{"zip":"00501","price":1.50}']
     """
 
-    def __init__(self, reader: LineReader, form: CsvFormat) -> None:
+    def __init__(self, reader: LineReader, form: CsvFormat, key: Sequence[str] = ()) -> None:
         lines, is_cut = _sample(reader, _SAMPLE_LINES + (form.header_line or 0))
         self._layout = layout_of(lines, form.delimiter, form.header_line, form.columns)
         if self._layout is None and is_cut:
@@ -73,6 +73,7 @@ class CsvRows(FileRows):
                 decimal=form.decimal,
                 date_order=form.date_order,
                 prefers_point=bool(self._layout and self._layout.delimiter == ","),
+                is_key=name in key,
             )
             for name in names
         }

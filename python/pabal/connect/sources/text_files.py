@@ -404,7 +404,7 @@ class CsvSource(_FileSource, CsvFormat):
         self.check_format()
 
     def _rows_of(self, reader: LineReader) -> FileRows:
-        return CsvRows(reader, self)
+        return CsvRows(reader, self, self._key)
 
 
 @dataclass
