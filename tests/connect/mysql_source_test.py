@@ -244,3 +244,11 @@ def test_a_replica_takes_over_within_a_transaction_unless_it_lacks_changes() -> 
             run(replica, "set global binlog_row_metadata = minimal")
             with pytest.raises(ConfigError, match=r"binlog_row_metadata='FULL' \(is MINIMAL\)"):
                 reader.read()
+
+
+def test_indexed_columns_that_ignore_case_are_named(
+    database: Any, reader: Reader, caplog: pytest.LogCaptureFixture
+) -> None:
+    database.query("create table t (code char(2) primary key, note text)")
+    reader.read()
+    assert re.search(r"stream programs compare \w+\.t\.code as plain text", caplog.text)

@@ -155,3 +155,27 @@ def test_the_time_limits_of_a_database_do_not_apply_to_a_snapshot(shop):
         shop.run(f"alter database {shop.name} set {name} = '1h'")
     with connect(shop.source["dsn"]) as connection:
         assert connection.execute(f"select distinct setting {limits}").fetchall() == [("0",)]
+
+
+def test_the_tables_that_inherit_from_a_named_one_are_sent_or_reported(shop):
+    shop.run("create table u (primary key (id)) inherits (t); insert into u values (4, 4)")
+    assert "which are left out: public.u" in str(check(shop, table_pattern="public.t"))
+    shop.start(tables=["t"])
+    assert "sent to topics of their own: public.u" in shop.warning()
+    shop.run("create table v (primary key (id)) inherits (u); insert into v values (5, 5)")
+    shop.run("update t set n = 0")
+    shop.worker.wait_until_caught_up()
+    copies = " union all ".join(f"select * from {table}" for table in "tuv")
+    assert sorted(shop.copied(copies)) == sorted(shop.run("table t").fetchall())
+    shop.run("create table w () inherits (t)")
+    assert "public.w inherits from a named one, but has no primary key" in shop.problem()
+
+
+def test_columns_that_programs_compare_otherwise_are_named(shop, caplog):
+    shop.run(
+        "create type level as enum ('low', 'high'); create type grade as enum ('a', 'b');"
+        "create collation any_case (provider = icu, locale = 'und', deterministic = false);"
+        "alter table t add l level, add g grade, add a text collate any_case, add b text"
+    )
+    shop.start()
+    assert "stream programs compare public.t.l, public.t.a as plain text" in caplog.text

@@ -30,6 +30,8 @@ from pabal.rows import changes
 
 __all__ = ["DatabaseSource", "LogOffset", "Snapshot", "check_pattern"]
 
+_MOST_NAMES = 10  # In one message.
+
 LogOffset = dict[str, Any]
 Items = Generator[SourceItem[LogOffset], None, None]
 
@@ -182,6 +184,27 @@ class DatabaseSource(Source[LogOffset]):
         encoders = map(self._encoder, changed)
         self.context._announce({encoder.topic: encoder.announcement for encoder in encoders})
         self._announced = tables
+        self._note_own_orders(changed)
+
+    def _note_own_orders(self, tables: Iterable[Table]) -> None:
+        """Log the columns in which the result of a stream program may differ from that of SQL."""
+        names = [
+            f"{table}.{column.name}"
+            for table in tables
+            for column in table.columns
+            if column.has_own_order and self._is_selected(table, column)
+        ]
+        if names:
+            self.context.log.warning(
+                "stream programs compare %s as plain text, but the database by a collation or an "
+                "enum's order, so joins, groups, min and max may differ from SQL; copies do not",
+                self._listed(names),
+            )
+
+    @staticmethod
+    def _listed(names: Sequence[str]) -> str:
+        rest = len(names) - _MOST_NAMES
+        return ", ".join(names[:_MOST_NAMES]) + (f" and {rest} more" if rest > 0 else "")
 
     def _plan(self) -> list[str]:
         """Return the lines of `check` about the tables."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import NamedTuple
 
 from pabal.connect.drivers import quoted
@@ -124,22 +125,23 @@ def describe(connection: Connection, schema: str, table: str) -> Table:
         )
     )
     columns, key = [], {}
-    for name, declared, full, precision, scale, nullable, index in connection.query(
+    for name, declared, full, precision, scale, nullable, index, collation in connection.query(
         "select column_name, data_type, column_type, "
         "coalesce(datetime_precision, numeric_precision, 0), coalesce(numeric_scale, 0), "
-        f"is_nullable, column_key from information_schema.columns where {where} "
-        "order by ordinal_position"
+        "is_nullable, column_key, coalesce(collation_name, '') "
+        f"from information_schema.columns where {where} order by ordinal_position"
     ):
-        columns.append(
-            column(
-                name,
-                declared,
-                unsigned="unsigned" in full,
-                precision=int(precision),
-                scale=int(scale),
-                nullable=nullable == "YES",
-            )
+        found = column(
+            name,
+            declared,
+            unsigned="unsigned" in full,
+            precision=int(precision),
+            scale=int(scale),
+            nullable=nullable == "YES",
         )
+        # Nearly all texts ignore case. Those with an index are the ones that queries join on.
+        is_loose = bool(index) and collation.endswith("_ci") and declared not in ("enum", "set")
+        columns.append(replace(found, has_own_order=is_loose))
         if index == "PRI":  # Without a primary key, a unique one takes its place.
             key[int(places.get(name, len(columns)))] = name
     return Table(schema, table, tuple(columns), in_key_order(key))

@@ -58,6 +58,16 @@ _TYPE_VERSIONS = """
             and not attisdropped order by attnum)), '' order by part)
     from parts join pg_type on pg_type.oid = part group by root
 """
+# Enums whose order is not that of their labels, and texts that are equal although they differ.
+_OWN_COMPARISONS = """
+    select attrelid, attname from pg_attribute
+        join pg_type t on t.oid = atttypid left join pg_collation c on c.oid = attcollation
+    where attrelid = any(%s::oid[]) and attnum > 0 and (
+        not collisdeterministic or typoutput::text ~ 'citextout$' or (
+            select array_agg(enumlabel order by enumsortorder)
+                <> array_agg(enumlabel order by enumlabel)
+            from pg_enum where enumtypid in (atttypid, typbasetype)))
+"""
 _OLDEST_WRITER = """
     select format('the end of a transaction of process %s in database %s, open since %s',
         pid, datname, coalesce(date_trunc('second', xact_start)::text, 'an unknown time')),
@@ -68,6 +78,15 @@ _OLDEST_WRITER = """
 """
 _HAS_RELATION = """exists (select from pg_class join pg_namespace n on n.oid = relnamespace
     where nspname || '.' || relname = any(%s::text[]))"""
+_HEIRS = """
+    with recursive heirs (parent, child) as (
+        select inhparent, inhrelid from pg_inherits join pg_class on oid = inhrelid
+        where not relispartition and relkind in ('r', 'f') and relpersistence <> 't'
+        union select parent, inhrelid from heirs join pg_inherits on inhparent = child)
+    select parent, nspname, relname
+    from heirs join pg_class c on c.oid = child join pg_namespace n on n.oid = relnamespace
+    where relpersistence <> 't' order by nspname, relname
+"""
 _SLOT = f"""
     select (confirmed_flush_lsn - '0/0')::int8, coalesce({LOG_END} - restart_lsn, 0)::int8,
         wal_status = 'lost', active, database = current_database() and plugin = 'pgoutput'
@@ -105,6 +124,13 @@ class Catalog:
         """Return whether a relation of any kind has one of these names, which have a schema."""
         return bool(self.value(_HAS_RELATION, names))
 
+    def heirs(self) -> dict[int, list[tuple[str, str]]]:
+        """Return schema and name of the tables that inherit from each table, also indirectly."""
+        heirs: dict[int, list[tuple[str, str]]] = {}
+        for parent, schema, name in self.connection.execute(_HEIRS):
+            heirs.setdefault(parent, []).append((schema, name))
+        return heirs
+
     def oldest_writer(self) -> str | None:
         """Describe the transaction that the creation of a slot waits for longest."""
         row = self.connection.execute(_OLDEST_WRITER).fetchone()
@@ -122,11 +148,13 @@ class Catalog:
         rows = self.connection.execute(_COLUMNS, [list(by_oid)]).fetchall()
         own_types = list({row[2] for row in rows if row[2] >= _FIRST_USER_OID})
         type_versions = dict(self.connection.execute(_TYPE_VERSIONS, [own_types]).fetchall())
+        special = set(self.connection.execute(_OWN_COMPARISONS, [list(by_oid)]))
         for oid, name, type_oid, modifier, nullable, place, number in rows:
             if name not in by_oid[oid].unsent_columns:
                 column = self._column(name, type_oid, modifier, nullable)
                 version = f"{number} {type_oid} {type_versions.get(type_oid)}"
-                columns[oid].append(replace(column, version=version))
+                column = replace(column, version=version, has_own_order=(oid, name) in special)
+                columns[oid].append(column)
                 if place is not None:
                     keys[oid][place] = name
         return {

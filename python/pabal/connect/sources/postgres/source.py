@@ -67,7 +67,8 @@ class PostgresSource(LogSource):
     dsn : str
         A URL or a connection string of libpq. The role needs the attribute REPLICATION.
     tables : sequence of str
-        Names such as ``orders`` or ``sales.orders``, without quotes. By default, all tables.
+        Names such as ``orders`` or ``sales.orders``, without quotes. By default, all tables. The
+        tables that inherit from a named one are sent too, each to its own topic.
     table_pattern, column_pattern : str, optional
         Regular expressions that select ``schema.table`` and ``schema.table.column``.
     topic_prefix : str, optional
@@ -243,6 +244,8 @@ class PostgresSource(LogSource):
         if not self._offset:
             self._refuse_other_relations(listings, schema)
         selected = self._select(((one.schema, one.name) for one in listings), schema)
+        implied = self._implied_heirs(listings, selected, schema)
+        selected |= implied
         self._selected = [one for one in listings if (one.schema, one.name) in selected]
         usable = []
         for listing in self._selected:
@@ -251,7 +254,10 @@ class PostgresSource(LogSource):
             if not (listing.is_logged or self.tables or self._has_copies(listing)):
                 self._warn(f"table {name} is left out, because it is not logged")
             elif obstacle := publisher.obstacle(listing, is_followed=is_followed):
-                self._refuse_table(name, f"table {name} {obstacle}")
+                if (listing.schema, listing.name) in implied:  # It does not stop a first start.
+                    self._problems[name] = f"table {name} inherits from a named one, but {obstacle}"
+                else:
+                    self._refuse_table(name, f"table {name} {obstacle}")
             else:
                 usable.append(listing)
         if self._repairs and (reason := publisher.omission(self._options.skipped)):
@@ -259,6 +265,28 @@ class PostgresSource(LogSource):
         tables = self._catalog.tables(usable)
         self._last_seen |= tables
         return tables
+
+    def _implied_heirs(
+        self, listings: Sequence[Listing], selected: set[tuple[str, str]], schema: str
+    ) -> set[tuple[str, str]]:
+        """Return the tables that are only selected because they inherit from one in ``tables``."""
+        heirs, implied = self._catalog.heirs(), set[tuple[str, str]]()
+        listed = {(one.schema, one.name): one for one in listings}
+        parents = [listed[name] for name in sorted(selected) if listed[name].oid in heirs]
+        for parent in parents:
+            is_named = parent.schema == schema and parent.name in self.tables
+            if is_named or f"{parent.schema}.{parent.name}" in self.tables:
+                implied.update(listed.keys() & heirs[parent.oid])
+        sent = selected | implied
+        for parent in parents:
+            left_out = [one for one in heirs[parent.oid] if one not in sent]
+            names = self._listed([".".join(one) for one in left_out or heirs[parent.oid]])
+            fate = "are left out" if left_out else "are sent to topics of their own"
+            self._warn(
+                f"the topic of table {parent.schema}.{parent.name} lacks the rows of the tables "
+                f"that inherit from it, which {fate}: {names}"
+            )
+        return implied - selected
 
     def _has_copies(self, listing: Listing) -> bool:
         if listing.oid not in self._was_sent:
