@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "client/log_truncation.h"
 #include "client/refusal.h"
 #include "client/topic_recreation.h"
 #include "wire/list_offsets.h"
@@ -17,9 +18,19 @@ constexpr Duration shortest_preference = Duration::seconds(1);
 
 // For clusters that are being upgraded and have no topic ids yet.
 constexpr wire::VersionRange fetch_by_name{0, 12};
+constexpr wire::VersionRange fetch_with_epoch{12, INT16_MAX};
 
 // The error of a fetch that was cancelled to send a newer one.
 constexpr const char* fetch_replaced = "a newer fetch replaces this one";
+
+// Returns the leader epoch of the record before the next fetch, if that record was seen. A link
+// cuts a log within one leader epoch, so each fetch has the leader confirm it.
+LeaderEpoch epoch_to_confirm(const Assigned& partition, LeaderEpoch leader_epoch) {
+    const LeaderEpoch seen(partition.ready.empty() ? partition.leader_epoch
+                                                   : partition.ready.back()->leader_epoch);
+    const bool can_confirm = partition.preferred_replica == no_broker && seen <= leader_epoch;
+    return can_confirm && seen == partition.fetch_epoch ? seen : no_leader_epoch;
+}
 
 }  // namespace
 
@@ -277,17 +288,18 @@ void Consumer::take_epoch_end(const FetchTarget& target, std::int64_t end_offset
     partition.checked_epoch = target.leader_epoch;
     if (end_offset < 0 || end_offset >= target.offset) return;
     const std::int64_t position = partition.position;
-    if (position <= end_offset || options_.reset_to != Assigned::no_reset) {
-        records_->seek(lock, &partition, std::min(position, end_offset), options_.reset_to);
-        return;
-    }
-    records_->seek(lock, &partition, -1, Assigned::no_reset);
-    partition.is_reported = true;
+    if (position <= end_offset)
+        return records_->seek(lock, &partition, position, options_.reset_to);
+    const bool may_reset = options_.reset_to != Assigned::no_reset;
+    records_->seek(lock, &partition, may_reset ? end_offset : -1, options_.reset_to);
+    partition.is_reported = !may_reset;
     lock.unlock();
+    const std::string what = text(target.name) + " was truncated to offset " +
+                             std::to_string(end_offset) + " after the consumer had read up to " +
+                             std::to_string(position);
+    if (may_reset) return records_->fail({log_truncation, what});
     records_->fail({ErrorCode::offset_out_of_range,
-                    text(target.name) + " was truncated to offset " + std::to_string(end_offset) +
-                        " after the consumer had read up to " + std::to_string(position) +
-                        ", and auto_offset_reset is none: seek to an offset"});
+                    what + ", and auto_offset_reset is none: seek to an offset"});
 }
 
 // Fetches the partition from its leader again instead of another replica.
@@ -316,6 +328,9 @@ wire::FetchRequest Consumer::request_of(Node* node, const std::vector<FetchTarge
     request.rack_id = options_.rack;
     const bool whole = node->session_epoch == 0;
     if (whole) node->session.clear();
+    const Channel& channel = *node->channel;
+    const bool has_epochs =
+        channel.served().version_of(wire::ApiKey::fetch, channel.address(), fetch_with_epoch).ok();
     std::set<NamedPartition> still;
     for (const FetchTarget& one : targets) {  // Sorted by topic.
         still.insert(one.name);
@@ -335,6 +350,8 @@ wire::FetchRequest Consumer::request_of(Node* node, const std::vector<FetchTarge
         partition.partition = one.name.partition;
         partition.current_leader_epoch = one.leader_epoch;
         partition.fetch_offset = Offset(one.offset);
+        if (const auto lock = records_->lock(); has_epochs && one.partition->version == one.version)
+            partition.last_fetched_epoch = epoch_to_confirm(*one.partition, one.leader_epoch);
         partition.partition_max_bytes = options_.partition_max_bytes;
     }
     for (auto at = node->session.begin(); at != node->session.end();) {
@@ -466,6 +483,18 @@ void Consumer::take_partition(Node* node, wire::FetchResponse::PartitionData& da
         }
         take_failure(data, target);
         return;
+    }
+    if (const Offset end = data.diverging_epoch.end_offset; end >= Offset(0)) {
+        node->session[target.name].offset = -1;
+        if (end.value() < target.offset) return take_epoch_end(target, end.value());
+        // The log has lost a whole leader epoch, and does not show where that began.
+        auto lock = records_->lock();
+        if (target.partition->version != target.version) return;
+        target.partition->fetch_epoch = no_leader_epoch;
+        lock.unlock();
+        const std::string what = text(target.name) + " now has other records before offset " +
+                                 std::to_string(target.offset) + " than the consumer has read";
+        return records_->fail({log_truncation, what});
     }
     if (data.preferred_read_replica != no_broker) {
         node->session[target.name].offset = -1;

@@ -5,7 +5,7 @@ from __future__ import annotations
 import atexit
 import re
 import weakref
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from datetime import date, timedelta
 from functools import partial
@@ -715,6 +715,11 @@ def read_batches(
     with closing(RangeReader(consumer._poller, ranges, timeout)) as reader:
         while reader.advance():
             yield list(reader.fetched())
+
+
+def watch_truncations(consumer: Consumer, listener: Callable[[str], None]) -> None:
+    """Let polls call ``listener`` with a message when a log has lost records that were read."""
+    consumer._poller.on_truncation = listener
 
 
 _open_consumers: weakref.WeakSet[Consumer] = weakref.WeakSet()

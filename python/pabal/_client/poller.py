@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -24,6 +25,8 @@ LONGEST_END = 5.0
 _FOLLOW_SECONDS = 0.1
 # How long a read waits for new partitions, which the group may give to other members instead.
 _ASSIGNMENT_SECONDS = 3.0
+
+_log = logging.getLogger("pabal")
 
 Partition = tuple[str, int]
 Batch = TypeVar("Batch", list[Record], ArrowBatch)
@@ -61,6 +64,7 @@ class Poller:
         # The positions of the current read, and the finished partitions that it keeps paused.
         self.reached: dict[Partition, int] = {}
         self.held: set[Partition] = set()
+        self.on_truncation: Callable[[str], None] = lambda _: None
         self._bootstrap = bootstrap
         self._options = options
         self._listeners = listeners
@@ -91,12 +95,16 @@ class Poller:
     def fetch(self, poll: Callable[[float, int], Batch], limit: float, most: int) -> Batch:
         """Wait for records. A rebalance ends the wait, because its listeners run in this thread."""
         deadline = monotonic() + limit
-        try:
-            return poll(limit, most)
-        except errors.UnsupportedVersionError:
-            if not self.subscription.fall_back():
-                raise
-        return poll(time_until(deadline), most)
+        while True:
+            try:
+                return poll(limit, most)
+            except errors.UnsupportedVersionError:
+                if not self.subscription.fall_back():
+                    raise
+            except errors.PositionOutOfRangeError as notice:  # See cpp/client/log_truncation.h.
+                _log.warning("%s; it goes on with the records that the log has now", notice)
+                self.on_truncation(str(notice))
+            limit = time_until(deadline)
 
     def keep_up(self) -> None:
         """Commit automatically and follow new topics, when it is time to."""
