@@ -9,6 +9,7 @@ from typing import Generic, TypeVar
 
 from pabal import errors
 from pabal._base.real_time import monotonic, retry, time_until
+from pabal.consumer import watch_truncations
 from pabal.descriptions import TopicDescription, TopicPartition
 from pabal.internal_topics import creation
 from pabal.internal_topics.clients import Clients
@@ -53,7 +54,8 @@ class Table(Generic[S]):
 
     ``replay`` returns the state after some more records, and leaves the one before unchanged. So a
     state is a snapshot, which needs no lock. The attribute ``state`` has the latest one.
-    ``query_seconds`` limits the consumer's requests for offsets.
+    ``query_seconds`` limits the consumer's requests for offsets, and ``partition_count`` the
+    partitions that are read.
     """
 
     def __init__(
@@ -63,10 +65,12 @@ class Table(Generic[S]):
         empty: S,
         replay: Callable[[S, Sequence[Record]], S],
         query_seconds: float = 3.0,
+        partition_count: int | None = None,
     ) -> None:
         self.topic = topic
         self.state = empty
         self._clients = clients
+        self._partition_count = partition_count
         self._empty = empty
         self._replay = replay
         self._tombstone_seconds = _TOMBSTONE_SECONDS
@@ -75,8 +79,11 @@ class Table(Generic[S]):
         self._consumer = clients.consumer(default_api_timeout_ms=query_seconds * 1000)
         self._replayed = empty  # The state at the consumer's position.
         self._is_whole = False  # It was read to the end since it was empty.
+        self._was_truncated = False  # It has started over by itself, so no `read` may follow.
         self._topic_id: str | None = None
+        self._leader_epochs: list[int] = []
         self._read_at = 0.0
+        watch_truncations(self._consumer, lambda _: self._start_over(was_truncated=True))
 
     def prepare(self, config: Mapping[str, object], writer: str) -> dict[str, str | None]:
         """Create or check the topic, and return its settings; see `creation.ensure`."""
@@ -96,6 +103,7 @@ class Table(Generic[S]):
         described = self._clients.admin.describe_topic(self.topic, timeout=timeout)
         with self._lock:
             partitions = self._assign(described)
+            self._poll(0)  # It reveals a truncation, which has moved the position back.
             ends: Mapping[TopicPartition, int | None] = (
                 self._consumer.end_offsets(*partitions) if stable else {}
             )
@@ -117,6 +125,9 @@ class Table(Generic[S]):
         with self._lock:
             while self._poll(0):
                 pass
+            if self._was_truncated and not self._is_whole:
+                lags = map(self._consumer.lag, self._consumer.assignment())
+                self._is_whole = all(lag == 0 for lag in lags)
             if self._is_whole:
                 self.state = self._replayed
             return self.state
@@ -147,6 +158,11 @@ class Table(Generic[S]):
         # A commit returns before its marker is written, and readers see nothing until then.
         return self.read(timeout)
 
+    @property
+    def leader_epoch(self) -> int:
+        """The highest leader epoch of the topic, as of the last `read`."""
+        return max(self._leader_epochs, default=0)
+
     def close(self) -> None:
         """Close the consumer."""
         with self._lock:
@@ -154,20 +170,28 @@ class Table(Generic[S]):
 
     def _assign(self, topic: TopicDescription) -> list[TopicPartition]:
         """Return the partitions, and start over if what was replayed may be out of date."""
-        partitions = [TopicPartition(self.topic, at) for at in range(len(topic.partitions))]
+        described = topic.partitions[: self._partition_count]
+        partitions = [TopicPartition(self.topic, at) for at in range(len(described))]
         if self._topic_id not in (None, topic.id):
             _log.warning("topic %s was deleted and created again: its state is lost", self.topic)
+        # A new leader may have other records, and the consumer notices that only in a moment.
+        epochs = [one.leader_epoch for one in described]
         if (
             topic.id != self._topic_id
+            or epochs != self._leader_epochs
             or len(partitions) != len(self._consumer.assignment())
             or monotonic() > self._read_at + self._tombstone_seconds
         ):
             self._consumer.assign([])
             self._consumer.assign(partitions)
-            self._consumer.seek_to_beginning()
-            self._replayed, self._is_whole = self._empty, False
+            self._start_over(was_truncated=False)
+            self._leader_epochs = epochs
         self._topic_id, self._read_at = topic.id, monotonic()
         return partitions
+
+    def _start_over(self, *, was_truncated: bool) -> None:
+        self._consumer.seek_to_beginning()
+        self._replayed, self._is_whole, self._was_truncated = self._empty, False, was_truncated
 
     def _poll(self, timeout: float) -> bool:
         """Replay the next records, and return whether there were any."""
