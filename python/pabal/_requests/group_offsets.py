@@ -71,6 +71,7 @@ class GroupOffset(NamedTuple):
     offset: int
     leader_epoch: int = -1
     unfinished: int = -1
+    metadata: str = ""
 
 
 GroupOffsets = dict[TopicPartition, GroupOffset]
@@ -161,19 +162,26 @@ def committed_of_each(
     results = ask(client, _FETCH, names, _all_of, parts, known=coordinators, split=singly_before(8))
     return results.map(
         lambda group: _in_order(
-            (name_of(topic), one, GroupOffset(one["committedOffset"], one["committedLeaderEpoch"]))
+            (name_of(topic), one, _committed_in(one))
             for topic in group["topics"]
             for one in topic["partitions"]
         )
     )
 
 
-def commit(client: Client, group: str, offsets: Mapping[TopicPartition, int]) -> None:
+def commit(client: Client, group: str, offsets: Mapping[TopicPartition, int | GroupOffset]) -> None:
     """Commit offsets for a group without members."""
     if not offsets:
         return
     client = client.within()
-    parts = _parts_by_topic(offsets, "committedOffset", committedMetadata="")
+    parts = _parts_by_topic(
+        offsets,
+        lambda one: {
+            "committedOffset": one.offset,
+            "committedLeaderEpoch": one.leader_epoch,
+            "committedMetadata": one.metadata,
+        },
+    )
     described = _topics_of(client, offsets)
     names = {one.id: name for name, one in described.items()}
     listed = [{"name": t, "topicId": described[t].id, "partitions": p} for t, p in parts.items()]
@@ -226,7 +234,7 @@ def set_starts(client: Client, group: str, offsets: Mapping[TopicPartition, int]
     if not offsets:
         return
     client = client.within()
-    parts = _parts_by_topic(offsets, "startOffset")
+    parts = _parts_by_topic(offsets, lambda one: {"startOffset": one.offset})
     _topics_of(client, offsets)
     listed = [{"topicName": name, "partitions": own} for name, own in parts.items()]
     try:
@@ -256,6 +264,11 @@ def _all_of(names: list[str]) -> Message:
     return {**each[0], "groups": each}
 
 
+def _committed_in(part: Message) -> GroupOffset:
+    offset, epoch = part["committedOffset"], part["committedLeaderEpoch"]
+    return GroupOffset(offset, epoch, metadata=part["metadata"] or "")
+
+
 def _topic_name(topic: Message) -> str:
     return str(topic["topicName"])
 
@@ -270,13 +283,14 @@ def _in_order(rows: Iterable[tuple[str, Message, GroupOffset]]) -> GroupOffsets:
 
 
 def _parts_by_topic(
-    offsets: Mapping[TopicPartition, int], field: str, **others: str
+    offsets: Mapping[TopicPartition, int | GroupOffset], fields: Callable[[GroupOffset], Message]
 ) -> dict[str, list[Message]]:
     parts: dict[str, list[Message]] = {}
-    for (topic, index), offset in offsets.items():
-        if offset < 0:
-            raise ValueError(f"an offset is 0 or more, not {offset}")
-        parts.setdefault(topic, []).append({"partitionIndex": index, field: offset, **others})
+    for (topic, index), given in offsets.items():
+        one = given if isinstance(given, GroupOffset) else GroupOffset(given)
+        if one.offset < 0:
+            raise ValueError(f"an offset is 0 or more, not {one.offset}")
+        parts.setdefault(topic, []).append({"partitionIndex": index, **fields(one)})
     return parts
 
 

@@ -225,7 +225,8 @@ class Unread:
             span, members = self.spans.found.get(place), readers.get(place, ())
             if place not in stored and not members and not (span and _has_records(span)):
                 continue
-            offset, _, unfinished = stored.get(place, _NO_OFFSET)
+            at = stored.get(place, _NO_OFFSET)
+            offset, unfinished = at.offset, at.unfinished
             if not span or (first := self._first_unread(group, place, span)) is None:
                 lag, note = None, str(self.spans.errors.get(place, ""))
             elif first >= span.end:

@@ -47,7 +47,8 @@ def _unfinished(switch: Switch, starts: GroupOffsets) -> Iterator[str]:
     """A queue's unfinished jobs in each partition that moves."""
     topics = sorted({one.topic for one in starts}.intersection(switch.topics))
     for partition, entry in switch.found.of(topics):
-        start, _, count = starts.get(partition, GroupOffset(-1))
+        stored = starts.get(partition, GroupOffset(-1))
+        start, count = stored.offset, stored.unfinished
         if start < 0:  # The link has not seen the queue start there.
             start, count = (
                 (entry["start"], entry["committed"] - entry["start"]) if entry else (0, -1)

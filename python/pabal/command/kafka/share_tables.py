@@ -46,7 +46,7 @@ def print_offsets(admin: Client, group: GroupDescription, *, verbose: bool) -> N
             "START-OFFSET": known(start),
             "LAG": known(lag),
         }
-        for (topic, index), (start, epoch, lag) in starts.items()
+        for (topic, index), (start, epoch, lag, *_) in starts.items()
     ]
     if not rows:
         print(f"\nShare group '{group.id}' has no offset information.")
