@@ -330,7 +330,7 @@ def test_a_registry_on_the_copy_reads_and_later_writes(seoul, tokyo, link):
         with pytest.raises(RegistryUnavailableError, match="a copy"):
             client.register("payments-value", '"long"')
         link.fail_over()
-        assert client.register("payments-value", '"long"').id == first.id + 1
+        assert client.register("payments-value", '"long"').id > first.id + 100_000
 
 
 def test_the_report_names_stream_programs(seoul, link):

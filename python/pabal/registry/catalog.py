@@ -31,6 +31,8 @@ LATEST = -1
 # The subject of a NOOP record, which other registries skip. It outlives deleted schemas, so that
 # their ids are not used again.
 HIGHEST_ID = "__highest_id"
+# The subject of another one, with the topic's leader epoch when the ids last leapt ahead.
+LEAP_EPOCH = "__leap_epoch"
 
 
 class Entry(NamedTuple):
@@ -133,6 +135,7 @@ class Catalog:
     levels: dict[str | None, str] = field(default_factory=dict)  # None is the whole registry.
     modes: dict[str | None, str] = field(default_factory=dict)
     highest_id: int = 0
+    leap_epoch: int = 0
 
     def copy(self) -> Catalog:
         """Return a catalog to which records can be applied."""
@@ -159,6 +162,8 @@ class Catalog:
                 _set(self.modes, subject, value.get("mode"), MODES)
             case "NOOP" if value and subject == HIGHEST_ID:
                 self.highest_id = max(self.highest_id, whole(value["id"], "id"))
+            case "NOOP" if value and subject == LEAP_EPOCH:
+                self.leap_epoch = max(self.leap_epoch, whole(value["epoch"], "epoch"))
 
     def _put(self, subject: str, number: int, value: Mapping[str, Any]) -> None:
         versions = dict(self.subjects.get(subject, {}))

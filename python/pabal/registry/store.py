@@ -18,6 +18,7 @@ from pabal.internal_topics.table import Table, Writes
 from pabal.records import Record
 from pabal.registry.catalog import Catalog, Entry
 from pabal.registry.changes import Change
+from pabal.registry.id_leaps import leap
 from pabal.registry.refusals import Code, Refusal
 from pabal.serializers import json_serializer
 
@@ -89,8 +90,12 @@ class Store:
 
         def writes(catalog: Catalog) -> Writes:
             nonlocal change
+            if first := leap(catalog, self._table.leader_epoch):
+                catalog = catalog.copy()
+                for entry in first:
+                    catalog.apply(entry)
             change = decide(catalog)
-            for key, value in change.entries:
+            for key, value in (*first, *change.entries):
                 spelling = self._spellings.get(frozenset(key.items())) or json_serializer(key)
                 yield spelling, json_serializer(value)
 
