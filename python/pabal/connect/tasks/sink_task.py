@@ -16,7 +16,7 @@ from pabal.connect.tasks.calls import Caller
 from pabal.connect.tasks.sink_writer import Writer
 from pabal.connect.tasks.start_offsets import Offsets, Starts
 from pabal.connect.tasks.task import Task
-from pabal.consumer import Consumer
+from pabal.consumer import Consumer, watch_truncations
 from pabal.errors import OffsetOutOfRangeError, UnknownTopicOrPartitionError
 from pabal.records import TopicPartition
 
@@ -30,7 +30,7 @@ _NAMED_TOPICS = 5
 
 
 class _TopicReplaced(Exception):
-    """A topic that the task reads has been deleted and created again."""
+    """A topic that the task reads has been deleted and created again, or was truncated."""
 
 
 class SinkTask(Task):
@@ -118,6 +118,7 @@ class _Feeder:
         self._request = task.status.caught_up
         self._goal: Offsets | None = None  # The ends at that request.
         self._next_discovery = self._next_commit = 0.0
+        watch_truncations(consumer, self._truncated)
 
     def run(self) -> None:
         while not self._task.stopping.is_set():
@@ -200,6 +201,11 @@ class _Feeder:
             if self._ids.get(topic, topic_id) != topic_id:
                 self._task.log.warning("topic %s was created again while it was read", topic)
                 raise _TopicReplaced
+
+    def _truncated(self, message: str) -> None:
+        self._task.warn(f"{message}; the target may keep records that the topic has lost")
+        if self._keeps_offsets:
+            raise _TopicReplaced
 
     def _positions(self) -> Offsets:
         return {partition: self._consumer.position(partition) for partition in self._written}

@@ -6,23 +6,24 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from pabal._base import real_time
+from pabal._requests import epochs
+from pabal.admin import client_of
 from pabal.connect.api import Sink
 from pabal.connect.offsets import OFFSET_OF_GROUP, OFFSET_OF_TARGET, OFFSET_SET
 from pabal.connect.tasks.blocked_topics import Blocked
 from pabal.connect.tasks.calls import Caller
 from pabal.connect.tasks.task import Task
 from pabal.consumer import Consumer
-from pabal.errors import TopicAuthorizationFailedError
 from pabal.records import OffsetAndMetadata, TopicPartition
 
 Offsets = dict[TopicPartition, int]
 
 
 def _words(committed: OffsetAndMetadata) -> tuple[str, str, str]:
-    """Return the owner, the topic's id and the fail-over that `Starts.commit` has written."""
+    """Return the owner, the topic's id and the leader epoch that `Starts.commit` has written."""
     owner, _, rest = committed.metadata.partition(" ")
-    topic_id, _, fail_over = rest.partition(" ")
-    return owner, topic_id, fail_over
+    topic_id, _, epoch = rest.partition(" ")
+    return owner, topic_id, epoch
 
 
 class Starts:
@@ -47,7 +48,7 @@ class Starts:
         self._keeps_offsets = task.definition.defines("offsets")
         # The partitions that start at an offset of the group, which the target does not know.
         self._adopted: set[TopicPartition] = set()
-        self._fail_overs: dict[str, str] = {}  # The leader epoch of each topic's last one, or "".
+        self._epochs: dict[TopicPartition, int] = {}  # Of the leaders, when the reading began.
 
     def listed(self, partitions: Sequence[TopicPartition], at: Any) -> Offsets:
         """Return the starts or the ends of partitions."""
@@ -55,12 +56,12 @@ class Starts:
         return {partition: offset or 0 for partition, offset in offsets.items()}
 
     def commit(self, offsets: Offsets) -> None:
-        """Commit offsets to the group, each with its topic's id and last fail-over."""
+        """Commit offsets to the group, each with its topic's id and a leader epoch."""
         commits: dict[tuple[str, int], OffsetAndMetadata] = {}
         for at, offset in offsets.items():
             is_copy = self._keeps_offsets and at not in self._adopted
             owner = OFFSET_OF_TARGET if is_copy else OFFSET_OF_GROUP
-            metadata = f"{owner} {self._ids[at.topic]} {self._fail_overs.get(at.topic, '')}"
+            metadata = f"{owner} {self._ids[at.topic]} {self._epochs.get(at) or ''}"
             commits[at] = OffsetAndMetadata(offset, metadata.rstrip())
         self._consumer.commit(commits)
 
@@ -79,13 +80,15 @@ class Starts:
         stored = dict(self._call(self._sink.offsets(partitions)))
         starts, ends = self.listed(partitions, "earliest"), self.listed(partitions, "latest")
         remembered = self._remembered_ids()
-        for topic in {at.topic for at in partitions} if self._keeps_offsets else ():
-            self._fail_overs[topic] = self._last_fail_over(topic)
+        if self._keeps_offsets:
+            self._epochs |= epochs.current(client_of(self._admin), partitions)
         for at in stored.keys() & set(partitions) - chosen.keys():
             is_read = at in committed or None  # The commits of a topic are deleted with it.
             is_same = remembered[at] == self._ids[at.topic] if at in remembered else is_read
             if self._is_of_older_topic(at, stored[at], ends[at], is_same):
                 del stored[at]
+            else:
+                stored[at] = self._after_fail_overs(at, stored[at], committed.get(at))
         known = {**known, **stored, **chosen}
         self._adopted = self._adopted - set(partitions) | known.keys() - stored.keys()
         for at in partitions:
@@ -96,8 +99,6 @@ class Starts:
                     f"ends at {ends[at]}; reset the offsets or use a new target",
                 )
         self._remember_ids(partitions, remembered)
-        for at in stored.keys() & set(partitions) - chosen.keys():
-            self._check_fail_over(at, stored[at], committed.get(at))
         for at in partitions:
             offset, name = known.get(at, starts[at]), f"{at.topic}-{at.partition}"
             # The group is ahead of the target after transaction markers and dropped records.
@@ -151,26 +152,40 @@ class Starts:
         self._task.log.warning(message, at.topic, name, offset)
         return True
 
-    def _check_fail_over(
+    def _after_fail_overs(
         self, at: TopicPartition, offset: int, committed: OffsetAndMetadata | None
-    ) -> None:
-        """Warn if the target may have records that the topic has lost in a fail-over."""
-        epoch = self._fail_overs.get(at.topic, "")
-        known, since = (committed.offset, _words(committed)[2]) if committed else (0, "")
-        if epoch not in ("", since) and offset > known:
-            self._task.warn(
-                f"topic {at.topic} has failed over, and the target stands at offset {offset} of "
-                f"{at.topic}-{at.partition}, but its group at {known}; if records in between were "
-                "lost, the target keeps them and lacks as many new ones: empty it and reset the "
-                "sink's offsets"
-            )
+    ) -> int:
+        """Return the target's offset, or the earlier one from which the log has other records.
 
-    def _last_fail_over(self, topic: str) -> str:
-        try:
-            entry = self._admin.describe_configs("topic", topic).get("pabal.link.epoch")
-        except TopicAuthorizationFailedError:
-            return ""
-        return entry.value or "" if entry else ""
+        The group's offset is safe, because a link never leaves it beyond the place of a cut.
+        """
+        owner, _, word = _words(committed) if committed else ("", "", "")
+        known, name = committed.offset if committed else 0, f"{at.topic}-{at.partition}"
+        if offset <= known or self._epochs[at] < epochs.LEAP:
+            return offset
+        is_own = owner in (OFFSET_OF_TARGET, OFFSET_OF_GROUP)
+        seen = int(word) if is_own and word else 0
+        found = epochs.fail_overs(client_of(self._admin), {at: known})[at]
+        cut = next((one.offset for one in found if one.epoch >= seen + epochs.LEAP), None)
+        standing = f"the target stands at offset {offset} of {name}"
+        way_out = "set the sink's offsets, or use a new target"
+        if cut is None and committed and not is_own:
+            reason = f"{standing}, but its group was set back to {known}, as when a log is cut"
+            raise Blocked([at], f"{reason}; {way_out}")
+        if cut is None or offset <= cut:
+            return offset
+        standing += f", which has failed over at offset {cut}"
+        if committed is None:
+            reason = "without the sink's group, it is unknown whose records the target has since"
+            raise Blocked([at], f"{standing}; {reason}: {way_out}")
+        if not self._task.definition.defines("set_offsets"):
+            raise Blocked([at], f"{standing}, and cannot go back there; use a new target")
+        self._call(self._sink.set_offsets({at: cut}))
+        self._call(self._sink.offsets([at]))  # The sink compares with what it has read last.
+        self._task.warn(
+            f"{standing}; the sink goes on from there, and the target keeps the lost records"
+        )
+        return cut
 
     def _remembered_ids(self) -> Mapping[TopicPartition, str]:
         """Return the ids that the cluster keeps for a target that has offsets but no ids."""
