@@ -11,6 +11,8 @@ namespace {
 
 // A record of a repartition topic has many rows, whose columns should fit into the cache.
 constexpr std::size_t batch_bytes = 1 << 20;
+// Begins committed metadata, so that a fail-over can tell it from offsets that were set by hand.
+constexpr const char* commit_tag = "pabal.streams;";
 
 }  // namespace
 
@@ -44,8 +46,10 @@ ActiveTask::ActiveTask(Surroundings surroundings, Start start)
             reset_to = client::Assigned::log_start;
         inputs_.push_back({source.topic, around_.reader->add(position, reset_to), position,
                            position, position.offset, position.leader_epoch, start.ends[index]});
-        // After a crash, the end would be another one.
-        inputs_.back().has_moved = position.offset < 0 && reset_to == client::Assigned::log_end;
+        // After a crash, the end would be another one. The commit log lacks an offset that was set
+        // by hand.
+        inputs_.back().has_moved = position.offset < 0 ? reset_to == client::Assigned::log_end
+                                                       : position.metadata.empty();
         if (position.metadata.empty() || SABOTAGED("task-forgets-its-time")) continue;
         // Invariant: replay-gives-the-same, time-never-goes-back.
         task_.resume(index, position.metadata);
@@ -244,7 +248,8 @@ void ActiveTask::list_flushed(std::vector<client::CommittedPosition>* positions)
     for (const Input& input : inputs_) {
         if (input.partition->is_replaced) continue;  // Invariant: position-belongs-to-one-topic.
         positions->push_back(input.flushed);
-        positions->back().metadata = with_changelog_ends(input.flushed.metadata, marks_);
+        positions->back().metadata =
+            with_changelog_ends(commit_tag + input.flushed.metadata, marks_);
     }
 }
 

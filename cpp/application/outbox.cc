@@ -34,6 +34,13 @@ Writer::Receipt Outbox::write(std::size_t topic, std::span<const streams::Record
     return (is_state ? writers_.front() : writers_.back())->write(topic, records);
 }
 
+void Outbox::log_commit(std::span<const client::CommittedPosition> positions) {
+    std::vector<CommitEntry> entries;
+    for (const auto& position : positions) entries.push_back(read_entry(position));
+    for (const auto& writer : writers_) writer->list_ends(&entries);
+    writers_.front()->write(entries);
+}
+
 io::Task<Status> Outbox::delivered() {
     for (const auto& writer : writers_) {
         const Status status = co_await writer->delivered();

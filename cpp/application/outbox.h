@@ -29,6 +29,9 @@ public:
     void interrupt();
     io::Task<void> stop();
 
+    // Describes a commit in the commit log, within its transaction. All results must be delivered.
+    void log_commit(std::span<const client::CommittedPosition> positions);
+
     // Returns the producer of the transaction, if `Context::uses_transactions`.
     client::Producer& producer() { return writers_.front()->producer(); }
 

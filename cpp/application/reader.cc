@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "application/errors.h"
+#include "client/log_truncation.h"
 #include "client/record_cursor.h"
 
 namespace pabal::application {
@@ -89,6 +90,7 @@ std::optional<WallTime> Reader::take_end(const Partition& partition) {
 Status Reader::take_error() {
     while (const auto error = fetched_->take_error(fetched_->lock())) {
         if (is_fatal(error->code) || error->code == ErrorCode::offset_out_of_range) return *error;
+        if (error->code == client::log_truncation) return *error;
         // The consumer would fetch the same bytes for ever.
         if (error->code == ErrorCode::corrupt_message) return fatal(error->message);
     }

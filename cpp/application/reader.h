@@ -39,7 +39,7 @@ public:
     std::span<const streams::Record> take(const Partition& partition, std::size_t most);
     // Returns when a broker last showed that all records were taken, once for each response.
     std::optional<WallTime> take_end(const Partition& partition);
-    // Returns the oldest error that is fatal, or that says that a position is missing.
+    // Returns the oldest error that is fatal, or is about a missing position or a truncated log.
     Status take_error();
 
     std::size_t fetched_bytes();

@@ -20,6 +20,8 @@ struct Settings {
     std::string state_directory;
     // Names the fail-overs of the topics that the state is read from; empty if there were none.
     std::string history;
+    // The topic in which commits describe themselves, if any; see commit_log.h.
+    std::string commit_log;
     // Where this instance answers queries. The other instances learn it; see `Report::owners`.
     std::string endpoint;
     std::size_t thread_count = 1;

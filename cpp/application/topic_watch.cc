@@ -11,6 +11,12 @@ constexpr Duration watch_interval = Duration::seconds(1);
 // A broker may lag behind, so a change counts when it is seen this often in a row.
 constexpr int confirmation_count = 3;
 
+Status check_exists(const client::Brokers& brokers, const std::string& name) {
+    const client::Brokers::Topic* metadata = brokers.topic(name);
+    if (metadata == nullptr || metadata->error != ErrorCode::unknown_topic_or_partition) return {};
+    return fatal("topic " + name + " was deleted while the application was running");
+}
+
 }  // namespace
 
 TopicWatch::TopicWatch(io::Ports* ports, const Context* context)
@@ -24,12 +30,15 @@ io::Task<Status> TopicWatch::run() {
     for (int count = 0; count < confirmation_count && !brokers_.is_closed();) {
         std::vector<std::string> names;
         for (const auto& topic : context_.plan().topics) names.push_back(topic.name);
+        const std::string& commit_log = context_.settings.commit_log;
+        if (!commit_log.empty()) names.push_back(commit_log);
         const Status refreshed = co_await brokers_.refresh(std::move(names));
         status = Status();
         for (std::size_t topic = 0; topic < ids_.size() && refreshed.ok(); ++topic) {
             const Status checked = check(topic);
             if (status.ok()) status = checked;
         }
+        if (refreshed.ok() && status.ok()) status = check_exists(brokers_, commit_log);
         count = status.ok() ? 0 : count + 1;
         if (count == confirmation_count || brokers_.is_closed()) break;
         co_await stopped_.wait(&clock_, clock_.now() + watch_interval);
@@ -50,9 +59,7 @@ Status TopicWatch::check(std::size_t topic) {
     const Kind kind = context_.plan().topics[topic].kind;
     const client::Brokers::Topic* metadata = brokers_.topic(name);
     if (metadata == nullptr) return {};
-    if (metadata->error == ErrorCode::unknown_topic_or_partition) {
-        return fatal("topic " + name + " was deleted while the application was running");
-    }
+    PABAL_TRY(check_exists(brokers_, name));
     if (is_fatal(metadata->error)) {
         return fatal(name + ": " + client::refusal_text(metadata->error, "DESCRIBE", name));
     }

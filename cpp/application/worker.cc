@@ -7,6 +7,7 @@
 #include "application/purge.h"
 #include "application/table_queries.h"
 #include "base/probe.h"
+#include "client/log_truncation.h"
 #include "client/retry.h"
 #include "io/gate.h"
 
@@ -151,7 +152,10 @@ Status Worker::check() {
     PABAL_TRY(restorer_->status());
     for (Reader* reader : {inputs_.get(), global_inputs_.get()}) {
         const Status fetched = reader->take_error();
-        if (!fetched.ok()) return fatal(fetched.error().message);
+        if (fetched.ok()) continue;
+        if (fetched.error().code != client::log_truncation) return fatal(fetched.error().message);
+        if (reader == global_inputs_.get())
+            return fatal(fetched.error().message + "; start the application again");
     }
     return outbox_->status();
 }
@@ -304,7 +308,9 @@ io::Task<Status> Worker::commit() {
     std::vector<client::CommittedPosition> positions;
     for (const auto& [id, task] : tasks_) task->list_flushed(&positions);
     const bool has_positions = !positions.empty();
+    if (has_positions && !context_.settings.commit_log.empty()) outbox_->log_commit(positions);
     if (has_positions) status = co_await commit_positions(std::move(positions));
+    if (status.ok()) status = co_await outbox_->delivered();
     if (status.ok() && context_.uses_transactions()) {
         const Duration limit = context_.settings.transaction_timeout;
         status = co_await outbox_->producer().end_transaction(true, limit);

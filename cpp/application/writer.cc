@@ -76,7 +76,8 @@ Writer::Writer(io::Ports* ports, Prng random, const Context* context, std::strin
       producer_(ports, random, producer_options(context_, std::move(transactional_id)),
                 accumulator_),
       tasks_(&clock_),
-      topics_(context_.plan().topics.size()) {
+      topics_(context_.plan().topics.size()),
+      last_written_(topics_.size()) {
     tasks_.start(keep_opening());
 }
 
@@ -101,23 +102,35 @@ io::Task<Status> Writer::open() {
     const std::set<std::size_t> written = written_topics(context_.plan());
     std::vector<std::string> names;
     for (const std::size_t topic : written) names.push_back(context_.plan().topics[topic].name);
+    const std::string& commit_log = context_.settings.commit_log;
+    if (!commit_log.empty()) names.push_back(commit_log);
     auto refreshed = co_await producer_.brokers().refresh(std::move(names));
     if (!refreshed.ok()) co_return refreshed;
     for (const std::size_t topic : written) {
-        const std::string& name = context_.plan().topics[topic].name;
-        const client::Brokers::Topic* metadata = producer_.brokers().topic(name);
-        const ErrorCode code = metadata ? metadata->error : ErrorCode::unknown_topic_or_partition;
-        if (code != ErrorCode::none)
-            co_return Error{code, client::refusal_text(code, "WRITE", name)};
-        if (std::ssize(metadata->partitions) < context_.layout.partitions[topic]) {
-            co_return Error{ErrorCode::unknown_topic_or_partition, ""};
-        }
-        const auto produced = accumulator_->topic(accumulator_->lock(), name);
+        const auto produced =
+            open_topic(context_.plan().topics[topic].name, context_.layout.partitions[topic]);
         if (!produced.ok()) co_return produced.error();
         topics_[topic] = *produced;
-        accumulator_->set_partitions(name, metadata->partitions.size());
     }
+    if (commit_log.empty()) co_return Status();
+    const auto produced = open_topic(commit_log, commit_log_partition + 1);
+    if (!produced.ok()) co_return produced.error();
+    commit_log_ = *produced;
     co_return Status();
+}
+
+Result<client::ProducedTopic*> Writer::open_topic(const std::string& name,
+                                                  std::int32_t least_count) {
+    const client::Brokers::Topic* metadata = producer_.brokers().topic(name);
+    const ErrorCode code = metadata ? metadata->error : ErrorCode::unknown_topic_or_partition;
+    if (code != ErrorCode::none) return Error{code, client::refusal_text(code, "WRITE", name)};
+    if (std::ssize(metadata->partitions) < least_count) {
+        return Error{ErrorCode::unknown_topic_or_partition, ""};
+    }
+    const auto produced = accumulator_->topic(accumulator_->lock(), name);
+    if (!produced.ok()) return produced.error();
+    accumulator_->set_partitions(name, metadata->partitions.size());
+    return *produced;
 }
 
 bool Writer::is_full() {
@@ -137,6 +150,8 @@ const Status& Writer::status() {
 Writer::Receipt Writer::write(std::size_t topic, std::span<const streams::Record> records) {
     const auto lock = accumulator_->lock();
     std::deque<client::Lane>& lanes = topics_[topic]->lanes;
+    std::vector<Receipt>& receipts = last_written_[topic];
+    receipts.resize(topics_[topic]->partition_count);
     client::RecordAccumulator::Appended last{};
     for (const streams::Record& record : records) {
         const auto partition = static_cast<std::size_t>(record.partition);
@@ -146,9 +161,36 @@ Writer::Receipt Writer::write(std::size_t topic, std::span<const streams::Record
         last =
             accumulator_->append(lock, &lanes[partition], WallTime{record.timestamp},
                                  bytes_or_null(record.key), bytes_or_null(record.value), headers_);
-        if (last.index == 0) (*last.delivery)->watched = true;
+        receipts[partition].index = last.index;
+        if (last.index > 0) continue;
+        receipts[partition].delivery = *last.delivery;
+        (*last.delivery)->watched = true;
     }
     return {*last.delivery, last.index};
+}
+
+void Writer::list_ends(std::vector<CommitEntry>* entries) {
+    for (std::vector<Receipt>& receipts : last_written_) {
+        for (Receipt& receipt : receipts) {
+            const auto delivery = std::exchange(receipt.delivery, nullptr);
+            const std::int64_t offset = delivery ? delivery->offset(receipt.index) : -1;
+            if (offset < 0) continue;
+            const std::string& topic = *delivery->topic;
+            entries->push_back(written_entry({topic, delivery->partition},
+                                             producer_.brokers().topic_id(topic), offset + 1));
+        }
+    }
+}
+
+void Writer::write(std::span<const CommitEntry> entries) {
+    const auto lock = accumulator_->lock();
+    client::Lane* lane = &commit_log_->lanes[commit_log_partition];
+    headers_.clear();
+    for (const auto& [key, value] : entries) {
+        const auto last = accumulator_->append(lock, lane, clock_.wall_now(), bytes_or_null(key),
+                                               bytes_or_null(value), headers_);
+        if (last.index == 0) (*last.delivery)->watched = true;
+    }
 }
 
 io::Task<Status> Writer::delivered() {

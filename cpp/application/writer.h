@@ -9,6 +9,7 @@
 #include <span>
 #include <vector>
 
+#include "application/commit_log.h"
 #include "application/context.h"
 #include "client/producer.h"
 #include "io/condition.h"
@@ -37,6 +38,10 @@ public:
 
     // Returns the receipt of the last record. There must be one, and the writer must be ready.
     Receipt write(std::size_t topic, std::span<const streams::Record> records);
+    // Appends where the records since the last call end. They must have been delivered.
+    void list_ends(std::vector<CommitEntry>* entries);
+    // Writes to the commit log, which must exist.
+    void write(std::span<const CommitEntry> entries);
     // Waits until all records have been delivered, or one has failed.
     io::Task<Status> delivered();
     client::Producer& producer() { return producer_; }
@@ -48,6 +53,7 @@ public:
 private:
     io::Task<void> keep_opening();
     io::Task<Status> open();
+    Result<client::ProducedTopic*> open_topic(const std::string& name, std::int32_t least_count);
     void notify();
 
     io::Clock& clock_;
@@ -60,6 +66,8 @@ private:
     client::TaskGroup tasks_;
     io::Condition ended_;
     std::vector<client::ProducedTopic*> topics_;  // By topic of the plan; null if not written.
+    client::ProducedTopic* commit_log_ = nullptr;
+    std::vector<std::vector<Receipt>> last_written_;  // By topic of the plan, and by partition.
     std::vector<record::RecordHeader> headers_;
     bool is_ready_ = false;
     Status status_;

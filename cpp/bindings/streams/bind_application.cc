@@ -24,6 +24,7 @@ application::Settings application_settings(const std::string& bootstrap, const p
     out.brokers = brokers_options(bootstrap, options);
     out.state_directory = option<std::string>(options, "state_dir");
     out.history = option<std::string>(options, "history");
+    out.commit_log = option<std::string>(options, "commit_log");
     out.endpoint = option<std::string>(options, "url");
     out.thread_count = option<std::size_t>(options, "num_stream_threads");
     out.standby_count = option<std::size_t>(options, "num_standby_replicas");

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 __all__ = ["Found", "Program", "found_programs", "program"]
 
 _ENDING = "-program"
-_KEYS = (b"store/", b"topic/", b"instance/")
+_KEYS = (b"store/", b"topic/", b"instance/", b"topics", b"read/", b"written/")
 
 
 class Found(NamedTuple):
@@ -48,7 +48,7 @@ def found_programs(reading: Reading) -> Found:
     """Any topic may be named like a program's, and be large, so its newest record decides."""
     verdicts, ids, unread = reading.source.kept(_verdicts), set(), {}
     for name, topic in reading.need(subjects.layout).topics.items():
-        if not name.endswith(_ENDING) or len(topic.partitions) != 1:
+        if not name.endswith(_ENDING) or len(topic.partitions) > 2:
             continue
         if topic.id not in verdicts:
             try:

@@ -1,7 +1,8 @@
 """The compacted topic in which a program lists its stores, its internal topics and its instances.
 
 A key is ``store/NAME``, ``topic/NAME`` or ``instance/HOST:FOLDER``, and a value is a JSON object.
-Stores and topics of earlier versions stay listed, so that a reset finds them.
+Stores and topics of earlier versions stay listed, so that a reset finds them. All this is in the
+first partition; the second one is the program's `commit_log`.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from pabal.streams.live.clients import Clients
 
 # Small segments, because the active one is not compacted and every start reads it.
 TOPIC_CONFIG = {"cleanup.policy": "compact", "segment.bytes": 1 << 20}
+PARTITIONS = 2
 
 Entries = Mapping[str, dict[str, Any] | None]
 
@@ -31,7 +33,8 @@ class ProgramTopic:
         self._clients = clients
         self._entries: Entries = {}
         if self.name in existing:
-            with closing(Table[Entries](clients, self.name, {}, self._replay)) as table:
+            table = Table[Entries](clients, self.name, {}, self._replay, partition_count=1)
+            with closing(table):
                 self._entries = table.read(clients.timeout)
 
     @property

@@ -28,7 +28,7 @@ from pabal.http.server import HttpServer
 from pabal.streams.changes import StateChange, require_compatible
 from pabal.streams.drops import Drops
 from pabal.streams.failures import FailureHandler
-from pabal.streams.live import topic_limits
+from pabal.streams.live import commit_partition, topic_limits
 from pabal.streams.live.clients import Clients
 from pabal.streams.live.log_warnings import Watch
 from pabal.streams.live.metrics import metrics_text
@@ -131,6 +131,7 @@ class Running(Connected):
         clients = self._clients
         protection = http_settings(clients.settings)
         self._remote = Remote(protection)
+        has_failed_over = commit_partition.complete_fail_over(clients, self.id)
         preparation = Preparation(clients, self._plan)
         require_compatible(preparation.changes)
         self.changes: list[StateChange] = preparation.changes
@@ -144,6 +145,7 @@ class Running(Connected):
         routes = Routes()
         self._listen(stack, routes, protection)
         preparation.create()
+        commit_log = commit_partition.begin(clients, self._plan, has_failed_over=has_failed_over)
         security = stack.enter_context(
             contextlib.closing(ClientSecurity(clients.servers, clients.given))
         )
@@ -155,6 +157,7 @@ class Running(Connected):
             "tombstone_retentions": retentions,
             "record_limits": topic_limits.record_limits(clients, self._plan),
             "history": topic_limits.history(clients, self._plan),
+            "commit_log": commit_log,
             "stops_at_end": end.stops,
             "closes_windows": end.closes_windows,
             "url": self._address,

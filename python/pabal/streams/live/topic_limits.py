@@ -8,9 +8,12 @@ import re
 from collections.abc import Mapping
 from itertools import islice, pairwise
 
-from pabal import _core
+from pabal import _core, _requests
 from pabal._base.real_time import since_1970
+from pabal.admin import client_of
+from pabal.descriptions import TopicPartition
 from pabal.errors import TopicAuthorizationFailedError
+from pabal.internal_topics import creation
 from pabal.streams.live.clients import Clients
 
 _BATCH_OVERHEAD_BYTES = 128  # A batch's header, and the fields of one record.
@@ -54,9 +57,18 @@ def history(clients: Clients, plan: _core.Plan) -> str:
     """Return a name for the fail-overs of the topics that saved state comes from, if any."""
     names = sorted(one.name for one in plan.topics if one.is_table or one.kind == "changelog")
     epochs = {one: at for one in names if (at := _config(clients, one).get("pabal.link.epoch"))}
-    if not epochs:
+    # The logs also show them in a copy, and to a user who may not see the settings.
+    client = client_of(clients.admin)
+    partitions = [
+        TopicPartition(name, index)
+        for name in names
+        for index in range(len(creation.describe(clients, name).partitions))
+    ]
+    found = _requests.epochs.fail_overs(client, dict.fromkeys(partitions, 0)) if names else {}
+    leaps = {at: [one.epoch for one in own] for at, own in found.items() if own}
+    if not epochs and not leaps:
         return ""
-    return hashlib.sha256(repr((clients.cluster_id, epochs)).encode()).hexdigest()
+    return hashlib.sha256(repr((clients.cluster_id, epochs, leaps)).encode()).hexdigest()
 
 
 def warn_of_missed_deletions(

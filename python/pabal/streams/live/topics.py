@@ -86,7 +86,7 @@ class Preparation:
         check_hashes(clients, plan, counts)
         check_positions(clients, plan, counts)
 
-        needed = {self.program_topic.name: 1}
+        needed = {self.program_topic.name: program_topic.PARTITIONS}
         needed |= zip((topic.name for topic in topics), self.layout.partitions, strict=True)
         self.missing = {name: count for name, count in needed.items() if name not in existing}
 
