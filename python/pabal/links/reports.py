@@ -197,7 +197,7 @@ class FailOver(_Shown):
     aborted : tuple of AbortedTransaction
         The transactions that were open here.
     programs : tuple of str
-        The Streams programs whose state may not match their input any more.
+        The Streams programs that a fail-over concerns. Problems and notes say what differs.
     problems : tuple of str
         What was not copied at all, and the groups whose offsets here are not the source's.
     notes : tuple of str
@@ -225,7 +225,6 @@ class FailOver(_Shown):
                 f"from offset {one.first_offset} {verb}"
                 for one in self.aborted
             ),
-            *(f"the state of program {name} may not match its input" for name in self.programs),
             *(f"problem: {one}" for one in self.problems),
             *(f"note: {one}" for one in self.notes),
         ]

@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 
 from pabal.errors import PabalError
+from pabal.links.programs import check_programs, move_programs
 from pabal.links.queues import check_queues
+from pabal.links.services import check_services, name_sources
 from pabal.links.switch import Problem, Remark, Rollback, Switch
 
 __all__ = ["AFTER_CUT", "AFTER_RELEASE", "BEFORE_RELEASE", "CHECKS", "after_cut", "attempt", "run"]
@@ -13,13 +15,13 @@ __all__ = ["AFTER_CUT", "AFTER_RELEASE", "BEFORE_RELEASE", "CHECKS", "after_cut"
 Step = Callable[[Switch], Iterable[Remark]]
 
 # These change nothing. They run in a dry run, and right before the copies accept writes.
-CHECKS: tuple[Step, ...] = (check_queues,)
+CHECKS: tuple[Step, ...] = (check_queues, check_programs, check_services)
 
 # The copies have their final records, and still refuse writes.
 BEFORE_RELEASE: tuple[Step, ...] = ()
 
 # The topics accept writes.
-AFTER_RELEASE: tuple[Step, ...] = ()
+AFTER_RELEASE: tuple[Step, ...] = (move_programs, name_sources)
 
 # The topics are copies again. Each step yields notes.
 AFTER_CUT: tuple[Callable[[Rollback], Iterable[str]], ...] = ()

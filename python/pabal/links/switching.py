@@ -4,15 +4,14 @@ from __future__ import annotations
 
 import time
 from collections.abc import Collection, Iterable, Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 
-from pabal import _requests
 from pabal._base.real_time import attempts, monotonic
-from pabal.errors import PabalError
 from pabal.links import steps
 from pabal.links.broker_status import COPY_STATES, STATE, Survey, await_state, name_of, survey
 from pabal.links.lag import await_sync, fresh_survey, partition_lags, problems_of
+from pabal.links.programs import programs_of
 from pabal.links.reports import AbortedTransaction, FailOver, Lag
 from pabal.links.session import LinkError, Session, listed
 from pabal.links.switch import Note, Problem, Remark, Switch
@@ -51,31 +50,10 @@ def _report(switch: Switch, began: float, remarks: Iterable[Remark]) -> FailOver
         Lag.total(one.lag for one in partitions),
         partitions,
         aborted,
-        _programs(switch.here, topics),
+        programs_of(switch),
         tuple(problems),
         tuple(one.text for one in remarks if isinstance(one, Note)),
     )
-
-
-def _programs(session: Session, topics: Collection[str]) -> tuple[str, ...]:
-    """The Streams programs that own some of the topics, or else these topics."""
-    internal = [topic for topic in topics if topic.endswith(("-changelog", "-repartition"))]
-    groups: list[str] = []
-    with suppress(PabalError):
-        groups = (
-            [one.id for one in _requests.groups.list_all(session.admin.within(_LEADER_SECONDS))]
-            if internal
-            else []
-        )
-    owners = (
-        max(
-            (one for one in groups if topic.startswith(f"{one}-")),
-            key=len,
-            default=f"behind {topic}",
-        )
-        for topic in internal
-    )
-    return tuple(sorted(set(owners)))
 
 
 def preview(

@@ -1,0 +1,50 @@
+"""Says what a switch means for schema registries and for the sources of workers."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+
+from pabal.links.session import listed
+from pabal.links.switch import Note, Problem, Remark, Switch
+from pabal.links.truncation import Cut, read
+
+__all__ = ["check_services", "name_sources"]
+
+_SCHEMAS = "_schemas"
+_SOURCE_OFFSETS = re.compile(r"connect-(.+-)?offsets")
+
+
+def check_services(switch: Switch) -> Iterator[Remark]:
+    """Name the topics of registries and workers that the source has and the link leaves there."""
+    for topic in sorted(switch.source.admin.topic_ids() if switch.source else ()):
+        if topic in switch.found.topics:
+            continue
+        if topic == _SCHEMAS:
+            yield Problem(
+                f"topic {topic} is not copied, so a registry here would give the schema ids in the "
+                "records to other schemas"
+            )
+        elif _SOURCE_OFFSETS.fullmatch(topic):
+            yield Note(
+                f"topic {topic} is not copied, so sources that move here would start from the "
+                "beginning"
+            )
+
+
+def name_sources(switch: Switch) -> Iterator[Remark]:
+    """Name the sources whose offsets a fail-over may have cut elsewhere than their records."""
+    topics = [] if switch.is_planned else [*filter(_SOURCE_OFFSETS.fullmatch, switch.topics)]
+    names: set[str] = set()
+    for partition, entry in switch.found.of(topics):
+        for record in read(switch.here, partition, Cut(0, entry["end"] if entry else 0)):
+            with suppress(ValueError, LookupError, TypeError):  # Workers skip such keys, too.
+                names.add(str(json.loads(record.key)[0]))
+    # A worker keeps its own notes about a connector under NAME/SUBJECT.
+    if sources := sorted(name for name in names if "/" not in name):
+        yield Note(
+            "these sources go on from their copied offsets, and may repeat or lack the records of "
+            f"their last commits: {listed(sources, ', ')}"
+        )

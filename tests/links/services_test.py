@@ -1,0 +1,179 @@
+"""Registries, workers, sinks and consumers notice that a fail-over or the way back cut a log."""
+
+import json
+import sqlite3
+from contextlib import closing
+from dataclasses import dataclass
+
+import pytest
+
+from links.inspection import send
+from pabal.connect import ConnectorFailed, Source, SourceRecord, SqliteSink
+from pabal.internal_topics.clients import Clients
+from pabal.internal_topics.table import Table, latest_values
+from pabal.registry_client import RegistryClient, RegistryError
+
+
+def register(registry, name):
+    schema = {"type": "record", "name": name, "fields": []}
+    return RegistryClient(registry.url).register(name, schema).id
+
+
+def meaning(registry, schema_id):
+    try:
+        return json.loads(RegistryClient(registry.url).schema(schema_id).text)["name"]
+    except RegistryError:
+        return None
+
+
+@pytest.mark.parametrize("is_used_in_tokyo", [False, True])
+def test_no_schema_id_gets_a_second_meaning(seoul, tokyo, link, is_used_in_tokyo):
+    with seoul.registry() as old:
+        ids = {"kept": register(old, "kept")}
+        link.wait_until_in_sync()
+        link.fail_over()
+        ids["lost"] = register(old, "lost")
+        with tokyo.registry() as new:
+            if is_used_in_tokyo:
+                ids["moved"] = register(new, "moved")
+            back = link.reverse(discard=True)
+            back.wait_until_in_sync()
+            back.fail_over()
+            ids["lost_in_tokyo"] = register(new, "lost_in_tokyo")
+        ids["returned"] = register(old, "returned")
+        assert register(old, "next") == ids["returned"] + 1
+        assert {name: meaning(old, one) for name, one in ids.items()} == {
+            name: None if name.startswith("lost") else name for name in ids
+        }
+
+
+def test_a_lost_schema_can_be_imported_with_its_id(seoul, tokyo, link):
+    with seoul.registry() as old:
+        link.wait_until_in_sync()
+        link.fail_over()
+        lost = register(old, "lost")
+    with tokyo.registry() as new:
+        register(new, "other")
+        client = RegistryClient(new.url)
+        client.request("PUT", "/mode/lost", {"mode": "IMPORT"})
+        schema = json.dumps({"type": "record", "name": "lost", "fields": []})
+        client.request("POST", "/subjects/lost/versions", {"schema": schema, "id": lost})
+        assert meaning(new, lost) == "lost"
+
+
+@dataclass
+class Count(Source[int]):
+    def read(self, offset):
+        if not offset:
+            yield SourceRecord("numbers", "1", offset=1)
+
+
+def test_the_reports_name_registries_and_sources(seoul, tokyo):
+    with seoul.registry(), seoul.worker() as worker:
+        worker.create("counter", Count())
+        worker.wait_until_caught_up()
+    link = tokyo.link(seoul, topics="numbers")
+    link.wait_until_in_sync()
+    said = str(link.promote(dry_run=True))
+    assert "would give the schema ids in the records to other schemas" in said
+    assert "would start from the beginning" in said
+    link.alter(topics=".*")
+    link.wait_until_in_sync()
+    assert any(note.endswith("last commits: counter") for note in link.fail_over().notes)
+
+
+def test_the_table_of_a_worker_forgets_what_the_way_back_cuts(seoul, tokyo, link):
+    send(seoul, "1", key=b"kept")
+    link.wait_until_in_sync()
+    link.fail_over()
+    send(seoul, "2", key=b"lost")
+    send(tokyo, "3", key=b"new")
+    with (
+        closing(Clients(seoul.bootstrap_servers, {}, 60)) as clients,
+        closing(Table(clients, "orders", {}, latest_values)) as table,
+    ):
+        assert table.read(60) == {b"kept": b"1", b"lost": b"2"}
+        link.reverse(discard=True)
+        seoul.wait_until(lambda: table.follow() == {b"kept": b"1", b"new": b"3"})
+
+
+class Archive:
+    """A sink whose target outlasts the clusters."""
+
+    def __init__(self, path):
+        self._path = path
+
+    def start(self, worker):
+        worker.create("archive", SqliteSink(self._path), topics=["orders"])
+
+    def copy(self, cluster):
+        with cluster.worker() as worker:
+            self.start(worker)
+            worker.wait_until_caught_up()
+
+    def numbers(self):
+        with closing(sqlite3.connect(self._path)) as database:
+            return sorted(one for (one,) in database.execute("select n from orders"))
+
+
+@pytest.fixture
+def archive(tmp_path):
+    return Archive(tmp_path / "archive.db")
+
+
+def order(cluster, numbers):
+    send(cluster, *(json.dumps({"n": one}) for one in numbers))
+
+
+def lose_two_archived_orders(seoul, link, archive):
+    order(seoul, [0])
+    archive.copy(seoul)
+    link.wait_until_in_sync()
+    link.fail_over()
+    order(seoul, [1, 2])
+    archive.copy(seoul)
+
+
+@pytest.mark.parametrize("count", [0, 5])
+@pytest.mark.parametrize("is_back", [False, True])
+def test_a_sink_goes_on_from_the_fail_over(seoul, tokyo, link, archive, count, is_back):
+    lose_two_archived_orders(seoul, link, archive)
+    order(tokyo, range(3, 3 + count))
+    if is_back:
+        link.reverse(discard=True).promote()
+    home = seoul if is_back else tokyo
+    archive.copy(home)
+    order(home, [3 + count])
+    archive.copy(home)
+    assert archive.numbers() == [*range(4 + count)]
+
+
+def test_a_sink_without_its_group_stops(seoul, tokyo, archive):
+    lose_two_archived_orders(seoul, tokyo.link(seoul, topics="orders"), archive)
+    order(tokyo, range(3, 8))
+    with tokyo.worker() as worker:
+        archive.start(worker)
+        with pytest.raises(ConnectorFailed, match="orders-0, which has failed over at offset 1"):
+            worker.wait_until_caught_up()
+    assert archive.numbers() == [0, 1, 2]
+
+
+def test_a_running_sink_and_consumer_follow_the_way_back(seoul, tokyo, archive, caplog):
+    link = tokyo.link(seoul, topics="orders")
+    with seoul.worker() as worker, seoul.consumer("orders") as consumer:
+        archive.start(worker)
+        order(seoul, [0])
+        link.wait_until_in_sync()
+        link.fail_over()
+        order(seoul, [1, 2])
+        order(tokyo, range(3, 8))
+        worker.wait_until_caught_up()
+        assert len([*consumer.read()]) == 3
+        link.reverse(discard=True).wait_until_in_sync()
+        seen = []
+        seoul.wait_until(lambda: seen.extend(consumer.poll(0.01)) or len(seen) >= 5)
+        assert [json.loads(one.value)["n"] for one in seen] == [3, 4, 5, 6, 7]
+        assert (
+            "orders-0 was truncated to offset 1 after the consumer had read up to 3" in caplog.text
+        )
+        seoul.wait_until(lambda: archive.numbers() == [*range(8)])
