@@ -164,12 +164,15 @@ private:
         for (const auto& [name, queue] : there->queues) {
             if (queue.state.start == share::no_start_offset) continue;
             const auto found = here->queues.find(name);
-            const auto& own = found == here->queues.end() ? not_started : found->second.state;
-            if (ahead.empty() && is_ahead(own, queue.state)) ahead = text(name);
-            if (!adds_progress(own, queue.state, Offset(INT64_MAX))) continue;
+            const auto own =
+                normal_form(found == here->queues.end() ? not_started : found->second.state);
+            const auto theirs = normal_form(queue.state);
+            if (own.start == theirs.start && own.batches == theirs.batches) continue;
+            if (ahead.empty() && is_ahead(own, theirs)) ahead = text(name);
             const std::optional<Offset> end = end_of(*id, name);
-            if (end && adds_progress(own, queue.state, *end))
-                states[name] = unite(own, queue.state, *end);
+            if (!end) continue;
+            if (auto progress = progress_to_add(own, theirs, *end))
+                states[name] = std::move(*progress);
         }
         if (!there->why_only_starts.empty()) {
             add(*id, {Kind::note,

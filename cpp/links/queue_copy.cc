@@ -27,9 +27,24 @@ std::vector<StateBatch> batches_below(const StoredState& state, Offset end) {
     return batches;
 }
 
-// Returns the one form that all states with the same progress have.
-StoredState normal_form(const StoredState& state) {
-    return unite(state, {}, no_end);
+// Returns all of `here`, with the progress of `there` below `end`.
+StoredState unite(const StoredState& here, const StoredState& there, Offset end) {
+    StoredState united{here.state_epoch, no_leader_epoch,
+                       std::max(here.start, std::min(there.start, end))};
+    std::int64_t finished_count = 0;
+    for (const StateBatch& batch :
+         share::merge(batches_below(here, no_end), batches_below(there, end), united.start)) {
+        const bool is_finished = share::is_finished(batch.state);
+        if (is_finished && batch.first == united.start) {
+            united.start = batch.last + 1;
+            continue;
+        }
+        united.batches.push_back(batch);
+        if (is_finished) finished_count += batch.last - batch.first + 1;
+    }
+    united.finished_count =
+        static_cast<std::int32_t>(std::min<std::int64_t>(finished_count, INT32_MAX));
+    return united;
 }
 
 // Creates the group and these of its partitions.
@@ -57,33 +72,26 @@ io::Task<Status> set_start_offsets(ClusterReader* home,
 
 }  // namespace
 
-StoredState unite(const StoredState& here, const StoredState& there, Offset end) {
-    StoredState united{here.state_epoch, no_leader_epoch,
-                       std::max(here.start, std::min(there.start, end))};
-    std::int64_t finished_count = 0;
-    for (const StateBatch& batch :
-         share::merge(batches_below(here, no_end), batches_below(there, end), united.start)) {
-        const bool is_finished = share::is_finished(batch.state);
-        if (is_finished && batch.first == united.start) {
-            united.start = batch.last + 1;
-            continue;
-        }
-        united.batches.push_back(batch);
-        if (is_finished) finished_count += batch.last - batch.first + 1;
-    }
-    united.finished_count =
-        static_cast<std::int32_t>(std::min<std::int64_t>(finished_count, INT32_MAX));
-    return united;
+StoredState normal_form(const StoredState& state) {
+    return unite(state, {}, no_end);
 }
 
-bool is_ahead(const StoredState& one, const StoredState& other) {
-    const StoredState alone = normal_form(other);
-    const StoredState both = unite(other, one, no_end);
-    return both.start > alone.start || both.finished_count > alone.finished_count;
+bool is_ahead(const StoredState& here, const StoredState& there) {
+    const StoredState both = unite(here, there, no_end);
+    return both.start > there.start || both.finished_count > there.finished_count;
 }
 
-bool adds_progress(const StoredState& here, const StoredState& there, Offset end) {
-    return unite(here, there, end) != normal_form(here);
+std::optional<StoredState> progress_to_add(const StoredState& here, const StoredState& there,
+                                           Offset end) {
+    StoredState write = unite(here, there, end);
+    // A state can have many thousands of batches, of which few change.
+    std::erase_if(write.batches, [&here](const StateBatch& batch) {
+        const auto stored =
+            std::ranges::lower_bound(here.batches, batch.first, {}, &StateBatch::first);
+        return stored != here.batches.end() && *stored == batch;
+    });
+    if (write.start == here.start && write.batches.empty()) return std::nullopt;
+    return write;
 }
 
 // A reset and a write are two steps, between which the finished jobs are forgotten. So only a

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 
 #include "links/group_reader.h"
@@ -11,15 +12,15 @@ namespace pabal::links {
 
 using QueueStates = std::map<client::NamedPartition, share::StoredState>;
 
-// Returns the state that has the progress of both below `end`, and keeps the state epoch of `here`.
-share::StoredState unite(const share::StoredState& here, const share::StoredState& there,
-                         Offset end);
-// Returns whether `one` has finished a job that `other` has not.
-bool is_ahead(const share::StoredState& one, const share::StoredState& other);
-// Returns whether `there` adds anything below `end` to `here`.
-bool adds_progress(const share::StoredState& here, const share::StoredState& there, Offset end);
+// Returns the one form that all states with the same progress have. The next two functions need it.
+share::StoredState normal_form(const share::StoredState& state);
+// Returns whether `here` has finished a job that `there` has not.
+bool is_ahead(const share::StoredState& here, const share::StoredState& there);
+// Returns the write that adds the progress of `there` below `end` to `here`, if that changes it.
+std::optional<share::StoredState> progress_to_add(const share::StoredState& here,
+                                                  const share::StoredState& there, Offset end);
 
-// Stores states for a group without members. `known` are its partitions in this cluster so far.
+// Writes progress for a group without members. `known` are its partitions in this cluster so far.
 io::Task<Status> store_queue_states(ClusterReader* home, const SeenCluster* cluster,
                                     std::string group, const SeenQueues* known, QueueStates states);
 
