@@ -63,7 +63,8 @@ public:
     io::Task<Status> run() {
         const SeenCluster* source = copy_.source_cluster;
         there_ = co_await read_groups(copy_.source, source, copy_.pattern, &copy_.topics);
-        co_await read_queue_states(copy_.source, source, &copy_.topics, &there_);
+        Status* allowed = &copy_.memory->may_read_states;
+        co_await read_queue_states(copy_.source, source, &copy_.topics, &there_, allowed);
         std::erase_if(there_.groups, [this](const auto& entry) {
             const auto& [id, group] = entry;
             if (!group.outcome.ok()) note_unread(id, "the link cannot read it", group.outcome);
@@ -100,7 +101,8 @@ private:
         if (!cluster.ok()) co_return cluster.error();
         home_ = std::move(*cluster);
         here_ = co_await read_groups(copy_.home, &home_, copy_.pattern, &copy_.topics);
-        co_await read_queue_states(copy_.home, &home_, &copy_.topics, &here_);
+        Status allowed;
+        co_await read_queue_states(copy_.home, &home_, &copy_.topics, &here_, &allowed);
         std::set<NamedPartition> needed;
         for (const auto& [id, group] : there_.groups) {
             for (const auto& [name, offset] : group.offsets) needed.insert(name);
@@ -119,19 +121,19 @@ private:
         if (!serves(**channel, wire::ApiKey::consumer_group_heartbeat, 1)) co_return Status();
         std::vector<std::string> unknown;
         for (const auto& [id, group] : there_.groups) {
-            if (!copy_.source_settings->contains(id)) unknown.push_back(id);
+            if (!copy_.memory->settings.contains(id)) unknown.push_back(id);
         }
         auto read =
             co_await copy_.source->settings(std::move(unknown), metadata::ResourceType::group);
         if (!read.ok()) co_return read.error();
-        copy_.source_settings->merge(*read);
+        copy_.memory->settings.merge(*read);
         co_return Status();
     }
 
     io::Task<void> copy_settings(const std::string* id, const SeenGroup* there,
                                  const SeenGroup* here) {
-        const auto seen = copy_.source_settings->find(*id);
-        if (seen == copy_.source_settings->end()) co_return;
+        const auto seen = copy_.memory->settings.find(*id);
+        if (seen == copy_.memory->settings.end()) co_return;
         if (!seen->second.ok()) {
             // No setting applies to a group of the classic protocol.
             if (there->type != "classic")

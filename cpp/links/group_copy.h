@@ -14,6 +14,12 @@
 
 namespace pabal::links {
 
+// The answers of the source that rarely change, so that most rounds do not ask for them.
+struct GroupMemory {
+    std::map<std::string, Result<SeenSettings>> settings;
+    Status may_read_states;
+};
+
 struct GroupCopy {
     ClusterReader* source;
     const SeenCluster* source_cluster;
@@ -21,8 +27,7 @@ struct GroupCopy {
     const metadata::ConfigView* home_settings;
     const metadata::TopicPattern* pattern;
     std::set<std::string> topics;
-    // Of the source's groups, from earlier rounds. Those that are missing are read and added.
-    std::map<std::string, Result<SeenSettings>>* source_settings;
+    GroupMemory* memory;
 };
 
 // Adds what is to be said about single groups to `findings`. An error means that groups may have

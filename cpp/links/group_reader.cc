@@ -245,7 +245,8 @@ io::Task<SeenGroups> read_groups(ClusterReader* reader, const SeenCluster* clust
 }
 
 io::Task<void> read_queue_states(ClusterReader* reader, const SeenCluster* cluster,
-                                 const std::set<std::string>* topics, SeenGroups* seen) {
+                                 const std::set<std::string>* topics, SeenGroups* seen,
+                                 Status* allowed) {
     std::set<NamedPartition> names;
     for (const auto& [id, group] : seen->groups) {
         for (const auto& [name, queue] : group.queues) names.insert(name);
@@ -254,16 +255,16 @@ io::Task<void> read_queue_states(ClusterReader* reader, const SeenCluster* clust
     std::vector<NamedPartition> partitions(names.begin(), names.end());
     const Ends ends = co_await reader->ends(cluster, std::move(partitions));
 
-    Status given;
     std::map<BrokerId, GroupIds> refused;
     for (auto& entry : seen->groups) {
         if (entry.second.queues.empty()) continue;
-        // The right is the same for all groups, and the cluster logs each denial.
-        if (given.ok() || given.error().code != ErrorCode::cluster_authorization_failed) {
+        Status given = *allowed;
+        if (given.ok()) {
             std::string id = entry.first;
             given = co_await read_states_of(reader, cluster, std::move(id), &entry.second, &ends);
         }
         if (given.ok()) continue;
+        if (given.error().code == ErrorCode::cluster_authorization_failed) *allowed = given;
         entry.second.why_only_starts = given.error().message;
         entry.second.queues.clear();
         refused[entry.second.coordinator].push_back(entry.first);

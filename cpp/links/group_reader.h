@@ -54,8 +54,10 @@ io::Task<SeenGroups> read_groups(ClusterReader* reader, const SeenCluster* clust
                                  const metadata::TopicPattern* pattern,
                                  const std::set<std::string>* topics);
 
-// Adds the finished jobs and the delivery counts that follow the start offsets.
+// Adds the finished jobs and the delivery counts that follow the start offsets. `allowed` keeps a
+// refusal for lack of CLUSTER_ACTION, which is not provoked again: Kafka logs each as an error.
 io::Task<void> read_queue_states(ClusterReader* reader, const SeenCluster* cluster,
-                                 const std::set<std::string>* topics, SeenGroups* seen);
+                                 const std::set<std::string>* topics, SeenGroups* seen,
+                                 Status* allowed);
 
 }  // namespace pabal::links

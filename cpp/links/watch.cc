@@ -330,10 +330,10 @@ io::Task<Status> Watch::copy_offsets(const SeenCluster* source, bool thorough) {
             broker_->ports, std::vector<io::Address>{{own->host, own->port}},
             "pabal-link-" + name_ + "-offsets", broker_->credentials);
     }
-    if (thorough) group_settings_.clear();
+    if (thorough) group_memory_ = {};
     const metadata::ConfigView view(*broker_->config, *image);
-    GroupCopy copy{source_.get(),     source,          home_.get(), &view, &*pattern,
-                   std::move(topics), &group_settings_};
+    GroupCopy copy{source_.get(),     source,        home_.get(), &view, &*pattern,
+                   std::move(topics), &group_memory_};
     Findings findings;
     const Status copied = co_await copy_groups(std::move(copy), &findings);
     // What was said about the groups that this round has missed still holds.

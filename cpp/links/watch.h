@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 #include "io/condition.h"
+#include "links/group_copy.h"
 #include "links/topic_plan.h"
 #include "runtime/replicas/fetchers.h"
 
@@ -80,7 +81,7 @@ private:
         std::make_shared<runtime::ReplicationQuota>();
     std::shared_ptr<const runtime::LinkSource> published_;
     SettingsOfTopics source_settings_;
-    std::map<std::string, Result<SeenSettings>> group_settings_;
+    GroupMemory group_memory_;
     Sighting sighting_;
     bool woken_ = false;
     bool wants_thorough_ = true;
