@@ -148,6 +148,19 @@ def test_a_sink_goes_on_from_the_fail_over(seoul, tokyo, link, archive, count, i
     assert archive.numbers() == [*range(4 + count)]
 
 
+def test_a_sink_warns_if_it_may_repeat_records_after_two_moves(seoul, tokyo, link, archive, caplog):
+    order(seoul, [0])
+    archive.copy(seoul)
+    link.promote()
+    back = link.reverse()
+    order(tokyo, [1, 2])
+    back.wait_until_in_sync()
+    back.fail_over()
+    archive.copy(tokyo)
+    archive.copy(seoul)
+    assert "if the sink ran before the next move, at 4, it repeats records" in caplog.text
+
+
 def test_a_sink_without_its_group_stops(seoul, tokyo, archive):
     lose_two_archived_orders(seoul, tokyo.link(seoul, topics="orders"), archive)
     order(tokyo, range(3, 8))

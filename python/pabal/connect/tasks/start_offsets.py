@@ -166,7 +166,8 @@ class Starts:
         is_own = owner in (OFFSET_OF_TARGET, OFFSET_OF_GROUP)
         seen = int(word) if is_own and word else 0
         found = epochs.fail_overs(client_of(self._admin), {at: known})[at]
-        cut = next((one.offset for one in found if one.epoch >= seen + epochs.LEAP), None)
+        cuts = [one.offset for one in found if one.epoch >= seen + epochs.LEAP]
+        cut = min(cuts, default=None)
         standing = f"the target stands at offset {offset} of {name}"
         way_out = "set the sink's offsets, or use a new target"
         if cut is None and committed and not is_own:
@@ -182,9 +183,10 @@ class Starts:
             raise Blocked([at], f"{standing}, and cannot go back there; use a new target")
         self._call(self._sink.set_offsets({at: cut}))
         self._call(self._sink.offsets([at]))  # The sink compares with what it has read last.
-        self._task.warn(
-            f"{standing}; the sink goes on from there, and the target keeps the lost records"
-        )
+        warning = f"{standing}; the sink goes on from there, and the target keeps the lost records"
+        if len(cuts) > 1:  # The commits of a run between two moves may not have been copied.
+            warning += f"; if the sink ran before the next move, at {cuts[1]}, it repeats records"
+        self._task.warn(warning)
         return cut
 
     def _remembered_ids(self) -> Mapping[TopicPartition, str]:
