@@ -98,6 +98,20 @@ def test_gauges_are_replaced_and_increases_added(cluster, wire):
     assert gauge.endswith(',topic="a"} 2') and total.endswith("} 3.5")
 
 
+def test_attributes_may_be_numbers_and_booleans(cluster, wire):
+    values = {
+        b"node.id": b"\x18" + b"\xff" * 9 + b"\x01",
+        b"on": b"\x10\x01",
+        b"share": struct.pack("<Bd", 4 << 3 | 1, 0.5),
+    }
+    labels = [field(7, field(1, key), field(2, value)) for key, value in values.items()]
+    latency = message(b"latency", field(1, struct.pack("<Bd", 4 << 3 | 1, 3), *labels))
+    assert push(subscribed(wire), latency) == "none"
+    (line,) = shown(cluster)
+    assert line.endswith(',node_id="-1",on="true",share="0.5"} 3')
+    assert dropped(cluster) == 0
+
+
 def test_odd_names_and_values_leave_the_page_valid(cluster, wire):
     labels = [(b"1 a", b'"\n\xff'), (b"client.id", b"other"), (b"b.c", b"x"), (b"b-c", b"y")]
     odd = message(b"a\n{b}", point(float("-inf"), *labels), point(1, *labels))

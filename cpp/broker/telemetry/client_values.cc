@@ -32,11 +32,11 @@ std::string series_name(std::string_view metric) {
 
 // One invalid or repeated label would make Prometheus reject the whole page.
 std::string series_labels(const DataPoint& point) {
-    std::map<std::string, std::string_view> attributes;
+    std::map<std::string, std::string> attributes;
     for (const auto& [key, value] : point.attributes) {
         std::string name = plain_name(key);
         if (name.empty() || name.front() <= '9' || name.front() == '_') name.insert(0, "label_");
-        attributes[name] = value;
+        attributes[name] = std::visit([](auto one) { return fmt::format("{}", one); }, value);
     }
     std::string labels;
     for (const auto& [name, value] : attributes) {
@@ -48,7 +48,10 @@ std::string series_labels(const DataPoint& point) {
 
 std::size_t text_bytes(const DataPoint& point) {
     std::size_t bytes = point.metric.size();
-    for (const auto& [key, value] : point.attributes) bytes += key.size() + value.size();
+    for (const auto& [key, value] : point.attributes) {
+        const auto* text = std::get_if<std::string_view>(&value);
+        bytes += key.size() + (text ? text->size() : sizeof(std::int64_t));
+    }
     return bytes;
 }
 

@@ -70,12 +70,17 @@ private:
     std::int64_t count_ = 0;
 };
 
-// KeyValue: key 1, value 2. AnyValue: string_value 1.
+// KeyValue: key 1, value 2. AnyValue: string_value 1, bool_value 2, int_value 3, double_value 4.
 bool read_attribute(ByteView message, DataPoint* point) {
-    std::pair<std::string_view, std::string_view> attribute;
+    std::pair<std::string_view, AttributeValue> attribute;
     const auto read_value = [&](const ProtobufField& value) {
-        if (value.number != 1) point->kind = DataPoint::Kind::unsupported;
-        attribute.second = value.text();
+        switch (value.number) {
+            case 1: attribute.second = value.text(); break;
+            case 2: attribute.second = value.integer != 0; break;
+            case 3: attribute.second = static_cast<std::int64_t>(value.integer); break;
+            case 4: attribute.second = std::bit_cast<double>(value.integer); break;
+            default: point->kind = DataPoint::Kind::unsupported;
+        }
         return true;
     };
     const bool valid = each_field(message, [&](const ProtobufField& field) {
