@@ -100,8 +100,8 @@ std::unique_ptr<FetchPeer> leader_peer(const metadata::BrokerConfig* config, Par
     options.client_id = "broker-" + std::to_string(config->node_id().value()) + "-fetcher-" +
                         std::to_string(number);
     options.replica_id = config->node_id();
-    options.max_wait_milliseconds =
-        static_cast<std::int32_t>(config->integer("replica.fetch.wait.max.ms"));
+    options.wait = Duration::milliseconds(config->integer("replica.fetch.wait.max.ms"));
+    options.longest_wait = options.wait;
     options.connect_timeout = Duration::seconds(2);
     return std::make_unique<LeaderPeer>(std::move(options), config, partitions,
                                         std::move(credentials));
@@ -114,7 +114,8 @@ std::unique_ptr<FetchPeer> source_peer(const std::string& name, const LinkOfShar
     options.link = name;
     options.client_id = "pabal-link-" + name;
     // A consumer's next fetch does not end the one that waits, so a new partition waits this long.
-    options.max_wait_milliseconds = 100;
+    options.wait = Duration::milliseconds(100);
+    options.longest_wait = Duration::seconds(10);
     options.connect_timeout = Duration::seconds(5);
     return std::make_unique<SourcePeer>(std::move(options), link);
 }

@@ -27,7 +27,8 @@ public:
         std::string link;  // Empty within this cluster.
         std::string client_id;
         BrokerId replica_id = no_broker;  // This broker, unless it fetches as a consumer.
-        std::int32_t max_wait_milliseconds = 0;
+        Duration wait;                    // How long a fetch waits for records.
+        Duration longest_wait;  // The same at most, while the peer is slow to read its records.
         Duration connect_timeout;
     };
 

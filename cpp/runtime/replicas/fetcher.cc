@@ -54,7 +54,8 @@ Fetcher::Fetcher(io::Ports* ports, const metadata::BrokerConfig* config, Partiti
           static_cast<std::int32_t>(config->integer("replica.fetch.response.max.bytes"))),
       min_bytes_(static_cast<std::int32_t>(config->integer("replica.fetch.min.bytes"))),
       max_back_off_(Duration::milliseconds(config->integer("replica.fetch.backoff.ms"))),
-      answer_timeout_(Duration::milliseconds(config->integer("replica.socket.timeout.ms"))) {}
+      answer_timeout_(Duration::milliseconds(config->integer("replica.socket.timeout.ms"))),
+      wait_(peer_->options.wait) {}
 
 Fetcher::~Fetcher() {
     ASSERT(!running_ && !sending_, "a fetcher is stopped before it goes");
@@ -158,9 +159,7 @@ io::Task<void> Fetcher::run() {
         if (!session_lost_ && !sending_ && (in_flight_.empty() || may_send)) {
             // No partition can be fetched now.
             if (session_size_ == 0 && pending_.empty() && in_flight_.empty()) {
-                session_id_ = 0;
-                session_epoch_ = 0;
-                forgotten_.clear();
+                abandon_session();
                 co_await wait(Instant::never());
                 continue;
             }
@@ -250,13 +249,17 @@ io::Task<void> Fetcher::disconnect(std::string why) {
     forget_session();
 }
 
+void Fetcher::abandon_session() {
+    if (session_id_ != 0) abandoned_session_id_ = std::exchange(session_id_, 0);
+    session_epoch_ = 0;
+    forgotten_.clear();
+}
+
 // Without a session, the next fetch has to list every partition.
 void Fetcher::forget_session() {
-    session_id_ = 0;
-    session_epoch_ = 0;
+    abandon_session();
     session_size_ = 0;
     session_lost_ = !in_flight_.empty();
-    forgotten_.clear();
     out_of_range_.clear();
     for (auto& [id, followed] : followed_) {
         followed->in_session = false;
@@ -312,11 +315,11 @@ FollowerFetchRequest Fetcher::build() {
     request.replica_state.replica_id = self;
     if (broker) request.replica_state.replica_epoch = broker->epoch;
     // The first fetch of a session does not wait, so that the session is open soon.
-    request.max_wait_ms =
-        session_id_ == 0 && !sessionless_ ? 0 : peer_->options.max_wait_milliseconds;
+    const Duration wait = session_id_ == 0 && !sessionless_ ? Duration() : wait_;
+    request.max_wait_ms = static_cast<std::int32_t>(wait.to_milliseconds());
     request.min_bytes = min_bytes_;
     request.max_bytes = response_max_bytes_;
-    request.session_id = session_id_;
+    request.session_id = session_id_ != 0 ? session_id_ : abandoned_session_id_;
     request.session_epoch = session_epoch_;
     if (session_id_ != 0) session_epoch_ = session_epoch_ == INT32_MAX ? 1 : session_epoch_ + 1;
     ++request_count_;
@@ -391,6 +394,7 @@ void Fetcher::add(wire::FetchRequest* request, Followed* followed) {
         data.high_watermark = followed->partition->high_watermark();
     }
     followed->asked_in = request_count_;
+    may_be_behind_ = may_be_behind_ || followed->behind;
     if (!followed->in_session) {
         followed->in_session = true;
         ++session_size_;
@@ -414,13 +418,15 @@ io::Task<void> Fetcher::take(wire::FetchResponse response, InFlight request) {
         }
         co_return;
     }
-    if (session_id_ == 0 && response.session_id != 0) {
+    if (session_id_ == 0) {
+        abandoned_session_id_ = 0;
         session_id_ = response.session_id;
-        session_epoch_ = 1;
-    } else if (response.session_id == 0 && session_id_ == 0) {
-        // The leader has no room for a session: every fetch lists every partition.
-        sessionless_ = true;
+        // The leader has no room for a session, or a quota is spent. The next fetch asks again.
+        sessionless_ = session_id_ == 0;
+        session_epoch_ = sessionless_ ? 0 : 1;
     }
+    // Such a response is empty, whatever the leader has.
+    const bool is_throttled = response.throttle_time_ms > 0 && response.responses.empty();
 
     struct Flushing {
         std::shared_ptr<Partition> partition;
@@ -428,6 +434,7 @@ io::Task<void> Fetcher::take(wire::FetchResponse response, InFlight request) {
     };
     std::vector<Flushing> flushing;
     bool sync_checkpoints = false;
+    bool has_advanced = false;
     std::size_t since_turn_bytes = 0;
     for (auto& topic : response.responses) {
         // The source of a link may be older than Kafka 3.1, which fetches by name.
@@ -473,7 +480,9 @@ io::Task<void> Fetcher::take(wire::FetchResponse response, InFlight request) {
                     flushing.push_back(
                         {partition.shared_from_this(), partition.log()->log_end_offset()});
                 }
+                has_advanced = has_advanced || (has_records && followed->behind);
                 followed->behind = answer.high_watermark > partition.log()->log_end_offset();
+                may_be_behind_ = may_be_behind_ || followed->behind;
                 if (auto* quota = has_records && was_behind ? peer_->quota(partition) : nullptr)
                     quota->record(records->size(), ports_->clock.now());
                 if (over_quota(*followed)) {
@@ -501,7 +510,10 @@ io::Task<void> Fetcher::take(wire::FetchResponse response, InFlight request) {
         }
     }
     response = wire::FetchResponse();
-    note_unchanged(request.number);
+    if (!is_throttled) {
+        note_unchanged(request.number);
+        adapt_wait(has_advanced);
+    }
     // With flush.messages=1, the next fetch may only acknowledge what is durable.
     for (const auto& each : flushing) {
         const auto deadline = ports_->clock.now() + answer_timeout_;
@@ -538,6 +550,31 @@ void Fetcher::note_unchanged(std::uint64_t number) {
             peer_->unchanged(*followed->partition);
         return true;
     });
+}
+
+// Before version 3.8, Kafka cancels a read from tiered storage when the fetch's wait ends
+// (KAFKA-15776). So the wait grows while partitions are behind and none of them has advanced.
+void Fetcher::adapt_wait(bool has_advanced) {
+    const Duration least = peer_->options.wait;
+    const Duration most = std::min(peer_->options.longest_wait,
+                                   Duration::milliseconds(answer_timeout_.to_milliseconds() / 2));
+    if (!may_be_behind_ || most <= least || (has_advanced && wait_ == least)) return;
+    const auto is_behind = [](const auto& entry) {
+        return entry.second->behind && entry.second->in_session;
+    };
+    may_be_behind_ = std::ranges::any_of(followed_, is_behind);
+    if (!may_be_behind_) wait_ = least;
+    if (!may_be_behind_ || has_advanced) return;
+    if (wait_ < most) {
+        wait_ = doubled(wait_, most);
+        return;
+    }
+    for (const auto& entry : followed_) {
+        if (!is_behind(entry)) continue;
+        peer_->failed(*entry.second->partition,
+                      "the source has records, but sends none; if they are in tiered storage, "
+                      "raise its remote.fetch.max.wait.ms");
+    }
 }
 
 void Fetcher::carry_out(Followed* followed, const replication::FollowerStep& step) {

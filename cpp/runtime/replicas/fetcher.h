@@ -105,11 +105,13 @@ private:
     void add(wire::FetchRequest* request, Followed* followed);
     void carry_out(Followed* followed, const replication::FollowerStep& step);
     void note_unchanged(std::uint64_t number);
+    void adapt_wait(bool has_advanced);
     void enqueue(Followed* followed);
     void send_changes();
     void back_off_from(Followed* followed, std::string_view why);
     void pause(Followed* followed, Duration duration);
     bool over_quota(const Followed& followed) const;
+    void abandon_session();
     void forget_session();
     void arm_retry(Instant due);
     void retry_due();
@@ -125,6 +127,8 @@ private:
     std::int32_t min_bytes_;
     Duration max_back_off_;
     Duration answer_timeout_;
+    Duration wait_;               // Of the next fetch; see `adapt_wait`.
+    bool may_be_behind_ = false;  // False if no partition of the session is behind.
 
     std::map<TopicPartition, std::unique_ptr<Followed>> followed_;
     std::vector<TopicPartition> pending_;
@@ -145,7 +149,9 @@ private:
     std::int32_t session_id_ = 0;
     std::int32_t session_epoch_ = 0;
     std::size_t session_size_ = 0;
-    bool sessionless_ = false;   // The leader does not open sessions.
+    // A session that the leader may still have. The fetch that opens the next one closes it.
+    std::int32_t abandoned_session_id_ = 0;
+    bool sessionless_ = false;   // The leader did not open the last session that was asked for.
     bool session_lost_ = false;  // Responses to fetches in progress are ignored.
     std::optional<Instant> lost_since_;
     Duration connect_back_off_;
