@@ -353,8 +353,12 @@ void Partition::lead(const replication::Leadership& leadership) {
 
 void Partition::set_config(std::shared_ptr<const TopicConfig> config) {
     const auto earlier_consent = consent();
+    const bool was_paused = config_->link.state == metadata::LinkState::paused;
     config_ = std::move(config);
     if (!config_->link.is_copy()) copy_.reset();
+    // What the source agreed to before a pause may no longer hold.
+    if (copy_ && was_paused && config_->link.state == metadata::LinkState::copying)
+        copy_->failed("");
     if (copy_ && consent() != earlier_consent) copy_->reconsider();
     if (config_->link.is_copy()) awaits_reset_ = false;
     if (!log_) return;
