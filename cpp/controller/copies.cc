@@ -29,6 +29,11 @@ std::optional<std::int32_t> number_in(const ConfigMap& settings, std::string_vie
     return static_cast<std::int32_t>(*number);
 }
 
+bool matches(const std::string& expression, const std::string& topic) {
+    const auto pattern = metadata::TopicPattern::parse(expression);
+    return pattern.ok() && pattern->matches(topic);
+}
+
 // Without this check, the right to create a topic would open every topic that the link may read.
 Status check_link_covers(const std::string& name, const std::string& topic,
                          const ClusterImage& image) {
@@ -36,8 +41,9 @@ Status check_link_covers(const std::string& name, const std::string& topic,
     const auto link = links.find(name);
     if (link == links.end() || link->second.cluster_id.empty())
         return violation("there is no link '" + name + "' that could copy topic " + topic);
-    const auto pattern = metadata::TopicPattern::parse(link->second.topics);
-    if (!pattern.ok() || !pattern->matches(topic) || link->second.deleted.contains(topic))
+    const metadata::LinkSettings& settings = link->second;
+    const bool is_excluded = !image.topic(topic) && matches(settings.exclude, topic);
+    if (!matches(settings.topics, topic) || is_excluded || settings.deleted.contains(topic))
         return violation("link " + name + " does not copy topic " + topic);
     return {};
 }
@@ -82,6 +88,42 @@ void raise_epochs(const metadata::TopicImage& topic, LeaderEpoch epoch,
     }
 }
 
+// Returns a leader epoch that no partition has had.
+LeaderEpoch next_epoch(const metadata::TopicImage& topic) {
+    LeaderEpoch epoch(0);
+    for (const auto& partition : topic.partitions) epoch = std::max(epoch, partition.leader_epoch);
+    return epoch + 1;
+}
+
+// Notes which limits of retention an operator has set for a copy. A copy with one of them takes
+// neither from its source, whose size limit would otherwise undo a longer retention.ms.
+void note_own_retention(const metadata::ConfigResource& resource, const ConfigChanges& changes,
+                        const ConfigMap& current, std::vector<Record>& records) {
+    const TopicLink link = TopicLink::of(current);
+    // AlterConfigs also names the settings that it leaves as they are.
+    const bool names_only_limits = std::ranges::all_of(
+        changes, [](const auto& each) { return metadata::is_retention_setting(each.first); });
+    std::string own;
+    std::vector<std::string> others;
+    for (const std::string_view limit : metadata::retention_settings) {
+        const std::string key(limit);
+        bool is_own = link.own.find(key) != std::string::npos;
+        if (const auto change = changes.find(key); change != changes.end()) {
+            const bool is_same = current.contains(key) && change->second == current.at(key);
+            const bool is_chosen = link.is_copy() && (names_only_limits || !is_same);
+            is_own = change->second && (is_own || is_chosen);
+        }
+        if (is_own) own += (own.empty() ? "" : ",") + key;
+        if (!is_own) others.push_back(key);
+    }
+    if (own != link.own) {
+        const auto value = own.empty() ? std::nullopt : std::optional(own);
+        records.push_back(config_record(resource, link_setting::own, value));
+    }
+    if (own.empty() || !link.is_copy()) return;
+    for (const std::string& key : others) records.push_back(config_record(resource, key, "-1"));
+}
+
 Status follow_source(const metadata::TopicImage& topic, const ConfigMap& settings,
                      const ClusterImage& image, Prng& random, std::vector<Record>& records) {
     const LeaderEpoch epoch = first_leader_epoch(settings);
@@ -114,9 +156,14 @@ Status follow_topic(const metadata::ConfigResource& resource, const ConfigChange
         const auto found = current.find(key);
         if (found == current.end() ? !value : value == found->second) continue;
         if (key == link_setting::epoch) return violation(key + " cannot be changed");
-        if (before.is_copy() && !by_link && !metadata::is_local_setting(key))
+        const bool is_limit = metadata::is_retention_setting(key);
+        if (before.is_copy() && !by_link && !is_limit && !metadata::is_local_setting(key))
             return before.refusal(name);
+        // The link has planned this before it knew, and plans anew after an error that may pass.
+        if (by_link && is_limit && before.has_own_retention())
+            return Error{ErrorCode::request_timed_out, "the copy has its own retention by now"};
     }
+    if (!by_link) note_own_retention(resource, changes, current, records);
 
     const auto topic = image.topic(name);
     const auto remove = [&](const char* key) {
@@ -124,12 +171,14 @@ Status follow_topic(const metadata::ConfigResource& resource, const ConfigChange
     };
     if (after.state != LinkState::sealed) remove(link_setting::successor);
     if (by_link && after.is_copy()) return follow_source(*topic, settings, image, random, records);
-    if (after.is_copy() && !before.is_copy()) remove(link_setting::epoch);
+    if (after.is_copy() && !before.is_copy() && before.fail_over_epoch != no_leader_epoch) {
+        remove(link_setting::epoch);
+        // The leader may cut off what it wrote after the fail-over. A follower would not notice
+        // that while its last batch has the leader's epoch.
+        raise_epochs(*topic, next_epoch(*topic), records);
+    }
     if (before.is_copy() && !after.is_copy()) {
-        LeaderEpoch epoch(0);
-        for (const auto& partition : topic->partitions)
-            epoch = std::max(epoch, partition.leader_epoch);
-        ++epoch;
+        const LeaderEpoch epoch = next_epoch(*topic);
         records.push_back(
             config_record(resource, link_setting::epoch, std::to_string(epoch.value())));
         raise_epochs(*topic, epoch, records);

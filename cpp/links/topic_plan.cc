@@ -16,12 +16,42 @@ using metadata::TopicLink;
 using Kind = Finding::Kind;
 namespace setting = metadata::link_setting;
 
-// These decide what a log holds, so a copy takes them over even from the source's defaults.
+// These decide what a log accepts and how long it holds it, so a copy takes them over even from the
+// source's defaults.
 constexpr std::string_view content_settings[] = {
-    "cleanup.policy",        "compression.type",  "delete.retention.ms",
-    "max.compaction.lag.ms", "max.message.bytes", "message.timestamp.type",
-    "min.compaction.lag.ms", "retention.bytes",   "retention.ms",
+    "cleanup.policy",
+    "compression.type",
+    "delete.retention.ms",
+    "max.compaction.lag.ms",
+    "max.decompressed.message.bytes",
+    "max.message.bytes",
+    "message.timestamp.after.max.ms",
+    "message.timestamp.before.max.ms",
+    "message.timestamp.type",
+    "min.cleanable.dirty.ratio",
+    "min.compaction.lag.ms",
+    "retention.bytes",
+    "retention.ms",
+    "segment.ms",
 };
+
+// Kafka 3.6 has split message.timestamp.difference.max.ms in two (KIP-937). Until 4.0, it holds for
+// each of the two that is unlimited.
+SeenSettings in_current_names(SeenSettings seen) {
+    const auto old = seen.extract("message.timestamp.difference.max.ms");
+    if (!old) return seen;
+    const std::string unlimited = std::to_string(INT64_MAX);
+    for (const char* name : {"message.timestamp.after.max.ms", "message.timestamp.before.max.ms"}) {
+        SeenSetting& limit = seen.try_emplace(name, old.mapped()).first->second;
+        if (limit.value == unlimited && old.mapped().value != unlimited) limit = old.mapped();
+    }
+    return seen;
+}
+
+void add_note(const std::string& topic, const std::string& text, Findings* findings) {
+    std::string& all = findings->try_emplace(topic, Kind::note, "").first->second.text;
+    all += (all.empty() ? "" : "; ") + text;
+}
 
 LeaderEpoch highest_epoch(const SeenTopic& topic) {
     LeaderEpoch highest(0);
@@ -54,13 +84,17 @@ std::string why_not_original(const metadata::TopicImage& copy, const SeenCluster
            ", the copy has " + copy.id.value().text();
 }
 
+bool TopicPlanner::is_excluded(const std::string& topic) const {
+    return exclude_.ok() && exclude_->matches(topic);
+}
+
 std::vector<std::string> TopicPlanner::matching() const {
     const std::vector<std::string> copies = copies_of(name_, here_.image());
     std::set<std::string> names(copies.begin(), copies.end());
     const auto pattern = metadata::TopicPattern::parse(link_.topics);
     for (const auto& [name, topic] : source_.topics) {
         if (topic.internal || runtime::is_internal_topic(name)) continue;
-        if (pattern.ok() && pattern->matches(name)) names.insert(name);
+        if (pattern.ok() && pattern->matches(name) && !is_excluded(name)) names.insert(name);
     }
     return {names.begin(), names.end()};
 }
@@ -106,7 +140,9 @@ TopicPlan TopicPlanner::plan(const SettingsOfTopics& settings, WallTime now) con
             plan.findings[topic] = {Kind::note,
                                     "the source has only a copy of this cluster's topic"};
         } else if (here_.image().topic(topic)) {
-            adjust(topic, settings_of_copy(topic, *seen->second, &plan.findings), &plan);
+            ConfigMap of_copy = settings_of_copy(topic, *seen->second, &plan.findings);
+            note_differences(topic, *seen->second, &plan.findings);
+            adjust(topic, std::move(of_copy), &plan);
         } else {
             create(topic, settings_of_copy(topic, *seen->second, &plan.findings), now, &plan);
         }
@@ -122,7 +158,8 @@ std::string TopicPlanner::origin_of(const SeenSettings& seen) const {
 ConfigMap TopicPlanner::settings_of_copy(const std::string& topic, const SeenSettings& seen,
                                          Findings* findings) const {
     ConfigMap settings;
-    for (const auto& [name, each] : seen) {
+    std::string refused;
+    for (const auto& [name, each] : in_current_names(seen)) {
         if (metadata::is_local_setting(name)) continue;
         const bool decides_content = std::ranges::count(content_settings, name) > 0;
         if (!each.is_set && (!decides_content || here_.topic_value("", name) == each.value))
@@ -131,16 +168,29 @@ ConfigMap TopicPlanner::settings_of_copy(const std::string& topic, const SeenSet
         if (valid.ok()) {
             settings[name] = each.value;
         } else {
-            std::string& text = findings->try_emplace(topic, Kind::note, "").first->second.text;
-            text +=
-                (text.empty() ? "settings that are not copied: " : "; ") + valid.error().message;
+            refused += (refused.empty() ? "" : "; ") + valid.error().message;
         }
     }
+    if (!refused.empty()) add_note(topic, "settings that are not copied: " + refused, findings);
     const SeenTopic& there = source_.topics.at(topic);
     settings[setting::origin] = origin_of(seen);
     settings[setting::source_partitions] = std::to_string(there.partitions.size());
     settings[setting::source_epoch] = std::to_string(highest_epoch(there).value());
     return settings;
+}
+
+void TopicPlanner::note_differences(const std::string& topic, const SeenSettings& seen,
+                                    Findings* findings) const {
+    const auto note = [&](const std::string& text) { add_note(topic, text, findings); };
+    const auto tiered = seen.find("remote.storage.enable");
+    if (tiered != seen.end() && tiered->second.value == "true") {
+        note(
+            "the source keeps old records in tiered storage, but the copy keeps all on its disks: "
+            "remote.* and local.retention.* are not copied");
+    }
+    if (const TopicLink link = TopicLink::of(here_.image(), topic); link.has_own_retention())
+        note("the copy has its own " + link.own + ", and does not follow the source's deletions");
+    if (is_excluded(topic)) note("it is excluded, but its copy goes on until you delete it");
 }
 
 void TopicPlanner::create(const std::string& topic, ConfigMap settings, WallTime now,
@@ -179,7 +229,12 @@ void TopicPlanner::adjust(const std::string& topic, ConfigMap settings, TopicPla
     change.resource_type = static_cast<std::int8_t>(ResourceType::topic);
     change.resource_name = topic;
     const ConfigMap& current = here_.image().config(ResourceType::topic, topic);
+    const bool has_own_retention = TopicLink::of(current).has_own_retention();
+    const auto is_own = [&](const std::string& name) {
+        return has_own_retention && metadata::is_retention_setting(name);
+    };
     for (const auto& [name, value] : settings) {
+        if (is_own(name)) continue;
         const auto found = current.find(name);
         const bool is_same = found != current.end() && found->second == value;
         differs =
@@ -187,7 +242,7 @@ void TopicPlanner::adjust(const std::string& topic, ConfigMap settings, TopicPla
         change.configs.push_back({name, set, value});
     }
     for (const auto& [name, value] : current) {
-        if (metadata::is_local_setting(name) || settings.contains(name)) continue;
+        if (metadata::is_local_setting(name) || is_own(name) || settings.contains(name)) continue;
         differs = true;
         change.configs.push_back({name, remove, std::nullopt});
     }

@@ -10,6 +10,7 @@
 #include "links/finding.h"
 #include "metadata/broker_config.h"
 #include "metadata/links.h"
+#include "metadata/topic_pattern.h"
 #include "wire/create_topics.h"
 #include "wire/incremental_alter_configs.h"
 
@@ -34,19 +35,28 @@ public:
     TopicPlanner(const std::string& name, const metadata::LinkSettings& link,
                  const SeenCluster& source, const metadata::ConfigView& here,
                  const std::string& own_id)
-        : name_(name), link_(link), source_(source), here_(here), own_id_(own_id) {}
+        : name_(name),
+          link_(link),
+          source_(source),
+          here_(here),
+          own_id_(own_id),
+          exclude_(metadata::TopicPattern::parse(link.exclude)) {}
 
     // The source's topics that are copied or should be. `plan` needs their settings.
     std::vector<std::string> wanted() const;
     TopicPlan plan(const SettingsOfTopics& settings, WallTime now) const;
 
 private:
+    bool is_excluded(const std::string& topic) const;
     std::vector<std::string> matching() const;
     // Returns why a matching topic is left alone, or nothing if it is copied.
     std::optional<Finding> exception_for(const std::string& topic) const;
     std::string origin_of(const SeenSettings& seen) const;
     metadata::ConfigMap settings_of_copy(const std::string& topic, const SeenSettings& seen,
                                          Findings* findings) const;
+    // Notes how a copy differs from its source on purpose.
+    void note_differences(const std::string& topic, const SeenSettings& seen,
+                          Findings* findings) const;
     void create(const std::string& topic, metadata::ConfigMap settings, WallTime now,
                 TopicPlan* plan) const;
     void adjust(const std::string& topic, metadata::ConfigMap settings, TopicPlan* plan) const;
@@ -56,6 +66,7 @@ private:
     const SeenCluster& source_;
     const metadata::ConfigView& here_;
     const std::string& own_id_;  // Of this cluster.
+    Result<metadata::TopicPattern> exclude_;
 };
 
 }  // namespace pabal::links

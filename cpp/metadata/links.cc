@@ -11,6 +11,8 @@ namespace pabal::metadata {
 namespace {
 
 constexpr std::string_view link_prefix = "pabal.link.";
+// What the commands note about a link. The brokers only store it.
+constexpr std::string_view memo_prefix = "memo.";
 constexpr std::string_view state_names[] = {"", "copying", "paused", "sealed", "failed-over"};
 // The settings of a client that a broker does not have too.
 constexpr std::string_view client_settings[] = {
@@ -110,7 +112,7 @@ Status validate_of_link(std::string_view name, std::string_view value) {
                      std::string(name) + " is not pabal.link.NAME.SETTING, with a name of " +
                          "letters, digits, '-' and '_'"};
     }
-    if (key == "topics" || key == "groups") {
+    if (key == "topics" || key == "exclude" || key == "groups") {
         const auto pattern = TopicPattern::parse(std::string(value), std::string(name));
         return pattern.ok() ? Status() : Error{ErrorCode::invalid_config, pattern.error().message};
     }
@@ -119,7 +121,8 @@ Status validate_of_link(std::string_view name, std::string_view value) {
                                                    : wrong_value(name, value, "true or false");
     if (key == "bytes.per.second") return check_range(name, value, 1, INT64_MAX);
     if (key == "interval.ms") return check_range(name, value, 10, 3'600'000);
-    if (key == "cluster.id" || key.starts_with(deleted_prefix) || is_client_setting(key)) return {};
+    if (key == "cluster.id" || is_client_setting(key)) return {};
+    if (key.starts_with(deleted_prefix) || key.starts_with(memo_prefix)) return {};
     return Error{ErrorCode::invalid_config, "a link has no setting " + std::string(key)};
 }
 
@@ -148,6 +151,7 @@ TopicLink TopicLink::of(const ConfigMap& settings) {
     link.fail_over_epoch =
         LeaderEpoch(static_cast<std::int32_t>(count_in(value(link_setting::epoch)).value_or(-1)));
     link.since = WallTime{count_in(value(link_setting::since)).value_or(-1)};
+    link.own = value(link_setting::own);
     if (auto consents = consents_in(value(link_setting::consent)))
         link.consents = std::move(*consents);
     return link;
@@ -173,6 +177,8 @@ std::map<std::string, LinkSettings> links_in(const ClusterImage& image) {
             link.cluster_id = value;
         } else if (key == "topics") {
             link.topics = value;
+        } else if (key == "exclude") {
+            link.exclude = value;
         } else if (key == "groups") {
             link.groups = value;
         } else if (key == "paused") {
@@ -183,7 +189,7 @@ std::map<std::string, LinkSettings> links_in(const ClusterImage& image) {
             link.interval = Duration::milliseconds(count_in(value).value_or(1000));
         } else if (key.starts_with(deleted_prefix)) {
             link.deleted.emplace(key.substr(deleted_prefix.size()));
-        } else {
+        } else if (!key.starts_with(memo_prefix)) {
             link.client.emplace(key, value);
         }
     }
@@ -210,6 +216,10 @@ bool is_local_setting(std::string_view name) {
     return name == "min.insync.replicas" || name == "unclean.leader.election.enable" ||
            name.ends_with(".throttled.replicas") || name.starts_with("remote.") ||
            name.starts_with("local.retention.") || is_link_setting(name);
+}
+
+bool is_retention_setting(std::string_view name) {
+    return std::ranges::count(retention_settings, name) > 0;
 }
 
 }  // namespace pabal::metadata

@@ -1,5 +1,5 @@
 // The settings that describe links between clusters and the topics that they copy. A link has no
-// other state; docs/data-centres.md explains each setting.
+// other state; docs/reference/links.md explains each setting.
 #pragma once
 
 #include <cstdint>
@@ -23,6 +23,8 @@ inline constexpr const char* state = "pabal.link.state";
 inline constexpr const char* consent = "pabal.link.consent";
 inline constexpr const char* successor = "pabal.link.successor";  // The cluster that sealed it.
 inline constexpr const char* epoch = "pabal.link.epoch";          // Only the controller writes it.
+// The limits of retention that were set for the copy itself. Only the controller writes it.
+inline constexpr const char* own = "pabal.link.own";
 // What the link has seen at the source. The controller adjusts the topic to them.
 inline constexpr const char* source_id = "pabal.link.source.id";
 inline constexpr const char* source_partitions = "pabal.link.source.partitions";
@@ -30,6 +32,9 @@ inline constexpr const char* source_epoch = "pabal.link.source.epoch";
 inline constexpr const char* origin = "pabal.link.origin";  // The cluster that is written to.
 inline constexpr const char* since = "pabal.link.since";
 }  // namespace link_setting
+
+// The settings that an operator may give a copy in place of its source's.
+inline constexpr std::string_view retention_settings[] = {"retention.bytes", "retention.ms"};
 
 // How far the leader epoch of a copy is set ahead of its source's. Consumers need it to be at
 // least that of every batch, and the way back needs an old source to stay below it.
@@ -59,6 +64,7 @@ struct TopicLink {
 
     bool is_copy() const { return state == LinkState::copying || state == LinkState::paused; }
     bool refuses_writes() const { return is_copy() || state == LinkState::sealed; }
+    bool has_own_retention() const { return !own.empty(); }
     // POLICY_VIOLATION for a topic that refuses writes.
     Error refusal(std::string_view topic) const;
 
@@ -67,6 +73,7 @@ struct TopicLink {
     LeaderEpoch fail_over_epoch = no_leader_epoch;  // The first epoch of this cluster's own writes.
     WallTime since;                                 // When the link created the topic.
     std::map<PartitionIndex, Consent> consents;
+    std::string own;  // Some of `retention_settings`, separated by commas.
 };
 
 // The cluster-wide settings pabal.link.NAME.*.
@@ -76,6 +83,7 @@ struct LinkSettings {
     ConfigMap client;        // bootstrap.servers and Kafka's settings for TLS and SASL.
     std::string cluster_id;  // Of the source. Without it, the link only looks at the source.
     std::string topics;
+    std::string exclude;  // Topics that get no copy although they match `topics`.
     std::string groups;
     std::set<std::string> deleted;  // Copies that were deleted here and must not come back.
     bool paused = false;
@@ -100,6 +108,7 @@ Status validate_link_setting(ResourceType type, std::string_view name, std::stri
 // Returns whether a topic setting concerns this cluster's replicas or disks, so that a copy keeps
 // its own value.
 bool is_local_setting(std::string_view name);
+bool is_retention_setting(std::string_view name);
 // Returns a whole number that is not negative, or nothing.
 std::optional<std::int64_t> count_in(std::string_view text);
 

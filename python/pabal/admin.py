@@ -1226,6 +1226,7 @@ class Admin:
         source: Address,
         *,
         topics: str | Iterable[str] = ".*",
+        exclude: str | Iterable[str] = (),
         groups: str | Iterable[str] = (),
         source_config: Mapping[str, Any] | None = None,
         throttle: int | None = None,
@@ -1241,6 +1242,8 @@ class Admin:
             ``host:port`` of some brokers of the source, as this cluster's brokers reach them.
         topics, groups : str or list of str
             Regular expressions for whole names, also of topics and groups that are created later.
+        exclude : str or list of str
+            The same for topics that are not copied although they match ``topics``.
         source_config : mapping, optional
             A client's settings for TLS and the login at the source.
         throttle : int, optional
@@ -1262,8 +1265,10 @@ class Admin:
         from pabal.links.link import create_link
         from pabal.links.session import Site
 
-        site = Site.of_source(source, source_config)
-        return create_link(self._site(), site, name, topics, groups, throttle, self._limit(timeout))
+        site, limit = Site.of_source(source, source_config), self._limit(timeout)
+        return create_link(
+            self._site(), site, name, topics, groups, throttle, limit, exclude=exclude
+        )
 
     def links(self, *, timeout: Duration | None = None) -> dict[str, Link]:
         """Return the links by which this cluster copies from others, by name.

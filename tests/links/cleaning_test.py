@@ -13,6 +13,8 @@ from links.inspection import (
     clean,
     commit,
     committed,
+    configure,
+    delete_before,
     delete_for_good,
     records,
     saved,
@@ -30,16 +32,6 @@ FORGETFUL = {**COMPACTED, "delete.retention.ms": 0}
 def tokyo():
     with pabal.Cluster(config=QUICK_CLEANER) as cluster:
         yield cluster
-
-
-def configure(cluster, config):
-    with cluster.admin() as admin:
-        admin.alter_configs("topic", "orders", config)
-
-
-def delete_before(cluster, offset, partition=0):
-    with cluster.admin() as admin:
-        admin.delete_records({("orders", partition): offset})
 
 
 @contextmanager

@@ -48,6 +48,16 @@ def test_there_and_back(run, seoul, tokyo, tmp_path):
     assert run(seoul, "list --json") == "[]\n"
 
 
+def test_topics_can_be_excluded(run, seoul, tokyo):
+    seoul.create_topic("tmp-1")
+    run(tokyo, f"create seoul --source {seoul.bootstrap_servers} --exclude tmp-.*")
+    run(tokyo, "wait seoul")
+    assert list(tokyo.topics()) == ["orders"]
+    run(tokyo, "alter seoul --exclude=")
+    run(tokyo, "wait seoul")
+    assert list(tokyo.topics()) == ["orders", "tmp-1"]
+
+
 def test_mistakes_and_problems_end_with_an_error(run, seoul, tokyo, link):
     assert "did you mean" in run(tokyo, "describe sourc", 1)
     assert "not a regular expression" in run(tokyo, "alter source --topics (", 1)

@@ -67,6 +67,30 @@ def test_patterns_match_whole_names_and_never_internal_topics(seoul, tokyo):
     assert values(tokyo) == ["tea"]
 
 
+def test_excluded_topics_get_no_copy_and_do_not_count_as_lost(seoul, tokyo):
+    for name in ("tmp-1", "no-tmp-1"):
+        send(seoul, "tea", topic=name)
+    tokyo.create_topic("tmp-1")
+    link = tokyo.link(seoul, exclude=["tmp-.*", "later"])
+    link.wait_until_in_sync()
+    assert list(tokyo.topics()) == ["no-tmp-1", "orders", "tmp-1"]
+    assert (link.status().problems, link.status().notes) == ((), ())
+
+    link.alter(exclude=["tmp-.*", "orders"])
+    send(seoul, "tea")
+    send(seoul, "rice", topic="later")
+    link.wait_until_in_sync()
+    assert (values(tokyo), values(tokyo, "later")) == (["tea"], ["rice"])
+    assert link.status().notes == (
+        "topic orders: it is excluded, but its copy goes on until you delete it",
+    )
+
+    link.fail_over()
+    tokyo.create_topic("tmp-2")
+    link.reverse().wait_until_in_sync()
+    assert "tmp-2" not in seoul.topics()
+
+
 def test_a_copy_begins_where_the_source_does_and_follows_its_deletions(seoul, tokyo):
     send(seoul, *"abcd")
     with seoul.admin() as admin:
@@ -104,7 +128,7 @@ def test_only_the_link_changes_a_copy(tokyo, link):
             lambda: producer.send("orders", b"tea").result(),
             lambda: admin.delete_records({("orders", 0): 0}),
             lambda: admin.create_partitions("orders", 5),
-            lambda: admin.alter_configs("topic", "orders", {"retention.ms": 1}),
+            lambda: admin.alter_configs("topic", "orders", {"cleanup.policy": "compact"}),
             lambda: admin.alter_configs("topic", "orders", {"pabal.link.state": None}),
             link.delete,
         ):

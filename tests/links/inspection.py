@@ -89,6 +89,16 @@ def committed(cluster, group, topic="orders", partition=0):
         return admin.list_group_offsets(group).get((topic, partition))
 
 
+def configure(cluster, config):
+    with cluster.admin() as admin:
+        admin.alter_configs("topic", "orders", config)
+
+
+def delete_before(cluster, offset, partition=0):
+    with cluster.admin() as admin:
+        admin.delete_records({("orders", partition): offset})
+
+
 def setting(cluster, name, topic="orders"):
     with cluster.admin() as admin:
         return admin.describe_configs("topic", topic)[name].value

@@ -6,7 +6,7 @@ import pytest
 
 import pabal
 from links.inspection import send, values
-from pabal.errors import InvalidConfigError
+from pabal.errors import InvalidConfigError, PolicyViolationError
 from pabal.links import LinkError
 
 
@@ -31,6 +31,7 @@ def test_an_unreachable_source(tokyo):
     [
         ({"topics": "orders["}, r"topics: 'orders\[' is not a regular expression: missing \]"),
         ({"groups": ["a", "*"]}, r"for all, write '\.\*'"),
+        ({"exclude": "(?!tmp)"}, "exclude: .* is not a regular expression"),
         ({"topics": []}, "topics must have a pattern"),
         ({"name": "se.oul"}, "only letters, digits"),
         ({"throttle": 0}, "throttle"),
@@ -66,6 +67,18 @@ def test_a_name_that_clashes_later_stops_no_other_topic(seoul, tokyo, link):
     assert values(tokyo) == ["tea"]
     assert not link.status().lag.is_exact
     assert 'pabal_link_problems{link="source"} 1' in tokyo.broker(0).metrics()
+
+
+def test_a_user_cannot_create_the_copy_of_an_excluded_topic(seoul, tokyo):
+    secret = seoul.create_topic("secret")
+    tokyo.link(seoul, exclude="secret")
+    config = {
+        "pabal.link": "source",
+        "pabal.link.state": "copying",
+        "pabal.link.source.id": secret.id,
+    }
+    with pytest.raises(PolicyViolationError, match="does not copy topic secret"):
+        tokyo.create_topic("secret", config=config)
 
 
 def test_a_second_link_of_the_same_name(seoul, tokyo, link):

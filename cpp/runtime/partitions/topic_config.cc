@@ -99,7 +99,8 @@ TopicConfig make_topic_config(const metadata::ConfigView& view, std::string_view
     config.link = metadata::TopicLink::of(view.image(), topic);
     log.linked = !config.link.name.empty();
     // A copy follows the start of its source, whose settings it may not know yet.
-    if (config.link.is_copy()) log.retention_bytes = log.retention_milliseconds = -1;
+    if (config.link.is_copy() && !config.link.has_own_retention())
+        log.retention_bytes = log.retention_milliseconds = -1;
     return config;
 }
 

@@ -495,6 +495,7 @@ class Cluster:
         source: Cluster | str | Sequence[str],
         *,
         topics: str | Iterable[str] = ".*",
+        exclude: str | Iterable[str] = (),
         groups: str | Iterable[str] = (),
         name: str = "source",
         source_config: Mapping[str, Any] | None = None,
@@ -507,7 +508,7 @@ class Cluster:
         ----------
         source : Cluster, str or list of str
             A cluster of this process, or the addresses of any pabal or Apache Kafka.
-        topics, groups, name, source_config, throttle
+        topics, exclude, groups, name, source_config, throttle
             As in `pabal.Admin.create_link`.
 
         Examples
@@ -524,7 +525,8 @@ class Cluster:
 
         site = source_site(source._parts if isinstance(source, Cluster) else source, source_config)
         limit = seconds(timeout, "timeout")
-        return create_link(site_of(self._parts), site, name, topics, groups, throttle, limit)
+        home = site_of(self._parts)
+        return create_link(home, site, name, topics, groups, throttle, limit, exclude=exclude)
 
     def links(self, *, timeout: Duration = 30.0) -> dict[str, Link]:
         """The links by which this cluster copies from others, by name.

@@ -68,6 +68,8 @@ def add_options(parser: CommandParser) -> None:
     for option, default in (("--topics", "all"), ("--groups", "none")):
         text = f"regular expressions for whole names; at first: {default}"
         add("create alter", option, metavar="PATTERN", help=text, **many)
+    text = "topics that are not copied although they match; '' for none"
+    add("create alter", "--exclude", metavar="PATTERN", help=text, **many)
     text = "only these topics, by name"
     add(
         "wait pause resume promote fail-over reverse",
@@ -164,6 +166,7 @@ def _create(options: Namespace) -> int:
             options.name,
             options.source,
             topics=options.topics or ".*",
+            exclude=options.exclude or (),
             groups=options.groups or (),
             source_config=config,
             throttle=None if options.throttle is _UNSET else options.throttle,
@@ -188,12 +191,15 @@ def _wait(options: Namespace) -> int:
 
 def _alter(options: Namespace) -> int:
     throttle = None if options.throttle is _UNSET else options.throttle or 0
-    given = (options.topics, options.groups, throttle, options.source, options.source_config)
-    if all(one is None for one in given):
-        raise PabalError("give --topics, --groups, --throttle, --source or --source-config")
+    patterns = (options.topics, options.exclude, options.groups)
+    if all(one is None for one in (*patterns, throttle, options.source, options.source_config)):
+        raise PabalError(
+            "give --topics, --groups, --exclude, --throttle, --source or --source-config"
+        )
     with _named(options) as link:
         link.alter(
             topics=options.topics,
+            exclude=options.exclude,
             groups=options.groups,
             throttle=throttle,
             source=options.source,

@@ -67,13 +67,14 @@ class WayBack:
     def _never_copied(self) -> list[str]:
         """The old source's topics that the link would have copied, had it gone on."""
         here = set(self.home.admin.topic_ids().values())
-        pattern = self._settings.get("topics") or ""
+        pattern, exclude = (self._settings.get(key) or "" for key in ("topics", "exclude"))
         return [
             name
             for name, topic_id in (self.old.admin.topic_ids().items() if self.is_all else ())
             if topic_id not in here
             and f"deleted.{name}" not in self._settings
             and _core.matches_topic_pattern(pattern, name)
+            and not _core.matches_topic_pattern(exclude, name)
         ]
 
     def _is_original(self, topic: str) -> bool:
@@ -242,7 +243,7 @@ class WayBack:
             self.old.alter_link(link, dict.fromkeys(stale))
         self.old.alter_link(link, {"cluster.id": self.home.cluster_id, "paused": None})
         turn = {"pabal.link": link, STATE: "copying"}
-        self.old.alter_topics(dict.fromkeys(self._kept, turn), {})
+        self.old.alter_topics(dict.fromkeys(self._kept, turn), self._at_home.sizes)
         topics, settings = {*self._kept, *self._turned}, self.old.link(link)
         # An interrupted run may have deleted a topic to copy it anew.
         if deleted := [one for one in {*self.topics} - topics if f"deleted.{one}" in settings]:
@@ -279,6 +280,7 @@ class WayBack:
                 change_link(self.old, known, own, home)
                 return known
         name = name or f"{self.link[:240]}-back"
+        patterns["exclude"] = self._settings.get("exclude")
         stack.enter_context(new_link(self.old, name, {**home, **patterns}))
         return name
 

@@ -53,11 +53,15 @@ def create_link(
     groups: Patterns,
     throttle: int | None,
     timeout: float,
+    *,
+    exclude: Patterns = (),
 ) -> Link:
     """Create a link once the brokers have tried its source."""
     settings = {"topics": pattern_of(topics, "topics"), "groups": pattern_of(groups, "groups")}
     if not settings["topics"]:
         raise ValueError("topics must have a pattern; for all, write '.*'")
+    if excluded := pattern_of(exclude, "exclude"):
+        settings["exclude"] = excluded
     if throttle is not None:
         settings["bytes.per.second"] = str(whole(throttle, "throttle", 1))
     settings |= source_settings(source.link_settings())
@@ -134,16 +138,19 @@ class Link(Connected):
         self,
         *,
         topics: Patterns | None = None,
+        exclude: Patterns | None = None,
         groups: Patterns | None = None,
         throttle: int | None = None,
         source: Address | None = None,
         source_config: Mapping[str, Any] | None = None,
         timeout: Duration = _TIMEOUT,
     ) -> None:
-        """Change what is given. Copies go on even if they no longer match ``topics``.
+        """Change what is given. Copies go on even if the patterns no longer choose them.
 
         Parameters
         ----------
+        topics, exclude, groups : str or list of str, optional
+            Patterns that replace the earlier ones; an empty list matches nothing.
         throttle : int, optional
             Bytes per second for each broker; 0 for no limit.
         source, source_config : optional
@@ -151,7 +158,7 @@ class Link(Connected):
             settings. The brokers try them first.
         """
         changes: dict[str, str | None] = {}
-        for key, patterns in (("topics", topics), ("groups", groups)):
+        for key, patterns in (("topics", topics), ("exclude", exclude), ("groups", groups)):
             if patterns is not None:
                 changes[key] = pattern_of(patterns, key)
         if throttle is not None:

@@ -74,6 +74,13 @@ def end_stops(
         if refused:
             said = [f"{name_of(one)} has stopped: {why_stopped(stopped[one])}" for one in refused]
             raise LinkError(listed(said))
+        # A log cannot go on after a gap without giving up all that it has before it.
+        emptied = {
+            one.topic
+            for one in skips
+            if stopped[one].text("stop") == "gap" and stopped[one]["start"] < stopped[one]["end"]
+        }
+        _check_no_own_retention(session, again | damaged | emptied)
         if again := again | damaged:
             check_all_run(session)
             if session.link(link).get("paused") == "true":
@@ -84,6 +91,16 @@ def end_stops(
         consents = {one: cut for one, cut in (cuts | skips).items() if one.topic not in again}
         found = settle(session, topics, consents)
     return lost
+
+
+def _check_no_own_retention(session: Session, topics: Collection[str]) -> None:
+    """Refuse to empty a copy that may be the only place of its older records."""
+    for topic in sorted(topics):
+        if own := session.topic_settings(topic).get("pabal.link.own"):
+            raise LinkError(
+                f"topic {topic} can only go on without the records that the source has deleted, "
+                f"but it has its own {own}: save what you need, delete that setting, and try again"
+            )
 
 
 def _damaged(session: Session, found: Survey, cuts: Mapping[TopicPartition, Cut]) -> set[str]:
