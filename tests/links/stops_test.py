@@ -190,3 +190,26 @@ def test_a_source_that_is_restored_from_a_backup_is_noticed(tokyo, tmp_path):
         assert "also counts unfinished transactions" in lost.notes[0]
         link.wait_until_in_sync()
         assert values(tokyo) == ["a", "x", "y", "z"]
+
+
+@pytest.mark.parametrize("at_source", ["", "bcdef"], ids=["shorter", "longer"])
+def test_every_replica_gives_up_what_it_wrote_after_a_fail_over(seoul, at_source):
+    with pabal.Cluster(brokers=2, config={"default.replication.factor": 2}) as tokyo:
+        link = tokyo.link(seoul)
+        send(seoul, "a")
+        link.wait_until_in_sync()
+        link.fail_over()
+        send(tokyo, "x", "y")
+        send(seoul, *at_source)
+        with tokyo.admin() as admin:
+            admin.alter_configs("broker", "", {"pabal.link.source.paused": None})
+            for state in ("sealed", "copying"):
+                admin.alter_configs("topic", "orders", {"pabal.link.state": state})
+        with pytest.raises(LinkError, match="the source has other records or none from 1 on"):
+            link.wait_until_in_sync()
+        link.resume(truncate=True)
+        send(seoul, "z")
+        link.wait_until_in_sync()
+        assert values(tokyo) == ["a", *at_source, "z"]
+        for broker in tokyo.brokers:
+            tokyo.wait_until(lambda broker=broker: stored(broker) == stored(seoul.broker(0)))

@@ -322,6 +322,9 @@ private:
                 return outcome;
             }
         }
+        // kafka-go (version 10) and kafka-python 2.0 (version 4) take control records for data.
+        if (request_->version < 11)
+            return partition->read_without_resets(place, isolation_, limit_bytes, at_least_one);
         return partition->read(place, isolation_, limit_bytes, at_least_one, reader_);
     }
 

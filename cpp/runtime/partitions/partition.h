@@ -169,6 +169,11 @@ public:
     ReadOutcome read(const replication::ReadPlace& place, replication::Isolation isolation,
                      std::int32_t max_bytes, bool at_least_one,
                      replication::Reader reader = replication::Reader::consumer) const;
+    // The same without the control record of a fail-over, for a consumer that may not know control
+    // records and hand it to its application.
+    ReadOutcome read_without_resets(const replication::ReadPlace& place,
+                                    replication::Isolation isolation, std::int32_t max_bytes,
+                                    bool at_least_one) const;
     // The same for a follower, up to the log end offset. With `is_new`, the leader takes over from
     // `fetch` what the follower holds, unless their logs diverge. Returns no records while the
     // leaders' replication quota is exceeded.

@@ -59,7 +59,20 @@ WallTime Partition::last_written() const {
 
 replication::FollowerStep Partition::restrain(replication::FollowerStep step,
                                               LeaderEpoch source_epoch) {
-    return copy().restrain(step, bounds(), consent(), source_epoch >= log_->latest_epoch());
+    using Do = replication::FollowerStep::Do;
+    const bool is_current = source_epoch >= log_->latest_epoch();
+    const replication::LogBounds log = bounds();
+    // The source says "out of range" for a leader epoch above its own, such as that of a fail-over
+    // that is being undone. It has none of the batches of such epochs, wherever its log ends.
+    if (step.what == Do::ask_bounds && !is_current && log.end > log.start) {
+        const auto shared = log_->end_of_epoch(source_epoch);
+        const Offset end = std::max(shared ? shared->end_offset : log.start, log.start);
+        if (end < log.end) step = {end > log.start ? Do::truncate : Do::restart, end};
+    }
+    // A restart also removes the records before its offset, which only such a copy still keeps.
+    if (step.what == Do::restart && step.offset < log.end && config_->link.has_own_retention())
+        step.offset = std::min(step.offset, log.start);
+    return copy().restrain(step, log, consent(), is_current);
 }
 
 void Partition::source_listed(const Result<Offset>& end, LeaderEpoch epoch, Instant asked,
@@ -83,7 +96,9 @@ ReplicateOutcome Partition::append_copied(const Bytes& batches, replication::Lea
     const Offset source_end = answer.high_watermark;
     // What is committed here depends on this cluster's replicas alone.
     answer.high_watermark = high_watermark();
-    answer.log_start = std::min(answer.log_start, high_watermark());
+    answer.log_start = config_->link.has_own_retention()
+                           ? log_->log_start_offset()
+                           : std::min(answer.log_start, high_watermark());
     ReplicateOutcome outcome = replicate(batches, answer);
     if (!log_ || outcome.error != ErrorCode::none) return outcome;
     copy().agreed(source_epoch);
@@ -91,6 +106,42 @@ ReplicateOutcome Partition::append_copied(const Bytes& batches, replication::Lea
     outcome.awaits_flush = false;  // The next fetch acknowledges nothing.
     advance();
     return outcome;
+}
+
+// Without transactions, whose markers such a consumer gets from Kafka too, a reset is the first
+// batch of its leader epoch. So the read skips resets at its start, and ends with its epoch. An
+// empty batch in their place would not do: at the end of a log, it sends kafka-go back to offset 1.
+ReadOutcome Partition::read_without_resets(const replication::ReadPlace& place,
+                                           replication::Isolation isolation, std::int32_t max_bytes,
+                                           bool at_least_one) const {
+    if (!config_->log.linked) return read(place, isolation, max_bytes, at_least_one);
+    ReadOutcome nothing = read(place, isolation, 0, false);
+    if (nothing.error != ErrorCode::none || nothing.diverging) return nothing;
+    replication::Readable readable;
+    readable.bound = nothing.readable_end;
+    Offset from = place.offset;
+    while (from < readable.bound) {
+        const auto listed = log_->list_batches(
+            {.first = from, .last = readable.bound, .bound = readable.bound, .at_least_one = true});
+        if (!listed.ok()) {
+            readable.error = listed.error().code;
+            break;
+        }
+        if (listed->batches.empty()) {  // Compaction has removed the rest of a segment.
+            from = std::max(listed->end, from + 1);
+            continue;
+        }
+        const log::ListedBatch& first = listed->batches.front();
+        if (first.is_control && first.transaction == no_producer_id) {
+            from = first.last + 1;
+            continue;
+        }
+        const auto epoch = log_->epoch_of(first.last);
+        if (const auto end = epoch ? log_->end_of_epoch(*epoch) : std::nullopt)
+            readable.bound = std::min(readable.bound, end->end_offset);
+        break;
+    }
+    return read_up_to(readable, from, isolation, max_bytes, at_least_one);
 }
 
 bool Partition::lacks_reset() const {
