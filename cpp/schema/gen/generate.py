@@ -27,9 +27,10 @@ def all_outputs(schema):
     outputs = {}
     outputs.update(errors.outputs(schema / "errors.table"))
     outputs.update(configs.outputs(schema / "configs.table"))
-    apis, records = grammar.read_schema(schema)
+    apis, records = grammar.read_schema(schema, with_own_fields=True)
     outputs.update(cpp_messages.outputs(apis, records))
-    outputs.update(cpp_samples.outputs(apis, records))
+    # Other codecs read the samples, and know only Kafka's fields.
+    outputs.update(cpp_samples.outputs(*grammar.read_schema(schema)))
     outputs.update(api_table.outputs(apis))
     outputs.update(record_layouts.outputs(apis, records))
     return outputs

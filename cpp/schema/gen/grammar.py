@@ -37,6 +37,7 @@ STRONG = {
     "TransactionalId": "string",
 }
 OPEN_END = 1 << 15
+FIRST_OWN_TAG = 10_000  # Fields with such tags are pabal's own.
 
 
 @dataclass(frozen=True)
@@ -360,7 +361,12 @@ def read_records(path):
     return messages
 
 
-def read_schema(schema):
+def drop_own_fields(message):
+    for owner in [message, *message.structs]:
+        owner.fields = [one for one in owner.fields if (one.tag or 0) < FIRST_OWN_TAG]
+
+
+def read_schema(schema, with_own_fields=False):
     """Returns all APIs, sorted by key, and all other messages."""
     apis = sorted(
         (read_api(path) for path in (schema / "messages").glob("*.api")), key=lambda api: api.key
@@ -371,4 +377,8 @@ def read_schema(schema):
         *sorted((schema / "records").glob("*.rec")),
     ]:
         records += read_records(path)
+    if not with_own_fields:
+        sides = [side for api in apis for side in (api.request, api.response) if side]
+        for message in [*sides, *records]:
+            drop_own_fields(message)
     return apis, records
