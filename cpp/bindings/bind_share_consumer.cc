@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <tuple>
 #include <vector>
@@ -72,8 +73,14 @@ public:
             if (left <= between_signals || !goes_on().cast<bool>()) return py::list();
         }
     }
-    void decide(const client::Receipt& receipt, std::int8_t type) {
-        own_records().decide({receipt, static_cast<client::Acknowledgement>(type)});
+    void decide(const client::Receipt& receipt, std::int8_t type,
+                std::optional<std::int32_t> delay_ms) {
+        own_records().decide({receipt,
+                              static_cast<client::Acknowledgement>(type),
+                              {.delay_ms = delay_ms.value_or(-1)}});
+    }
+    void give_back(const client::Receipt& receipt) {
+        own_records().decide({receipt, client::Acknowledgement::release, {.is_unstarted = true}});
     }
     void renew() { own_records().request_renewal(); }
     std::uint64_t last_wish() { return own_records().last_wish(); }
@@ -120,12 +127,15 @@ private:
 }  // namespace
 
 void bind_share_consumer(py::module_& module) {
-    const py::class_<client::Receipt> receipt(module, "Receipt");
+    py::class_<client::Receipt>(module, "Receipt")
+        .def_readonly("was_abandoned", &client::Receipt::was_abandoned);
     py::class_<ShareConsumer>(module, "ShareConsumer")
         .def(py::init<const std::string&, const py::dict&>(), py::arg("bootstrap_servers"),
              py::arg("options"))
         .def("poll", &ShareConsumer::poll, py::arg("timeout"), py::arg("most"), py::arg("goes_on"))
-        .def("decide", &ShareConsumer::decide, py::arg("receipt"), py::arg("type"))
+        .def("decide", &ShareConsumer::decide, py::arg("receipt"), py::arg("type"),
+             py::arg("delay_ms") = py::none())
+        .def("give_back", &ShareConsumer::give_back, py::arg("receipt"))
         .def("renew", &ShareConsumer::renew)
         .def("last_wish", &ShareConsumer::last_wish)
         .def("await_settled", &ShareConsumer::await_settled, py::arg("wish"), py::arg("timeout"))

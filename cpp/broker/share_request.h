@@ -41,9 +41,12 @@ public:
             for (const auto& partition : topic.partitions) {
                 for (const auto& batch : partition.acknowledgement_batches) {
                     acknowledges = true;
+                    std::optional<Duration> delay;
+                    if (batch.delay_ms >= 0) delay = Duration::milliseconds(batch.delay_ms);
                     part({topic.topic_id, partition.partition_index})
-                        .acknowledgements.push_back(
-                            {batch.first_offset, batch.last_offset, batch.acknowledge_types});
+                        .acknowledgements.push_back({batch.first_offset, batch.last_offset,
+                                                     batch.acknowledge_types, delay,
+                                                     batch.is_unstarted});
                 }
             }
         }

@@ -24,6 +24,14 @@ namespace pabal::client {
 // The values are those of the protocol (KIP-932, KIP-1222).
 enum class Acknowledgement : std::int8_t { gap, accept, release, reject, renew };
 
+// What pabal's brokers let a member add to a release. Others ignore it.
+struct ReleaseTerms {
+    std::int32_t delay_ms = -1;  // Instead of the group's delay, unless negative.
+    bool is_unstarted = false;   // The delivery does not count as a try.
+
+    bool operator==(const ReleaseTerms&) const = default;
+};
+
 // Names one delivery of a record. A record that comes again has another serial number.
 struct Receipt {
     BrokerId broker;
@@ -31,6 +39,9 @@ struct Receipt {
     std::int64_t offset = 0;
     std::uint64_t serial = 0;
     std::shared_ptr<const std::string> topic;
+    // Whether the previous try may have ended without a decision. Nothing from a broker that
+    // ignores ReleaseTerms.
+    std::optional<bool> was_abandoned{};
 };
 
 struct AcquiredRecord {
@@ -42,6 +53,7 @@ struct AcquiredRecord {
 struct Decision {
     Receipt receipt;
     Acknowledgement type = Acknowledgement::accept;
+    ReleaseTerms terms{};
 };
 
 class PABAL_EXPORTED AcquiredRecords {

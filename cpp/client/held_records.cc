@@ -11,9 +11,12 @@ namespace {
 constexpr std::int64_t renewals_per_lock = 3;
 // The pause before an acknowledgement is repeated that the broker could not store.
 constexpr Duration storing_backoff = Duration::milliseconds(100);
+// How long an acceptance waits for a fetch that can carry it, which saves a request for each job.
+constexpr Duration acceptance_linger = Duration::milliseconds(1);
 
 void append_run(std::vector<HeldRecords::Run>* runs, const HeldRecords::Run& run) {
-    if (!runs->empty() && runs->back().type == run.type && runs->back().last + 1 == run.first) {
+    if (!runs->empty() && runs->back().type == run.type && runs->back().terms == run.terms &&
+        runs->back().last + 1 == run.first) {
         runs->back().last = run.last;
     } else {
         runs->push_back(run);
@@ -40,14 +43,15 @@ void HeldRecords::insert(Held held) {
     held_.emplace(key, std::move(held));
 }
 
-void HeldRecords::decide(const Decision& decision, std::uint64_t wish) {
+void HeldRecords::decide(const Decision& decision, Instant now, std::uint64_t wish) {
     const auto found = held_.find({decision.receipt.partition, decision.receipt.offset});
     if (found == held_.end() || found->second.receipt.serial != decision.receipt.serial) {
         records_.refused(decision, "its lock has expired, or has ended with a connection");
         return;
     }
     found->second.decision = decision.type;
-    found->second.due = Instant();
+    found->second.terms = decision.terms;
+    found->second.due = decision.type == Acknowledgement::accept ? now + acceptance_linger : now;
     found->second.wish = std::min(found->second.wish, wish);
 }
 
@@ -57,6 +61,25 @@ void HeldRecords::renew_all(Instant now, std::uint64_t wish) {
         if (!held.sent) held.due = std::min(held.due, now);
         held.wish = std::min(held.wish, wish);
     }
+}
+
+void HeldRecords::give_back_untaken() {
+    for (auto& [key, held] : held_) give_back_if_untaken(&held);
+}
+
+void HeldRecords::give_back_if_untaken(Held* held) {
+    if (held->decision || !records_.withdraw(held->receipt.serial)) return;
+    held->receipt.topic.reset();
+    held->decision = Acknowledgement::release;
+    held->terms.is_unstarted = true;
+    held->due = Instant();
+}
+
+void HeldRecords::forget(const TopicPartition& partition, std::int64_t offset) {
+    const auto found = held_.find({partition, offset});
+    if (found == held_.end() || found->second.decision) return;
+    records_.withdraw(found->second.receipt.serial);
+    held_.erase(found);
 }
 
 Instant HeldRecords::next_due() const {
@@ -77,25 +100,22 @@ std::uint64_t HeldRecords::first_wish() const {
 }
 
 HeldRecords::Runs HeldRecords::take_due(Instant now) {
+    const Instant soon = now + acceptance_linger;
     Runs runs;
     std::optional<TopicPartition> closed;  // Its only run has to go alone.
     for (auto& [key, held] : held_) {
-        if (held.due > now || key.first == closed) continue;
+        if (held.due > soon || key.first == closed) continue;
         if (held.goes_alone && runs.contains(key.first)) continue;
         // A record that no poller has taken for a part of its lock is better off with another
         // member.
-        const bool is_stale = renewal_after(held.acquired_at) <= now;
-        if (!held.decision && is_stale && records_.withdraw(held.receipt.serial)) {
-            held.receipt.topic.reset();
-            held.decision = Acknowledgement::release;
-        }
+        if (renewal_after(held.acquired_at) <= soon) give_back_if_untaken(&held);
         held.due = Instant::never();
         if (!held.decision && held.acquired_at + longest_hold_ <= now) {
             held.wish = no_wish;
             continue;
         }
         held.sent = held.decision.value_or(Acknowledgement::renew);
-        append_run(&runs[key.first], {key.second, held.last, *held.sent});
+        append_run(&runs[key.first], {key.second, held.last, *held.sent, held.terms});
         if (held.goes_alone) closed = key.first;
     }
     return runs;

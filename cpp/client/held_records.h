@@ -24,6 +24,7 @@ public:
         std::int64_t first = 0;
         std::int64_t last = 0;
         Acknowledgement type = Acknowledgement::gap;
+        ReleaseTerms terms{};
     };
     using Runs = std::map<TopicPartition, std::vector<Run>>;
 
@@ -39,8 +40,12 @@ public:
     // Adds offsets that no poller gets, with the acknowledgement for them.
     void add(const TopicPartition& partition, const Run& run, Instant now);
     // `wish` is the number under which a caller can wait for the broker's answer.
-    void decide(const Decision& decision, std::uint64_t wish);
+    void decide(const Decision& decision, Instant now, std::uint64_t wish);
     void renew_all(Instant now, std::uint64_t wish);
+    // Releases the records that no poller has taken, without a try.
+    void give_back_untaken();
+    // Forgets an undecided record, because another broker has delivered it again.
+    void forget(const TopicPartition& partition, std::int64_t offset);
 
     bool empty() const { return held_.empty(); }
     // Returns when the next acknowledgement or renewal has to be sent.
@@ -49,8 +54,8 @@ public:
     bool has_decisions() const;
     // Returns the first wish without an answer, or `no_wish`.
     std::uint64_t first_wish() const;
-    // Returns what is due, in ascending order. Each partition has to be `answered` before the next
-    // call.
+    // Returns what is due, or is about to be, in ascending order. Each partition has to be
+    // `answered` before the next call.
     Runs take_due(Instant now);
     // `status` says whether the broker has applied the runs of this partition.
     void answered(const TopicPartition& partition, const Status& status, Instant now);
@@ -70,10 +75,12 @@ private:
         // A broker applies the acknowledgements of a partition together or not at all. Those of a
         // refused request are therefore repeated one by one.
         bool goes_alone = false;
+        ReleaseTerms terms{};
     };
     using Key = std::pair<TopicPartition, std::int64_t>;
 
     void insert(Held held);
+    void give_back_if_untaken(Held* held);
     Instant renewal_after(Instant locked_at) const;
     // Returns true if the record is no longer held.
     bool take_answer(Held* held, const Status& status, bool was_alone, Instant now);

@@ -50,7 +50,8 @@ ShareConsumer::ShareConsumer(const io::Ports* ports, Prng random, Options option
                .max_bytes = options_.max_bytes,
                .longest_hold = options_.longest_hold,
                .ended = [this] { pump_soon(); },
-               .partition_failed = std::bind_front(&ShareConsumer::partition_failed, this)},
+               .partition_failed = std::bind_front(&ShareConsumer::partition_failed, this),
+               .delivered = std::bind_front(&ShareConsumer::delivered, this)},
       timer_(&clock_, [this] { pump(); }) {}
 
 ShareConsumer::~ShareConsumer() = default;
@@ -79,7 +80,7 @@ void ShareConsumer::pump() {
     const Instant now = clock_.now();
     const AcquiredRecords::Wishes wishes = records_->take_wishes();
     for (const Decision& decision : wishes.decisions) {
-        session(decision.receipt.broker).held().decide(decision, wishes.first);
+        session(decision.receipt.broker).held().decide(decision, now, wishes.first);
     }
     const bool is_polling = wishes.record_count > 0 && now < wishes.deadline && !is_stopping_;
     if ((wishes.was_polled || is_polling) && !is_stopping_) {
@@ -98,6 +99,7 @@ void ShareConsumer::pump() {
     std::uint64_t first_wish = HeldRecords::no_wish;
     is_quiet_ = true;
     for (auto& [broker, session] : sessions_) {
+        if (is_stopping_) session.held().give_back_untaken();
         if (!session.is_busy()) session.acknowledge();
         const HeldRecords& held = session.held();
         const Instant due = held.next_due();
@@ -204,6 +206,13 @@ Instant ShareConsumer::poll_deadline() {
     const bool holds_records =
         std::ranges::any_of(sessions_, [](auto& entry) { return !entry.second.held().empty(); });
     return holds_records ? Instant::never() : polled_at_ + options_.max_poll_interval;
+}
+
+// After a change of the leader, the new lock replaces the old one.
+void ShareConsumer::delivered(const Receipt& receipt) {
+    for (auto& [broker, session] : sessions_) {
+        if (broker != receipt.broker) session.held().forget(receipt.partition, receipt.offset);
+    }
 }
 
 void ShareConsumer::partition_failed(const TopicPartition& partition, const Error& error) {

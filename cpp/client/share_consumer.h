@@ -1,7 +1,7 @@
 // A consumer in a share group (KIP-932). It fetches nothing ahead: all its sessions together ask
 // for no more records than the pollers wait for, because a record that waits here is kept from the
-// other members, and giving it back uses up one of its tries. Lives on one shard. The owner awaits
-// `stop` before it destroys the consumer.
+// other members, and on Kafka giving it back uses up one of its tries. Lives on one shard. The
+// owner awaits `stop` before it destroys the consumer.
 #pragma once
 
 #include <cstdint>
@@ -60,6 +60,7 @@ private:
     std::size_t asked_count();
     void start_fetches(const Leaders& leaders, std::size_t wanted_count, Duration time_left);
     Instant poll_deadline();
+    void delivered(const Receipt& receipt);
     void partition_failed(const TopicPartition& partition, const Error& error);
     void metadata_refreshed(const Status& status);
     void pump_soon() { timer_.wake_at(clock_.now()); }

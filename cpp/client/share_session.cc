@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "client/interruption.h"
 #include "client/record_cursor.h"
 #include "client/refusal.h"
@@ -29,8 +31,11 @@ void add_share_partition(std::vector<Topic>* topics, const TopicPartition& parti
     auto& entry = topic_entry(topics, partition.topic).partitions.emplace_back();
     entry.partition_index = partition.partition;
     for (const HeldRecords::Run& run : runs) {
-        entry.acknowledgement_batches.push_back(
-            {Offset(run.first), Offset(run.last), {static_cast<std::int8_t>(run.type)}});
+        entry.acknowledgement_batches.push_back({Offset(run.first),
+                                                 Offset(run.last),
+                                                 {static_cast<std::int8_t>(run.type)},
+                                                 run.terms.delay_ms,
+                                                 run.terms.is_unstarted});
     }
 }
 
@@ -90,7 +95,9 @@ void ShareSession::fetch(Partitions partitions, std::size_t count, Duration wait
 }
 
 void ShareSession::acknowledge() {
-    HeldRecords::Runs runs = held_.take_due(context_.clock->now());
+    const Instant now = context_.clock->now();
+    if (held_.next_due() > now) return;
+    HeldRecords::Runs runs = held_.take_due(now);
     if (!runs.empty()) context_.tasks->start(run(send_acknowledgements(std::move(runs), epoch_)));
 }
 
@@ -150,6 +157,7 @@ wire::ShareFetchRequest ShareSession::fetch_request(const Partitions& partitions
     request.max_records = static_cast<std::int32_t>(std::min<std::size_t>(asked_count_, INT32_MAX));
     request.batch_size = request.max_records;
     request.share_acquire_mode = record_limit_mode;
+    request.is_extended = true;
     for (const TopicPartition& partition : partitions) {
         if (const auto found = runs.find(partition); found != runs.end()) {
             add_share_partition(&request.topics, partition, found->second);
@@ -213,12 +221,19 @@ io::Task<Status> ShareSession::send_fetch(Partitions partitions, Duration wait,
     may_interrupt_ = false;
     expected_at_ = context_.clock->now();
     is_dry_ = true;
+    if (response.ok() && epoch_ == 0) is_extended_ = response->is_extended;
     const auto take = [&](const TopicPartition& partition, const NamedPartition& name, auto& data) {
         if (runs.erase(partition) > 0) {
             held_.answered(
                 partition,
                 status_of(name, data.acknowledge_error_code, data.acknowledge_error_message),
                 context_.clock->now());
+        }
+        if (data.deleted_count > 0) {
+            context_.records->warn(fmt::format(
+                "unfinished jobs of group {} were deleted from {}: {}; raise the topic's "
+                "retention, or work the jobs off sooner",
+                context_.group_id, text(name), data.deleted_count));
         }
         const Status fetched = status_of(name, data.error_code, data.error_message);
         if (fetched.ok()) return take_records(partition, name, data);
@@ -262,7 +277,7 @@ Status ShareSession::status_of(const NamedPartition& name, ErrorCode code,
         .value_or(context_.brokers->answered(broker_, text(name), code, message.value_or("")));
 }
 
-// A response has whole batches, of which only the acquired offsets are this member's. Acquired
+// A response may have whole batches, of which only the acquired offsets are this member's. Acquired
 // offsets without a record belong to control batches, or were compacted.
 void ShareSession::take_records(const TopicPartition& partition, const NamedPartition& name,
                                 wire::ShareFetchResponse::PartitionData& data) {
@@ -295,6 +310,8 @@ void ShareSession::take_records(const TopicPartition& partition, const NamedPart
             const std::int64_t offset = found->first;
             give_back(std::exchange(next, offset + 1), offset, Acknowledgement::gap);
             Receipt receipt{broker_, partition, offset, ++context_.last_serial, source.topic};
+            if (is_extended_) receipt.was_abandoned = range.was_abandoned;
+            context_.delivered(receipt);
             held_.add(receipt, now);
             records.push_back({std::move(receipt), std::move(found->second), range.delivery_count});
         }

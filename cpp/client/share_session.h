@@ -37,6 +37,8 @@ public:
         std::function<void()> ended;
         // Called when a partition cannot be fetched, unless the response has named its new leader.
         std::function<void(const TopicPartition&, const Error&)> partition_failed;
+        // Called for each record that a broker delivers, before it is held.
+        std::function<void(const Receipt&)> delivered;
         std::uint64_t last_serial = 0;
         Instant acquired_at;  // When the last record arrived, or the first poll began.
     };
@@ -89,6 +91,7 @@ private:
     std::shared_ptr<Channel> channel_;
     std::int32_t epoch_ = 0;  // Of the next request; 0 without a session.
     Partitions partitions_;
+    bool is_extended_ = false;  // The broker knows the fields that pabal adds to Kafka's.
     bool is_busy_ = false;
     bool may_interrupt_ = false;
     bool is_dry_ = false;

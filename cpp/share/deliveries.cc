@@ -1,6 +1,7 @@
 #include "share/deliveries.h"
 
 #include <algorithm>
+#include <iterator>
 #include <string>
 #include <tuple>
 
@@ -17,15 +18,22 @@ std::int32_t saturated(std::int64_t count) {
     return static_cast<std::int32_t>(std::min<std::int64_t>(count, INT32_MAX));
 }
 
-// Appends `batch`, or extends the last one by it.
-void append(std::vector<StateBatch>* batches, StateBatch batch) {
-    StateBatch* last = batches->empty() ? nullptr : &batches->back();
-    if (last && last->last + 1 == batch.first && last->state == batch.state &&
-        last->delivery_count == batch.delivery_count) {
-        last->last = batch.last;
+// Appends `next`, or extends the last entry by it.
+void append(std::vector<Acquired>* all, Acquired next) {
+    Acquired* last = all->empty() ? nullptr : &all->back();
+    if (last && last->offsets.last + 1 == next.offsets.first &&
+        last->delivery_count == next.delivery_count && last->was_abandoned == next.was_abandoned) {
+        last->offsets.last = next.offsets.last;
     } else {
-        batches->push_back(batch);
+        all->push_back(next);
     }
+}
+
+// Returns when a stored delay ends. No delay is longer than a request or setting can ask for.
+Instant end_of_delay(WallTime retry_at, Now now) {
+    if (retry_at <= now.wall) return Instant::never();
+    const std::int64_t left = retry_at.milliseconds - now.wall.milliseconds;
+    return now.instant + Duration::milliseconds(saturated(left));
 }
 
 }  // namespace
@@ -36,7 +44,7 @@ Status check_acknowledgements(std::span<const Acknowledgement> acknowledgements,
     };
     const auto highest = static_cast<std::int8_t>(may_renew ? Verdict::renew : Verdict::reject);
     Offset previous(-1);
-    for (const auto& [first, last, verdicts] : acknowledgements) {
+    for (const auto& [first, last, verdicts, delay, is_unstarted] : acknowledgements) {
         if (first <= previous || last < first)
             return invalid("The acknowledged offsets must ascend.");
         if (verdicts.size() != 1 && std::ssize(verdicts) - 1 != last - first)
@@ -50,86 +58,105 @@ Status check_acknowledgements(std::span<const Acknowledgement> acknowledgements,
     return Status();
 }
 
-Deliveries::Deliveries(const StoredState& stored, const Rules* rules, Tally* tally)
-    : rules_(rules), tally_(tally), start_(stored.start) {
-    for (const StateBatch& batch : merge(stored.batches, {}, start_)) {
+Deliveries::Deliveries(const StoredState& stored, const Rules* rules, Tally* tally, Now now)
+    : rules_(rules), tally_(tally), end_(stored.start) {
+    for (const StateBatch& batch : merge(stored.batches, {}, stored.start)) {
         extend_to(batch.first);
-        Run& run = runs_.emplace_back();
-        run.offsets = {batch.first, batch.last};
-        run.delivery_count = batch.delivery_count;
+        end_ = batch.last + 1;
+        if (is_finished(batch.state) && !SABOTAGED("accept-is-forgotten-at-load")) continue;
+        Run run{.offsets = {batch.first, batch.last}, .delivery_count = batch.delivery_count};
         run.cohort_size = saturated(run.offsets.size());
-        run.was_rejected = batch.delivery_count < rules_->delivery_limit;
-        if (is_finished(batch.state) || batch.state == DeliveryState::archiving)
+        if (batch.state == DeliveryState::archiving) {
             run.state = batch.state;
-        if (SABOTAGED("accept-is-forgotten-at-load")) run.state = DeliveryState::available;
+            run.was_rejected = batch.delivery_count < rules_->delivery_limit;
+        } else {
+            run.was_abandoned = batch.delivery_count > 0 && batch.retry_at == WallTime();
+            run.due = end_of_delay(batch.retry_at, now);
+        }
+        insert(run);
     }
-    tidy();
 }
 
 // --- runs
 
-std::size_t Deliveries::index_of(Offset offset) const {
-    const auto is_before = [offset](const Run& run) { return run.offsets.last < offset; };
-    return static_cast<std::size_t>(std::ranges::partition_point(runs_, is_before) - runs_.begin());
+std::set<Offset>* Deliveries::index_for(const Run& run) {
+    if (run.state == DeliveryState::acquired) return &held_;
+    if (run.state == DeliveryState::archiving) return run.is_unstored ? nullptr : &letters_;
+    return run.due == Instant::never() ? &free_ : nullptr;
 }
 
-std::size_t Deliveries::split_at(Offset offset) {
-    const std::size_t index = index_of(offset);
-    if (index == runs_.size() || runs_[index].offsets.first >= offset) return index;
-    Run lower = runs_[index];
-    lower.offsets.last = offset - 1;
-    runs_[index].offsets.first = offset;
-    runs_.insert(runs_.begin() + static_cast<std::ptrdiff_t>(index), lower);
-    return index + 1;
+void Deliveries::insert(Run run) {
+    const auto continues = [](const Run& lower, const Run& upper) {
+        const auto details = [](const Run& each) {
+            return std::tie(each.state, each.delivery_count, each.was_abandoned, each.was_rejected,
+                            each.is_unstored, each.cohort_size, each.holder, each.due);
+        };
+        return lower.offsets.last + 1 == upper.offsets.first && details(lower) == details(upper);
+    };
+    const auto next = runs_.upper_bound(run.offsets.last);
+    if (next != runs_.begin() && continues(std::prev(next)->second, run))
+        run.offsets.first = remove(std::prev(next)).offsets.first;
+    if (next != runs_.end() && continues(run, next->second))
+        run.offsets.last = remove(next).offsets.last;
+
+    runs_.emplace(run.offsets.last, run);
+    if (std::set<Offset>* index = index_for(run)) index->insert(run.offsets.last);
+    if (run.due != Instant::never()) timers_.emplace(run.due, run.offsets.last);
+    if (run.state == DeliveryState::acquired) held_count_ += run.offsets.size();
+    unfinished_count_ += run.offsets.size();
 }
 
-std::span<Deliveries::Run> Deliveries::cut(Span offsets) {
-    if (offsets.last < offsets.first) return {};
-    const std::size_t first = split_at(offsets.first);
-    const std::size_t beyond = split_at(offsets.last + 1);
-    return std::span(runs_).subspan(first, beyond - first);
+Deliveries::Run Deliveries::remove(Runs::const_iterator place) {
+    const Run run = place->second;
+    runs_.erase(place);
+    if (std::set<Offset>* index = index_for(run)) index->erase(run.offsets.last);
+    timers_.erase({run.due, run.offsets.last});
+    if (run.state == DeliveryState::acquired) held_count_ -= run.offsets.size();
+    unfinished_count_ -= run.offsets.size();
+    return run;
+}
+
+std::vector<Deliveries::Run> Deliveries::extract(Span offsets) {
+    std::vector<Run> taken;
+    if (offsets.last < offsets.first) return taken;
+    auto place = runs_.lower_bound(offsets.first);
+    while (place != runs_.end() && place->second.offsets.first <= offsets.last)
+        taken.push_back(remove(place++));
+    if (taken.empty()) return taken;
+    if (Run lower = taken.front(); lower.offsets.first < offsets.first) {
+        lower.offsets.last = offsets.first - 1;
+        taken.front().offsets.first = offsets.first;
+        insert(lower);
+    }
+    if (Run upper = taken.back(); upper.offsets.last > offsets.last) {
+        upper.offsets.first = offsets.last + 1;
+        taken.back().offsets.last = offsets.last;
+        insert(upper);
+    }
+    return taken;
 }
 
 void Deliveries::extend_to(Offset offset, std::int32_t cohort_size) {
-    if (offset > end())
-        runs_.push_back({.offsets = {end(), offset - 1}, .cohort_size = cohort_size});
+    if (offset <= end_) return;
+    insert({.offsets = {end_, offset - 1}, .cohort_size = cohort_size});
+    end_ = offset;
 }
 
-void Deliveries::tidy() {
-    const auto details = [](const Run& run) {
-        return std::tie(run.state, run.delivery_count, run.is_changed, run.was_rejected,
-                        run.cohort_size, run.holder, run.due);
-    };
-    std::size_t kept_count = 0;
-    for (const Run& run : runs_) {
-        // Invariant: every-record-is-finished.
-        if (kept_count == 0 && is_finished(run.state)) {
-            start_ = run.offsets.last + 1;
-        } else if (kept_count > 0 && details(runs_[kept_count - 1]) == details(run)) {
-            runs_[kept_count - 1].offsets.last = run.offsets.last;
-        } else {
-            runs_[kept_count++] = run;
-        }
-    }
-    runs_.resize(kept_count);
-}
-
-void Deliveries::change(Run* run, DeliveryState state) {
-    run->state = state;
-    run->holder = 0;
-    run->due = Instant::never();
-    run->is_changed = has_changes_ = true;
-    if (!is_finished(state)) return;
-    // Finished runs join their neighbours whatever their past.
-    run->cohort_size = 0;
-    run->was_rejected = false;
+void Deliveries::change(Run run, DeliveryState state, WallTime retry_at) {
+    changes_.add({run.offsets.first, run.offsets.last, state, run.delivery_count, retry_at});
+    // Invariant: every-record-is-finished.
+    if (is_finished(state)) return;
+    run.state = state;
+    run.holder = 0;
+    insert(run);
 }
 
 // --- acquiring
 
 // From half of the limit on, each try halves the batch, and the last try takes one record. So one
 // record that kills its consumer does not take the others with it. The numbers are Kafka's.
-std::optional<std::int64_t> Deliveries::throttle(const Run& run) const {
+std::optional<std::int64_t> Deliveries::throttle(const Claim& claim, const Run& run) const {
+    if (claim.is_extended && !run.was_abandoned) return std::nullopt;
     const int limit = rules_->delivery_limit;
     const int halvings = run.delivery_count + 1 - std::max(2, (limit + 1) / 2);
     if (halvings <= 0) return std::nullopt;
@@ -137,32 +164,41 @@ std::optional<std::int64_t> Deliveries::throttle(const Run& run) const {
     return std::max(run.cohort_size >> std::min(halvings, 31), 1);
 }
 
+const Deliveries::Run* Deliveries::next_free(const Claim& claim) const {
+    if (const auto held = held_.lower_bound(claim.from); held != held_.end()) {
+        const Run& run = runs_.at(*held);
+        if (run.holder != claim.holder && SABOTAGED("held-records-are-offered")) return &run;
+    }
+    // Invariant: one-holder-per-record.
+    const auto found = free_.lower_bound(claim.from);
+    return found == free_.end() ? nullptr : &runs_.at(*found);
+}
+
 std::optional<Span> Deliveries::wanted(const Claim& claim, Offset readable_end) const {
     if (claim.room <= 0 || claim.is_closed) return std::nullopt;
     const auto limited = [&](Offset first, Offset beyond, std::int64_t most) {
-        const std::int64_t size = std::min(std::min(beyond, readable_end) - first, most);
+        const std::int64_t size =
+            std::min({std::min(beyond, readable_end) - first, most, claim.room});
         return size > 0 ? std::optional(Span{first, first + (size - 1)}) : std::nullopt;
     };
-    for (const Run& run : std::span(runs_).subspan(index_of(claim.from))) {
-        // Invariant: one-holder-per-record.
-        const bool is_free = run.state == DeliveryState::available && run.due == Instant::never();
-        const bool is_stolen = run.state == DeliveryState::acquired && run.holder != claim.holder &&
-                               SABOTAGED("held-records-are-offered");
-        if (!is_free && !is_stolen) continue;
-        const std::optional<std::int64_t> most = throttle(run);
+    if (const Run* run = next_free(claim)) {
+        const std::optional<std::int64_t> most = throttle(claim, *run);
         if (most && !claim.acquired.empty()) return std::nullopt;
-        return limited(std::max(run.offsets.first, claim.from), run.offsets.last + 1,
-                       std::min(claim.room, most.value_or(claim.room)));
+        return limited(std::max(run->offsets.first, claim.from), run->offsets.last + 1,
+                       most.value_or(claim.room));
     }
-    return limited(end(), readable_end, std::min(claim.room, rules_->window - (end() - start_)));
+    if (!claim.is_extended) return limited(end_, readable_end, rules_->window - (end_ - start()));
+    return limited(
+        end_, readable_end,
+        std::min(rules_->window - held_count_, rules_->max_unfinished_count - unfinished_count_));
 }
 
 void Deliveries::acquire(Claim* claim, Span wanted, std::span<const LogBatch> batches,
                          Offset read_end, Instant now) {
     const bool is_new = wanted.first >= end();
-    const bool is_throttled = !is_new && throttle(runs_[index_of(wanted.first)]);
+    const bool is_throttled = !is_new && throttle(*claim, runs_.lower_bound(wanted.first)->second);
     Offset last = read_end - 1;
-    if (!is_new) last = std::min(last, runs_[index_of(wanted.first)].offsets.last);
+    if (!is_new) last = std::min(last, runs_.lower_bound(wanted.first)->first);
     // A stretch without records to deliver is passed as a whole.
     const auto first_batch = std::ranges::find(batches, false, &LogBatch::is_skipped);
     const Offset first_record =
@@ -170,13 +206,13 @@ void Deliveries::acquire(Claim* claim, Span wanted, std::span<const LogBatch> ba
     Offset limit = wanted.last;
     if (!claim->is_exact && !is_throttled) {
         const bool goes_whole = !batches.empty() && batches.back().has_holes;
-        limit = goes_whole ? last : std::max(limit, start_ + (rules_->window - 1));
+        limit = goes_whole ? last : std::max(limit, start() + (rules_->window - 1));
     }
     last = std::min(last, std::max(limit, first_record - 1));
     extend_to(last + 1, saturated(last - wanted.first + 1));
 
     const auto archive = [this](Span offsets) {
-        for (Run& run : cut(offsets)) change(&run, DeliveryState::archived);
+        for (const Run& run : extract(offsets)) change(run, DeliveryState::archived);
     };
     Offset next = wanted.first;
     for (std::size_t i = 0; i < batches.size(); ++i) {
@@ -194,11 +230,10 @@ void Deliveries::acquire(Claim* claim, Span wanted, std::span<const LogBatch> ba
     archive({next, last});
     claim->from = last + 1;
     claim->is_closed = is_throttled && !claim->acquired.empty();
-    tidy();
 }
 
 void Deliveries::hand_out(Claim* claim, Span offsets, Instant now) {
-    for (Run& run : cut(offsets)) {
+    for (Run& run : extract(offsets)) {
         const auto size = static_cast<std::uint64_t>(run.offsets.size());
         tally_->delivered += size;
         if (run.delivery_count > 0) tally_->redelivered += size;
@@ -207,7 +242,8 @@ void Deliveries::hand_out(Claim* claim, Span offsets, Instant now) {
         run.holder = claim->holder;
         run.due = now + rules_->lock_duration;
         append(&claim->acquired,
-               {run.offsets.first, run.offsets.last, run.state, run.delivery_count});
+               {run.offsets, run.delivery_count, claim->is_extended && run.was_abandoned});
+        insert(run);
     }
     claim->room -= offsets.size();
 }
@@ -215,171 +251,194 @@ void Deliveries::hand_out(Claim* claim, Span offsets, Instant now) {
 // --- acknowledging
 
 Status Deliveries::check_held(Holder holder, const Acknowledgement& acknowledgement) const {
-    const auto& [first, last, verdicts] = acknowledgement;
-    if (last < start_) return Status();
-    if (last >= end()) {
+    const Offset last = acknowledgement.last;
+    if (last < start()) return Status();
+    if (last >= end_) {
         return Error{runs_.empty() ? ErrorCode::invalid_record_state : ErrorCode::invalid_request,
                      "Offset " + text_of(last) + " has not been acquired."};
     }
-    if (!rules_->may_renew && std::ranges::count(verdicts, std::int8_t(Verdict::renew)) > 0) {
+    if (!rules_->may_renew &&
+        std::ranges::count(acknowledgement.verdicts, std::int8_t(Verdict::renew)) > 0) {
         return Error{ErrorCode::invalid_record_state,
                      "The group has share.renew.acknowledge.enable=false."};
     }
-    for (const Run& run : std::span(runs_).subspan(index_of(first))) {
-        if (run.offsets.first > last) break;
-        if (run.holder == holder) continue;
-        return Error{ErrorCode::invalid_record_state,
-                     "This member does not hold offset " +
-                         text_of(std::max(first, run.offsets.first)) +
-                         "; its lock may have expired."};
+    Offset next = std::max(acknowledgement.first, start());
+    for (auto place = runs_.lower_bound(next); next <= last; next = (place++)->first + 1) {
+        if (place != runs_.end() && place->second.offsets.first <= next &&
+            place->second.holder == holder)
+            continue;
+        return Error{
+            ErrorCode::invalid_record_state,
+            "This member does not hold offset " + text_of(next) + "; its lock may have expired."};
     }
     return Status();
 }
 
 Status Deliveries::acknowledge(Holder holder, std::span<const Acknowledgement> acknowledgements,
-                               Instant now) {
+                               Now now) {
     for (const Acknowledgement& each : acknowledgements) PABAL_TRY(check_held(holder, each));
-    for (const auto& [first, last, verdicts] : acknowledgements) {
-        if (verdicts.size() == 1) {
-            decide({first, last}, Verdict{verdicts.front()}, now);
-            continue;
-        }
+    for (const Acknowledgement& each : acknowledgements) {
+        const auto verdicts = each.verdicts;
         for (auto from = verdicts.begin(); from != verdicts.end();) {
             const auto differs = [&](std::int8_t verdict) { return verdict != *from; };
             const auto beyond = std::find_if(from, verdicts.end(), differs);
-            decide({first + (from - verdicts.begin()), first + (beyond - verdicts.begin() - 1)},
-                   Verdict{*from}, now);
+            const Offset first = each.first + (from - verdicts.begin());
+            const Offset last = beyond == verdicts.end() ? each.last : first + (beyond - from - 1);
+            for (const Run& run : extract({first, last})) decide(run, Verdict{*from}, each, now);
             from = beyond;
         }
     }
-    tidy();
     return Status();
 }
 
-void Deliveries::decide(Span offsets, Verdict verdict, Instant now) {
-    for (Run& run : cut({std::max(offsets.first, start_), offsets.last})) {
-        const auto size = static_cast<std::uint64_t>(run.offsets.size());
-        switch (verdict) {
-            case Verdict::gap: change(&run, DeliveryState::archived); break;
-            case Verdict::accept:
-                tally_->accepted += size;
-                change(&run, DeliveryState::acknowledged);
-                break;
-            case Verdict::release: {
-                tally_->released += size;
-                const Duration delay = rules_->delay_after(run.delivery_count);
-                take_back(&run, delay > Duration() ? now + delay : Instant::never());
-                break;
-            }
-            case Verdict::reject:
-                tally_->rejected += size;
-                run.was_rejected = true;
-                give_up(&run);
-                break;
-            case Verdict::renew: run.due = now + rules_->lock_duration; break;
-        }
+void Deliveries::decide(Run run, Verdict verdict, const Acknowledgement& acknowledgement, Now now) {
+    const auto size = static_cast<std::uint64_t>(run.offsets.size());
+    switch (verdict) {
+        case Verdict::gap: change(run, DeliveryState::archived); break;
+        case Verdict::accept:
+            tally_->accepted += size;
+            change(run, DeliveryState::acknowledged);
+            break;
+        case Verdict::release:
+            tally_->released += size;
+            release(run, acknowledgement, now);
+            break;
+        case Verdict::reject:
+            tally_->rejected += size;
+            run.was_rejected = true;
+            give_up(run);
+            break;
+        case Verdict::renew:
+            run.due = now.instant + rules_->lock_duration;
+            insert(run);
+            break;
     }
 }
 
-void Deliveries::take_back(Run* run, Instant available_at) {
-    run->was_rejected = false;
-    if (run->delivery_count >= rules_->delivery_limit) {
-        tally_->exhausted += static_cast<std::uint64_t>(run->offsets.size());
+void Deliveries::release(Run run, const Acknowledgement& acknowledgement, Now now) {
+    if (acknowledgement.is_unstarted) {
+        // This undoes the acquisition, which was not stored.
+        --run.delivery_count;
+        run.state = DeliveryState::available;
+        run.holder = 0;
+        run.due = Instant::never();
+        return insert(run);
+    }
+    run.was_abandoned = false;
+    const Duration delay = acknowledgement.delay.value_or(rules_->delay_after(run.delivery_count));
+    if (delay <= Duration()) return take_back(run, Instant::never(), WallTime());
+    take_back(run, now.instant + delay, WallTime{now.wall.milliseconds + delay.to_milliseconds()});
+}
+
+void Deliveries::abandon(Run run) {
+    run.was_abandoned = true;
+    take_back(run, Instant::never(), WallTime());
+}
+
+void Deliveries::take_back(Run run, Instant available_at, WallTime retry_at) {
+    if (run.delivery_count >= rules_->delivery_limit) {
+        tally_->exhausted += static_cast<std::uint64_t>(run.offsets.size());
         return give_up(run);
     }
-    change(run, DeliveryState::available);
-    run->due = available_at;
+    run.due = available_at;
+    change(run, DeliveryState::available, retry_at);
 }
 
-void Deliveries::give_up(Run* run) {
+void Deliveries::give_up(Run run) {
     const bool has_letter = !rules_->dead_letter_topic.empty() &&
-                            (run->was_rejected || !SABOTAGED("last-try-leaves-no-dead-letter"));
+                            (run.was_rejected || !SABOTAGED("last-try-leaves-no-dead-letter"));
+    run.due = Instant::never();
+    run.is_unstored = true;
     change(run, has_letter ? DeliveryState::archiving : DeliveryState::archived);
 }
 
 void Deliveries::release_all(Holder holder) {
-    for (Run& run : runs_) {
-        if (run.holder == holder) take_back(&run, Instant::never());
+    std::vector<Offset> own;
+    for (const Offset last : held_) {
+        if (runs_.at(last).holder == holder) own.push_back(last);
     }
-    tidy();
+    for (const Offset last : own) abandon(remove(runs_.find(last)));
 }
 
 std::int64_t Deliveries::log_starts_at(Offset log_start) {
-    if (log_start <= start_) return 0;
+    if (log_start <= std::max(start(), log_start_)) return 0;
+    log_start_ = log_start;
     extend_to(log_start);
     std::int64_t lost_count = 0;
-    for (Run& run : cut({start_, log_start - 1})) {
-        if (is_finished(run.state) || run.state == DeliveryState::archiving) continue;
-        lost_count += run.offsets.size();
-        change(&run, DeliveryState::archived);
+    for (const Run& run : extract({start(), log_start - 1})) {
+        if (run.state == DeliveryState::archiving) {
+            insert(run);
+        } else {
+            lost_count += run.offsets.size();
+            change(run, DeliveryState::archived);
+        }
     }
-    tidy();
     return lost_count;
 }
 
 // --- time
 
 Instant Deliveries::deadline() const {
-    Instant earliest = Instant::never();
-    for (const Run& run : runs_) earliest = std::min(earliest, run.due);
-    return earliest;
+    return timers_.empty() ? Instant::never() : timers_.begin()->first;
 }
 
 void Deliveries::elapsed(Instant now) {
-    for (Run& run : runs_) {
-        if (run.due > now) continue;
-        run.due = Instant::never();
-        if (run.state != DeliveryState::acquired) continue;
-        tally_->expired += static_cast<std::uint64_t>(run.offsets.size());
-        take_back(&run, Instant::never());
+    while (deadline() <= now) {
+        Run run = remove(runs_.find(timers_.begin()->second));
+        if (run.state == DeliveryState::acquired) {
+            tally_->expired += static_cast<std::uint64_t>(run.offsets.size());
+            abandon(run);
+        } else {
+            run.due = Instant::never();
+            insert(run);
+        }
     }
-    tidy();
 }
 
 // --- for the share coordinator and the dead letters
 
 std::int32_t Deliveries::finished_count() const {
-    std::int64_t count = 0;
-    for (const Run& run : runs_) count += is_finished(run.state) ? run.offsets.size() : 0;
-    return saturated(count);
+    return saturated(end_ - start() - unfinished_count_);
 }
 
 StoredState Deliveries::take_changes() {
-    StoredState changes{.start = start_, .finished_count = finished_count()};
-    for (Run& run : runs_) {
-        if (!std::exchange(run.is_changed, false)) continue;
-        StateBatch batch{run.offsets.first, run.offsets.last, run.state, run.delivery_count};
-        if (run.state == DeliveryState::acquired) {
-            // It was released, and has been acquired again since.
-            batch.state = DeliveryState::available;
-            --batch.delivery_count;
+    changes_.drop_below(start());
+    StoredState changes{.start = start(),
+                        .finished_count = finished_count(),
+                        .batches = std::exchange(changes_, {}).list()};
+    for (const StateBatch& batch : changes.batches) {
+        if (batch.state != DeliveryState::archiving) continue;
+        for (Run& run : extract({batch.first, batch.last})) {
+            run.is_unstored = false;
+            insert(run);
         }
-        append(&changes.batches, batch);
     }
-    has_changes_ = false;
-    tidy();
     return changes;
 }
 
 StoredState Deliveries::describe() const {
-    StoredState state{.start = start_, .finished_count = finished_count()};
-    for (const Run& run : runs_)
-        append(&state.batches,
-               {run.offsets.first, run.offsets.last, run.state, run.delivery_count});
+    StoredState state{.start = start(), .finished_count = finished_count()};
+    Offset next = start();
+    const auto finished_until = [&](Offset end) {
+        if (next < end) state.batches.push_back({next, end - 1, DeliveryState::acknowledged});
+    };
+    for (const auto& [last, run] : runs_) {
+        finished_until(run.offsets.first);
+        state.batches.push_back({run.offsets.first, last, run.state, run.delivery_count});
+        next = last + 1;
+    }
+    finished_until(end_);
     return state;
 }
 
 std::optional<DeadLetters> Deliveries::dead_letters() const {
-    for (const Run& run : runs_) {
-        if (run.state == DeliveryState::archiving && !run.is_changed)
-            return DeadLetters{run.offsets, run.delivery_count, run.was_rejected};
-    }
-    return std::nullopt;
+    if (letters_.empty()) return std::nullopt;
+    const Run& run = runs_.at(*letters_.begin());
+    return DeadLetters{run.offsets, run.delivery_count, run.was_rejected};
 }
 
 void Deliveries::dead_letters_written(Span offsets) {
-    for (Run& run : cut(offsets)) change(&run, DeliveryState::archived);
-    tidy();
+    for (const Run& run : extract(offsets)) change(run, DeliveryState::archived);
 }
 
 }  // namespace pabal::share

@@ -1,7 +1,7 @@
 // The records of one share partition that are in flight (KIP-932): who holds which, until when, and
 // how often each was delivered. Owned by the leader of the partition. Pure: the caller reads the
-// log, stores the changes and writes the dead letters. Memory grows with the offsets in flight, not
-// with the backlog.
+// log, stores the changes and writes the dead letters. Memory grows with the unfinished records,
+// and the time of a call with those that it touches.
 //
 //   available ──acquire──▶ acquired ──accept──────────────────────▶ acknowledged
 //       ▲                     │ │ └───reject, or the last try ends─▶ archiving ──▶ archived
@@ -9,14 +9,18 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
+#include <set>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "base/ids.h"
 #include "base/result.h"
 #include "base/time.h"
 #include "share/rules.h"
+#include "share/state_batches.h"
 #include "share/stored_state.h"
 
 namespace pabal::share {
@@ -31,6 +35,9 @@ struct Acknowledgement {
     Offset first;
     Offset last;
     std::span<const std::int8_t> verdicts;  // One for all offsets, or one for each.
+    // For the offsets that are released:
+    std::optional<Duration> delay{};  // Instead of the group's.
+    bool is_unstarted = false;        // The delivery does not count as a try.
 };
 
 // INVALID_REQUEST unless the ranges ascend and their verdicts are known.
@@ -52,14 +59,26 @@ struct LogBatch {
     bool has_holes = false;  // Then a part of it may have no record, with the same result.
 };
 
+// Consecutive offsets that a member has acquired.
+struct Acquired {
+    Span offsets;
+    std::int16_t delivery_count = 0;
+    // The previous try has ended without a decision, or may have: it may have killed its member.
+    bool was_abandoned = false;
+
+    bool operator==(const Acquired&) const = default;
+};
+
 // What one fetch takes from one partition.
 struct Claim {
     Holder holder = 0;
     std::int64_t room = 0;  // How many more records the member wants.
     bool is_exact = false;  // Otherwise `room` is rounded up to the end of a batch (KIP-1206).
-    Offset from{0};         // The claim has passed the offsets below.
+    // The member is one of pabal's queues, which records that wait for a retry do not hold up.
+    bool is_extended = false;
+    Offset from{0};  // The claim has passed the offsets below.
     bool is_closed = false;
-    std::vector<StateBatch> acquired{};
+    std::vector<Acquired> acquired{};
 };
 
 struct DeadLetters {
@@ -81,14 +100,20 @@ struct Tally {
     std::uint64_t exhausted = 0;  // Reached the delivery limit.
 };
 
+// The present, on the clock of locks and delays, and on the one that other brokers can read.
+struct Now {
+    Instant instant;
+    WallTime wall;
+};
+
 class Deliveries {
 public:
     // `stored` has a start offset. `rules` and `tally` outlive this object.
-    Deliveries(const StoredState& stored, const Rules* rules, Tally* tally);
+    Deliveries(const StoredState& stored, const Rules* rules, Tally* tally, Now now);
 
-    Offset start() const { return start_; }
+    Offset start() const { return runs_.empty() ? end_ : runs_.begin()->second.offsets.first; }
     // The offset after the last one in flight.
-    Offset end() const { return runs_.empty() ? start_ : runs_.back().offsets.last + 1; }
+    Offset end() const { return end_; }
 
     // Returns the offsets below `readable_end` that the claim would take next. Released records
     // come first.
@@ -102,8 +127,7 @@ public:
     // Applies all acknowledgements or none. They have passed `check_acknowledgements`. Offsets
     // below the start are ignored. INVALID_RECORD_STATE; INVALID_REQUEST for offsets beyond those
     // in flight.
-    Status acknowledge(Holder holder, std::span<const Acknowledgement> acknowledgements,
-                       Instant now);
+    Status acknowledge(Holder holder, std::span<const Acknowledgement> acknowledgements, Now now);
     // Releases the records of a member whose session has ended.
     void release_all(Holder holder);
     // Gives up the records that the log has lost. Returns how many offsets were unfinished.
@@ -114,11 +138,11 @@ public:
     void elapsed(Instant now);
 
     // Whether `take_changes` has anything new to store.
-    bool has_changes() const { return has_changes_; }
+    bool has_changes() const { return changes_.size() > 0; }
     // Returns the start offset and the batches that have changed since the last call. Acquisitions
     // are not stored: another leader offers those records again.
     StoredState take_changes();
-    // Returns all offsets in flight.
+    // Returns all offsets in flight. The finished ones all count as acknowledged without a try.
     StoredState describe() const;
 
     // Returns the first offsets whose dead letters are due, since `take_changes` has returned them.
@@ -126,44 +150,59 @@ public:
     void dead_letters_written(Span offsets);
 
 private:
-    // Consecutive offsets that agree in everything.
+    // Consecutive unfinished offsets that agree in everything.
     struct Run {
         Span offsets;
         DeliveryState state = DeliveryState::available;
         std::int16_t delivery_count = 0;
-        bool is_changed = false;  // Since `take_changes`.
+        bool was_abandoned = false;
         bool was_rejected = false;
+        bool is_unstored = false;  // It has become `archiving` since `take_changes`.
         // How many offsets were delivered together at first.
         std::int32_t cohort_size = 0;
         Holder holder = 0;
         // The end of the lock, or of the delay of an available run.
         Instant due = Instant::never();
     };
+    using Runs = std::map<Offset, Run>;  // By their last offsets, as are the indexes.
 
-    // Splits runs so that some cover exactly `offsets`, which are in flight, and returns those.
-    std::span<Run> cut(Span offsets);
-    std::size_t split_at(Offset offset);
-    std::size_t index_of(Offset offset) const;
+    // A run is changed by removing it and inserting it again. These two keep the indexes.
+    void insert(Run run);
+    Run remove(Runs::const_iterator place);
+    std::set<Offset>* index_for(const Run& run);
+    // Removes and returns the unfinished ones among `offsets`.
+    std::vector<Run> extract(Span offsets);
     // Puts the offsets below `offset` in flight.
     void extend_to(Offset offset, std::int32_t cohort_size = 0);
-    // Joins equal neighbours and moves the start offset.
-    void tidy();
 
+    const Run* next_free(const Claim& claim) const;
     // Returns how many offsets of a run that keeps failing go out together; nothing for others.
-    std::optional<std::int64_t> throttle(const Run& run) const;
+    std::optional<std::int64_t> throttle(const Claim& claim, const Run& run) const;
     void hand_out(Claim* claim, Span offsets, Instant now);
     Status check_held(Holder holder, const Acknowledgement& acknowledgement) const;
-    void decide(Span offsets, Verdict verdict, Instant now);
-    void take_back(Run* run, Instant available_at);
-    void give_up(Run* run);
-    void change(Run* run, DeliveryState state);
+
+    // These take a run that was removed, and insert it unless it is finished.
+    void decide(Run run, Verdict verdict, const Acknowledgement& acknowledgement, Now now);
+    void release(Run run, const Acknowledgement& acknowledgement, Now now);
+    void abandon(Run run);
+    void take_back(Run run, Instant available_at, WallTime retry_at);
+    void give_up(Run run);
+    void change(Run run, DeliveryState state, WallTime retry_at = {});
+
     std::int32_t finished_count() const;
 
     const Rules* rules_;
     Tally* tally_;
-    Offset start_;
-    std::vector<Run> runs_;  // From start_ on, without gaps. The first one is not finished.
-    bool has_changes_ = false;
+    Offset end_;
+    Offset log_start_{0};
+    Runs runs_;                 // The other offsets below end_ are finished.
+    std::set<Offset> free_;     // Available, and not delayed.
+    std::set<Offset> held_;     // Acquired.
+    std::set<Offset> letters_;  // Archiving, and stored as that.
+    std::set<std::pair<Instant, Offset>> timers_;
+    std::int64_t unfinished_count_ = 0;
+    std::int64_t held_count_ = 0;
+    StateBatches changes_;  // Since `take_changes`.
 };
 
 }  // namespace pabal::share

@@ -25,6 +25,9 @@ Rules Rules::of(const metadata::ConfigView& view, const std::string& group) {
     rules.lock_duration = Duration::milliseconds(bounded("record.lock.duration.ms"));
     rules.delivery_limit = static_cast<std::int16_t>(bounded("delivery.count.limit"));
     rules.window = static_cast<std::int32_t>(bounded("partition.max.record.locks"));
+    if (!view.group_boolean(group, "pabal.share.retries.enable")) rules.delivery_limit = 1;
+    rules.max_unfinished_count =
+        static_cast<std::int32_t>(view.group_integer(group, "pabal.share.max.unfinished.records"));
     rules.may_renew = view.group_boolean(group, "share.renew.acknowledge.enable");
     rules.read_committed = text("share.isolation.level") == "read_committed";
 

@@ -24,8 +24,10 @@ struct Rules {
 
     Duration lock_duration = Duration::seconds(30);
     std::int16_t delivery_limit = 5;
-    // The most offsets from the start offset to the last acquired one.
+    // The most offsets from the start offset to the last acquired one. For pabal's queues, it only
+    // limits the acquired records, and `max_unfinished_count` takes its place.
     std::int32_t window = 2'000;
+    std::int32_t max_unfinished_count = 50'000;
     bool may_renew = true;
     bool read_committed = false;
 

@@ -32,15 +32,22 @@ record::KeyValue snapshot_record(const Key& key, const Entry& entry) {
     value.delivery_complete_count = entry.state.finished_count;
     value.create_timestamp = entry.created;
     value.write_timestamp = entry.written;
-    batches_to_wire(entry.state.batches, &value.state_batches);
+    batches_to_wire(entry.batches.list(), &value.state_batches);
+    deletions_to_wire(entry.state.deletions, &value);
     return {encoded<wire::ShareSnapshotKey>(key), wire::encode_versioned(value, 0)};
 }
 
-void apply(const StoredState& change, StoredState* state) {
-    if (change.leader_epoch != no_leader_epoch) state->leader_epoch = change.leader_epoch;
-    if (change.start != no_start_offset) state->start = change.start;
-    state->finished_count = change.finished_count;
-    state->batches = merge(state->batches, change.batches, state->start);
+// A snapshot of a large state waits for one update per this many batches, which bounds the bytes
+// that are written for each update.
+constexpr std::size_t batches_per_update = 16;
+
+template <class Value>
+StoredState change_in(const Value& value) {
+    return {.leader_epoch = value.leader_epoch,
+            .start = value.start_offset,
+            .finished_count = value.delivery_complete_count,
+            .batches = batches_from_wire(value.state_batches),
+            .deletions = deletions_from_wire(value)};
 }
 
 bool exists(const TopicPartition& partition, const metadata::ClusterImage& image) {
@@ -62,6 +69,15 @@ Error fenced_state(std::int32_t sent, std::int32_t stored) {
 
 }  // namespace
 
+void Shard::Entry::apply(const StoredState& change) {
+    if (change.leader_epoch != no_leader_epoch) state.leader_epoch = change.leader_epoch;
+    if (change.start != no_start_offset) state.start = change.start;
+    state.finished_count = change.finished_count;
+    state.deletions = std::max(state.deletions, change.deletions);
+    for (const StateBatch& batch : change.batches) batches.add(batch);
+    batches.drop_below(state.start);
+}
+
 Status Shard::replay(const record::KeyValue& record) {
     wire::Reader reader(record.key);
     const int type = reader.int16("type");
@@ -76,19 +92,19 @@ Status Shard::replay(const record::KeyValue& record) {
     } else if (is_snapshot) {
         PABAL_TRY_ASSIGN(const auto value,
                          wire::decode_versioned<wire::ShareSnapshotValue>(*record.value));
-        StoredState state{value.state_epoch, value.leader_epoch, value.start_offset,
-                          value.delivery_complete_count, batches_from_wire(value.state_batches)};
-        entries_[key] = {std::move(state), value.snapshot_epoch, 0, value.create_timestamp,
-                         value.write_timestamp};
+        Entry& entry = entries_[key];
+        entry = {.state = {value.state_epoch, value.leader_epoch},
+                 .snapshot_epoch = value.snapshot_epoch,
+                 .created = value.create_timestamp,
+                 .written = value.write_timestamp};
+        entry.apply(change_in(value));
     } else {
         PABAL_TRY_ASSIGN(const auto value,
                          wire::decode_versioned<wire::ShareUpdateValue>(*record.value));
         // If its snapshot was pruned, another one follows.
         const auto found = entries_.find(key);
         if (found == entries_.end()) return Status();
-        apply({0, value.leader_epoch, value.start_offset, value.delivery_complete_count,
-               batches_from_wire(value.state_batches)},
-              &found->second.state);
+        found->second.apply(change_in(value));
         ++found->second.update_count;
     }
     return Status();
@@ -118,7 +134,6 @@ void Shard::handle(StateCall* call, const metadata::ClusterImage& image, WallTim
         case summarize: {
             const auto found = entries_.find(key);
             call->state = found == entries_.end() ? StoredState() : found->second.state;
-            call->state.batches.clear();
             break;
         }
     }
@@ -139,6 +154,7 @@ Status Shard::initialize(const StateCall& call, WallTime now, Records* records) 
     }
     entry.state = {sent.state_epoch, LeaderEpoch(0), sent.start,
                    sent.start == no_start_offset ? -1 : 0};
+    entry.batches = {};
     entry.update_count = 0;
     entry.created = entry.written = now.milliseconds;
     records->push_back(snapshot_record(call.key, entry));
@@ -171,6 +187,7 @@ Status Shard::read(StateCall* call, WallTime now, Records* records) {
                now, records);
     }
     call->state = state;
+    call->state.batches = entry->batches.list();
     return Status();
 }
 
@@ -196,8 +213,9 @@ Status Shard::write(const StateCall& call, WallTime now, Records* records) {
 
 void Shard::update(const Key& key, Entry* entry, StoredState change, WallTime now,
                    Records* records) {
-    apply(change, &entry->state);
-    if (++entry->update_count > updates_per_snapshot_) {
+    entry->apply(change);
+    const auto needed_count = static_cast<std::int32_t>(entry->batches.size() / batches_per_update);
+    if (++entry->update_count > std::max(updates_per_snapshot_, needed_count)) {
         REACHED("share-state-gets-a-snapshot");
         entry->update_count = 0;
         ++entry->snapshot_epoch;
@@ -211,6 +229,7 @@ void Shard::update(const Key& key, Entry* entry, StoredState change, WallTime no
     value.start_offset = entry->state.start;
     value.delivery_complete_count = change.finished_count;
     batches_to_wire(change.batches, &value.state_batches);
+    deletions_to_wire(change.deletions, &value);
     records->push_back({encoded<wire::ShareUpdateKey>(key), wire::encode_versioned(value, 0)});
 }
 

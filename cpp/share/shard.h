@@ -12,6 +12,7 @@
 #include "base/result.h"
 #include "base/time.h"
 #include "record/key_value.h"
+#include "share/state_batches.h"
 #include "share/state_call.h"
 
 namespace pabal::metadata {
@@ -49,7 +50,10 @@ public:
 
 private:
     struct Entry {
-        StoredState state;
+        void apply(const StoredState& change);
+
+        StoredState state;  // Without its batches.
+        StateBatches batches{};
         LeaderEpoch snapshot_epoch{0};
         std::int32_t update_count = 0;  // Since the last snapshot.
         std::int64_t created = 0;

@@ -22,6 +22,7 @@ struct StateCall {
     Key key;
     StoredState state{};  // What is sent; afterwards what was read.
     Status outcome{};
+    bool is_extended = true;  // The caller knows the fields that pabal adds to Kafka's.
 };
 
 }  // namespace pabal::share

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <charconv>
 #include <set>
-#include <utility>
+#include <tuple>
 
 namespace pabal::share {
 
@@ -28,19 +28,22 @@ std::optional<Key> Key::parse(std::string_view text) {
 
 std::vector<StateBatch> merge(std::span<const StateBatch> older, std::span<const StateBatch> newer,
                               Offset start) {
-    using Rank = std::pair<std::int16_t, DeliveryState>;
+    using Rank = std::tuple<std::int16_t, DeliveryState, WallTime>;
     struct Edge {
         Offset at;
         bool opens;
         Rank rank;
+    };
+    const auto rank_of = [](const StateBatch& batch) {
+        return Rank{batch.delivery_count, batch.state, batch.retry_at};
     };
     std::vector<Edge> edges;
     for (const auto batches : {older, newer}) {
         for (const StateBatch& each : batches) {
             const Offset first = std::max(each.first, start);
             if (each.last < first) continue;
-            edges.push_back({first, true, {each.delivery_count, each.state}});
-            edges.push_back({each.last + 1, false, {each.delivery_count, each.state}});
+            edges.push_back({first, true, rank_of(each)});
+            edges.push_back({each.last + 1, false, rank_of(each)});
         }
     }
     std::ranges::sort(edges, {}, &Edge::at);
@@ -50,11 +53,10 @@ std::vector<StateBatch> merge(std::span<const StateBatch> older, std::span<const
     Offset from;
     for (const Edge& edge : edges) {
         if (!open.empty() && from < edge.at) {
-            const auto [count, state] = *open.rbegin();
+            const auto [count, state, retry_at] = *open.rbegin();
             const bool continues = !merged.empty() && merged.back().last + 1 == from &&
-                                   merged.back().state == state &&
-                                   merged.back().delivery_count == count;
-            if (!continues) merged.push_back({from, from, state, count});
+                                   rank_of(merged.back()) == *open.rbegin();
+            if (!continues) merged.push_back({from, from, state, count, retry_at});
             merged.back().last = edge.at - 1;
         }
         from = edge.at;

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "base/time.h"
 
 namespace pabal::share {
 
@@ -43,8 +44,17 @@ struct StateBatch {
     Offset last;
     DeliveryState state = DeliveryState::available;
     std::int16_t delivery_count = 0;
+    WallTime retry_at{};  // The end of the delay, if the records were released with one.
 
     bool operator==(const StateBatch&) const = default;
+};
+
+// The offsets that the log has lost before the group had finished them, since the last reset.
+struct Deletions {
+    std::int64_t count = 0;
+    WallTime latest{};
+
+    auto operator<=>(const Deletions&) const = default;
 };
 
 // As a start offset: share.auto.offset.reset decides.
@@ -56,6 +66,7 @@ struct StoredState {
     Offset start = no_start_offset;
     std::int32_t finished_count = -1;  // Of the offsets from `start` on; -1 if unknown.
     std::vector<StateBatch> batches{};
+    Deletions deletions{};
 
     bool operator==(const StoredState&) const = default;
 };
@@ -71,7 +82,7 @@ std::vector<StateBatch> batches_from_wire(const Batches& listed) {
     batches.reserve(listed.size());
     for (const auto& each : listed) {
         batches.push_back({each.first_offset, each.last_offset, DeliveryState{each.delivery_state},
-                           each.delivery_count});
+                           each.delivery_count, WallTime{each.retry_at}});
     }
     return batches;
 }
@@ -80,9 +91,20 @@ template <class Batches>
 void batches_to_wire(const std::vector<StateBatch>& batches, Batches* listed) {
     listed->reserve(batches.size());
     for (const StateBatch& each : batches) {
-        listed->push_back(
-            {each.first, each.last, static_cast<std::int8_t>(each.state), each.delivery_count});
+        listed->push_back({each.first, each.last, static_cast<std::int8_t>(each.state),
+                           each.delivery_count, each.retry_at.milliseconds});
     }
+}
+
+template <class Item>
+Deletions deletions_from_wire(const Item& item) {
+    return {item.deleted_count, WallTime{item.deleted_at}};
+}
+
+template <class Item>
+void deletions_to_wire(const Deletions& deletions, Item* item) {
+    item->deleted_count = deletions.count;
+    item->deleted_at = deletions.latest.milliseconds;
 }
 
 }  // namespace pabal::share

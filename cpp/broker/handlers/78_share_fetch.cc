@@ -7,6 +7,9 @@
 // there, max_wait_ms has passed, or the client sends another request. With min_bytes above 1, it
 // first waits until that much is available. batch_size is only a hint at how to list the acquired
 // offsets; they are listed in as few ranges as possible.
+//
+// pabal's queues set is_extended. Records that wait for a retry do not hold them up, and they get
+// only the acquired records of a batch.
 #include <algorithm>
 
 #include "broker/dispatch.h"
@@ -31,6 +34,7 @@ public:
           demand_{.holder = session_->holder,
                   .records = message.max_records,
                   .is_exact = message.share_acquire_mode == 1,
+                  .is_extended = message.is_extended,
                   .bytes = std::clamp(message.max_bytes, 0, context->partitions.fetch_max_bytes()),
                   .wakeup = std::make_shared<runtime::Wakeup>()},
           min_bytes_(std::min<std::int64_t>(message.min_bytes, demand_.bytes)) {}
@@ -187,7 +191,7 @@ std::uint64_t list_share_parts(ShareRequest* shared, bool lists_all,
     for (auto& [id, part] : shared->parts()) {
         runtime::Supply& supply = part.supply;
         if (!lists_all && part.acknowledgements.empty() && supply.outcome.ok() &&
-            supply.acquired.empty())
+            supply.acquired.empty() && supply.deleted_count == 0)
             continue;
         const Status& first = supply.outcome.ok() ? part.acknowledged : supply.outcome;
         auto& entry =
@@ -197,8 +201,11 @@ std::uint64_t list_share_parts(ShareRequest* shared, bool lists_all,
         if (supply.acquired.empty()) supply.records = Rope();
         bytes += supply.records.size();
         entry.records = std::move(supply.records);
-        for (const share::StateBatch& each : supply.acquired)
-            entry.acquired_records.push_back({each.first, each.last, each.delivery_count});
+        entry.deleted_count = supply.deleted_count;
+        for (const auto& [offsets, delivery_count, was_abandoned] : supply.acquired) {
+            entry.acquired_records.push_back(
+                {offsets.first, offsets.last, delivery_count, was_abandoned});
+        }
     }
     return bytes;
 }
@@ -231,6 +238,7 @@ io::Task<wire::ShareFetchResponse> handle_share_fetch(Context* context, RequestC
     }
     response.acquisition_lock_timeout_ms = shared.lock_duration_ms();
     const bool lists_all = message.share_session_epoch == opening_share_epoch;
+    response.is_extended = message.is_extended && lists_all;
     context->partitions.count_out(list_share_parts(&shared, lists_all, &response));
     co_return response;
 }

@@ -2,6 +2,8 @@
 // partitions or in all that they have state for.
 //
 // 1     the lag (KIP-1226)
+//
+// With is_extended, it also counts the unfinished records that the logs have lost.
 #include "broker/access.h"
 #include "broker/dispatch.h"
 #include "broker/refusals.h"
@@ -27,7 +29,7 @@ auto& add_share_offset(const std::string& name, const TopicPartition& partition,
 }
 
 io::Task<Result<ShareGroupOffsets>> share_offsets_of(Context* context, const Access* access,
-                                                     AskedShareGroup asked) {
+                                                     AskedShareGroup asked, bool is_extended) {
     const auto image = context->image();
     ShareGroupOffsets described;
     std::optional<std::vector<TopicPartition>> partitions;
@@ -56,6 +58,7 @@ io::Task<Result<ShareGroupOffsets>> share_offsets_of(Context* context, const Acc
         entry.start_offset = each.start;
         entry.leader_epoch = each.leader_epoch;
         entry.lag = each.lag;
+        if (is_extended) share::deletions_to_wire(each.deletions, &entry);
         if (!each.outcome.ok()) set_error(&entry, each.outcome.error());
     }
     co_return described;
@@ -72,7 +75,7 @@ io::Task<wire::DescribeShareGroupOffsetsResponse> handle_describe_share_group_of
         if (status.ok()) status = check_share_feature(*context);
         ShareGroupOffsets described;
         if (status.ok()) {
-            auto found = co_await share_offsets_of(context, &access, asked);
+            auto found = co_await share_offsets_of(context, &access, asked, message.is_extended);
             if (found.ok()) {
                 described = std::move(*found);
             } else {

@@ -78,7 +78,9 @@ struct ShareCoordinator::Active final : CoordinatedPartition {
         const auto self = std::static_pointer_cast<Active>(shared_from_this());
         for (const std::string& group : machine.groups()) {
             if (SABOTAGED("pruning-skips-the-snapshots")) break;
-            owner->topic_.write(self, machine.snapshot(group), nullptr);
+            // Together, the states of a group may be too large for a batch.
+            for (record::KeyValue& state : machine.snapshot(group))
+                owner->topic_.write(self, {std::move(state)}, nullptr);
         }
         owner->topic_.write(self, {}, [self, written_from = end](ErrorCode error) {
             if (error == ErrorCode::none) self->redundant_end = written_from;

@@ -209,6 +209,7 @@ io::Task<Result<std::vector<ShareOffsets::Standing>>> ShareOffsets::describe(
         if (!standing.outcome.ok()) continue;
         standing.start = state.start;
         standing.leader_epoch = state.leader_epoch;
+        standing.deletions = state.deletions;
         const auto end = ends.find(standing.partition);
         if (end != ends.end() && state.finished_count >= 0)
             standing.lag =

@@ -27,6 +27,7 @@ public:
         Offset start = share::no_start_offset;
         LeaderEpoch leader_epoch{0};
         std::int64_t lag = -1;
+        share::Deletions deletions{};
     };
 
     // All arguments outlive this object.

@@ -12,39 +12,25 @@ namespace {
 // Bounds the work of one fetch in one partition, which may have many holes or aborted batches.
 constexpr int most_listings = 256;
 
-// The bytes of the batches that a fetch gets from one partition.
-class BatchBytes {
-public:
-    // Returns the bytes that this adds: none if the batch was added last.
-    std::int64_t add(const FileRange& batch) {
-        if (!ranges_.empty() && ranges_.back().file == batch.file) {
-            const std::uint64_t end = ranges_.back().position + ranges_.back().length;
-            if (batch.position < end) return 0;
-            if (batch.position == end) {
-                ranges_.back().length += batch.length;
-                return batch.length;
-            }
-        }
-        ranges_.push_back(batch);
-        return batch.length;
+// Appends `range`, or extends the last one by it.
+void append_range(std::vector<FileRange>* ranges, const FileRange& range) {
+    FileRange* last = ranges->empty() ? nullptr : &ranges->back();
+    if (last && last->file == range.file && last->position + last->length == range.position) {
+        last->length += range.length;
+    } else {
+        ranges->push_back(range);
     }
-    Rope rope() const {
-        Rope all;
-        for (const FileRange& range : ranges_) all.append(range);
-        return all;
-    }
-
-private:
-    std::vector<FileRange> ranges_;
-};
+}
 
 }  // namespace
 
 SharePartition::SharePartition(ShareContext* context, ShareStates* states, ShareTally* tally,
-                               share::Key key, std::shared_ptr<Partition> partition)
+                               BatchSlicer* slicer, share::Key key,
+                               std::shared_ptr<Partition> partition)
     : context_(context),
       states_(states),
       tally_(tally),
+      slicer_(slicer),
       key_(std::move(key)),
       partition_(std::move(partition)),
       leader_epoch_(partition_->leader_epoch()) {
@@ -96,10 +82,12 @@ void SharePartition::partition_changed(bool) {
 // Applies what time and retention have done.
 void SharePartition::catch_up() {
     if (!deliveries_) return;
-    const Instant now = context_->clock().policy_now();
-    if (timer_due_ <= now) deliveries_->elapsed(now);
+    const Instant instant = context_->clock().policy_now();
+    if (timer_due_ <= instant) deliveries_->elapsed(instant);
     const std::int64_t lost = deliveries_->log_starts_at(partition_->log()->log_start_offset());
     if (lost == 0) return;
+    deletions_ = {deletions_.count + lost, context_->clock().wall_now()};
+    untold_deleted_count_ += lost;
     tally_->deleted += static_cast<std::uint64_t>(lost);
     context_->log->warning("records were deleted before a share group had finished them",
                            {{"group", key_.group},
@@ -112,8 +100,8 @@ void SharePartition::advance() {
     const bool has_changes = deliveries_ && deliveries_->has_changes();
     if ((has_changes || needs_read_) && !std::exchange(is_storing_, true))
         io::detach(keep_stored());
-    if (const auto next = queue_.empty() && measuring_.empty() ? std::nullopt : next_available()) {
-        if (!queue_.empty()) ring(queue_.front());
+    if (const Waiter* next = next_in_turn()) ring(next->wakeup);
+    if (const auto next = measuring_.empty() ? std::nullopt : next_available()) {
         const share::Span available{next->first, readable_end()};
         if (std::exchange(measured_, available) != available) {
             for (const auto& each : std::exchange(measuring_, {})) ring(each);
@@ -138,7 +126,7 @@ void SharePartition::ring(const std::shared_ptr<Wakeup>& wakeup) const {
 }
 
 void SharePartition::ring_all() {
-    for (const auto& each : queue_) ring(each);
+    for (const Waiter& each : queue_) ring(each.wakeup);
     for (const auto& each : measuring_) ring(each);
 }
 
@@ -149,9 +137,23 @@ Offset SharePartition::readable_end() const {
     return partition_->readable_end(rules_.read_committed ? read_committed : read_uncommitted);
 }
 
-std::optional<share::Span> SharePartition::next_available() const {
+std::optional<share::Span> SharePartition::next_available(bool is_extended) const {
     if (!is_ready()) return std::nullopt;
-    return deliveries_->wanted({.room = 1}, readable_end());
+    return deliveries_->wanted({.room = 1, .is_extended = is_extended}, readable_end());
+}
+
+// pabal's queues and other members have different limits, so neither kind waits for the other.
+const SharePartition::Waiter* SharePartition::next_in_turn() const {
+    if (queue_.empty()) return nullptr;
+    const Waiter& first = queue_.front();
+    if (next_available(first.is_extended)) return &first;
+    if (!next_available(!first.is_extended)) return nullptr;
+    const auto other = std::ranges::find(queue_, !first.is_extended, &Waiter::is_extended);
+    return other == queue_.end() ? nullptr : &*other;
+}
+
+share::Now SharePartition::now() const {
+    return {context_->clock().policy_now(), context_->clock().wall_now()};
 }
 
 bool SharePartition::begin_supply(Supply* supply) {
@@ -168,24 +170,27 @@ bool SharePartition::begin_supply(Supply* supply) {
 void SharePartition::take(Demand* demand, Supply* supply) {
     const bool wants_more = demand->records > 0 && (demand->bytes > 0 || !demand->has_records);
     if (begin_supply(supply) && wants_more) {
-        if (queue_.empty() || queue_.front() == demand->wakeup) {
+        const Waiter* next = next_in_turn();
+        if (!next || next->wakeup == demand->wakeup) {
             supply->outcome = acquire(demand, supply);
         } else {
-            supply->is_pending = next_available().has_value();
+            supply->is_pending = next_available(demand->is_extended).has_value();
         }
     }
-    const auto place = std::ranges::find(queue_, demand->wakeup);
+    if (demand->is_extended) supply->deleted_count += std::exchange(untold_deleted_count_, 0);
+    const auto place = std::ranges::find(queue_, demand->wakeup, &Waiter::wakeup);
     supply->is_queued = !demand->has_records && supply->outcome.ok();
-    if (supply->is_queued && place == queue_.end()) queue_.push_back(demand->wakeup);
+    if (supply->is_queued && place == queue_.end())
+        queue_.push_back({demand->wakeup, demand->is_extended});
     if (!supply->is_queued && place != queue_.end()) queue_.erase(place);
     if (is_current()) advance();
 }
 
 Status SharePartition::acquire(Demand* demand, Supply* supply) {
-    const Instant now = context_->clock().policy_now();
+    const Instant instant = context_->clock().policy_now();
     const Offset bound = readable_end();
-    share::Claim claim{demand->holder, demand->records, demand->is_exact};
-    BatchBytes bytes;
+    share::Claim claim{demand->holder, demand->records, demand->is_exact, demand->is_extended};
+    std::vector<log::ListedBatch> sent;
     std::vector<share::LogBatch> batches;
     for (int i = 0; i < most_listings; ++i) {
         const std::optional<share::Span> wanted = deliveries_->wanted(claim, bound);
@@ -205,19 +210,44 @@ Status SharePartition::acquire(Demand* demand, Supply* supply) {
             const share::Span offsets{batch.first, batch.last};
             const bool is_skipped = batch.is_aborted || batch.is_control || batch.record_count == 0;
             batches.push_back({offsets, is_skipped, batch.record_count < offsets.size()});
-            if (!is_skipped) demand->bytes -= bytes.add(batch.bytes);
+            if (is_skipped || (!sent.empty() && batch.first <= sent.back().first)) continue;
+            demand->bytes -= batch.bytes.length;
+            sent.push_back(batch);
         }
-        deliveries_->acquire(&claim, *wanted, batches, listing->end, now);
+        deliveries_->acquire(&claim, *wanted, batches, listing->end, instant);
         demand->has_records |= !claim.acquired.empty();
     }
     demand->records = claim.room;
-    supply->records = bytes.rope();
+    supply->records = records_for(claim, sent);
     supply->acquired = std::move(claim.acquired);
-    for (const share::StateBatch& each : supply->acquired) {
+    for (const share::Acquired& each : supply->acquired) {
         WITNESS(records_acquired({context_->config->node_id(), leader_epoch_, key_.partition,
-                                  each.first, each.last, each.delivery_count}));
+                                  each.offsets.first, each.offsets.last, each.delivery_count}));
     }
     return Status();
+}
+
+// Other clients get whole batches, as from Kafka.
+Rope SharePartition::records_for(const share::Claim& claim,
+                                 std::span<const log::ListedBatch> batches) {
+    Rope records;
+    std::vector<FileRange> whole;
+    const auto append_whole = [&] {
+        for (const FileRange& range : std::exchange(whole, {})) records.append(range);
+    };
+    for (const log::ListedBatch& batch : batches) {
+        std::optional<Bytes> slice;
+        if (claim.is_extended)
+            slice = slicer_->slice(key_.partition, leader_epoch_, batch, claim.acquired);
+        if (slice) {
+            append_whole();
+            records.append(std::move(*slice));
+        } else {
+            append_range(&whole, batch.bytes);
+        }
+    }
+    append_whole();
+    return records;
 }
 
 void SharePartition::measure(const Demand& demand, Supply* supply) {
@@ -239,7 +269,8 @@ void SharePartition::measure(const Demand& demand, Supply* supply) {
 
 void SharePartition::leave_queue(const Demand& demand) {
     std::erase(measuring_, demand.wakeup);
-    if (std::erase(queue_, demand.wakeup) > 0) advance();
+    const auto is_own = [&](const Waiter& each) { return each.wakeup == demand.wakeup; };
+    if (std::erase_if(queue_, is_own) > 0) advance();
 }
 
 // --- acknowledgements
@@ -251,8 +282,7 @@ Result<SharePartition::Receipt> SharePartition::acknowledge(
                      "This member holds no records of the partition."};
     }
     catch_up();
-    const Status applied =
-        deliveries_->acknowledge(holder, acknowledgements, context_->clock().policy_now());
+    const Status applied = deliveries_->acknowledge(holder, acknowledgements, now());
     // An offset below the start may have been accepted by a write that is still under way.
     const Receipt receipt{load_count_, begun_count_ + (deliveries_->has_changes() ? 1 : 0)};
     advance();
@@ -285,6 +315,7 @@ std::optional<share::StoredState> SharePartition::describe() const {
     if (!deliveries_) return std::nullopt;
     share::StoredState state = deliveries_->describe();
     state.state_epoch = known_.state_epoch;
+    state.deletions = deletions_;
     return state;
 }
 

@@ -17,6 +17,7 @@
 #include "io/condition.h"
 #include "io/gate.h"
 #include "runtime/partitions/partition_observer.h"
+#include "runtime/shares/batch_slicer.h"
 #include "runtime/shares/context.h"
 #include "runtime/shares/share_states.h"
 #include "share/deliveries.h"
@@ -40,6 +41,7 @@ struct Demand {
     share::Holder holder = 0;
     std::int64_t records = 0;
     bool is_exact = false;
+    bool is_extended = false;  // The member is one of pabal's queues.
     std::int64_t bytes = 0;
     bool has_records = false;
     std::shared_ptr<Wakeup> wakeup;
@@ -55,7 +57,8 @@ struct Supply {
     bool is_pending = false;  // The state is being read, or other fetches are served first.
     std::int64_t available_bytes = 0;
     Rope records;
-    std::vector<share::StateBatch> acquired;
+    std::vector<share::Acquired> acquired;
+    std::int64_t deleted_count = 0;  // Unfinished offsets that no queue has been told of.
 };
 
 // Counts of all share partitions of a shard.
@@ -69,8 +72,8 @@ class SharePartition final : public std::enable_shared_from_this<SharePartition>
                              PartitionObserver {
 public:
     // The pointers outlive this object, unless it is closed.
-    SharePartition(ShareContext* context, ShareStates* states, ShareTally* tally, share::Key key,
-                   std::shared_ptr<Partition> partition);
+    SharePartition(ShareContext* context, ShareStates* states, ShareTally* tally,
+                   BatchSlicer* slicer, share::Key key, std::shared_ptr<Partition> partition);
 
     // Acquires records for the demand, or puts it into the queue.
     void take(Demand* demand, Supply* supply);
@@ -105,15 +108,24 @@ public:
     std::optional<share::StoredState> describe() const;
 
 private:
+    struct Waiter {
+        std::shared_ptr<Wakeup> wakeup;
+        bool is_extended = false;
+    };
+
     void partition_changed(bool wake) override;
     bool pins() const override { return true; }
 
     bool is_ready() const { return deliveries_ && !needs_read_ && !is_reading_; }
     // Returns false, and says why in the supply, if no records can be handed out now.
     bool begin_supply(Supply* supply);
-    std::optional<share::Span> next_available() const;
+    std::optional<share::Span> next_available(bool is_extended = false) const;
+    // Returns the first fetch in the queue for which there are records, or null.
+    const Waiter* next_in_turn() const;
+    share::Now now() const;
     Offset readable_end() const;
     Status acquire(Demand* demand, Supply* supply);
+    Rope records_for(const share::Claim& claim, std::span<const log::ListedBatch> batches);
     void catch_up();
     // To be called after each change: wakes fetches, and starts timers and tasks.
     void advance();
@@ -134,14 +146,17 @@ private:
     ShareContext* context_;
     ShareStates* states_;
     ShareTally* tally_;
+    BatchSlicer* slicer_;
     share::Key key_;
     std::shared_ptr<Partition> partition_;
     LeaderEpoch leader_epoch_;
     share::Rules rules_;
     std::optional<share::Deliveries> deliveries_;
     Status failure_;  // Why there are no deliveries.
+    share::Deletions deletions_;
+    std::int64_t untold_deleted_count_ = 0;
 
-    std::deque<std::shared_ptr<Wakeup>> queue_;
+    std::deque<Waiter> queue_;
     std::vector<std::shared_ptr<Wakeup>> measuring_;
     share::Span measured_;  // What was available when those last looked.
     io::TimerId timer_ = 0;

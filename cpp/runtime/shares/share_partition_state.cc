@@ -63,6 +63,7 @@ io::Task<Status> SharePartition::write() {
     share::StateCall writing{share::StateCall::Kind::write, key_, deliveries_->take_changes()};
     writing.state.state_epoch = known_.state_epoch;
     writing.state.leader_epoch = leader_epoch_;
+    writing.state.deletions = deletions_;
     const std::uint64_t number = ++begun_count_;
     co_await call(&writing);
     if (!writing.outcome.ok()) co_return writing.outcome;
@@ -131,7 +132,9 @@ Result<Offset> SharePartition::first_start() const {
 }
 
 void SharePartition::load(const share::StoredState& state) {
-    deliveries_.emplace(state, &rules_, tally_);
+    deliveries_.emplace(state, &rules_, tally_, now());
+    deletions_ = state.deletions;
+    untold_deleted_count_ = 0;
     known_ = {state.state_epoch, leader_epoch_, state.start, state.finished_count};
     const Offset log_end = partition_->log()->log_end_offset();
     if (deliveries_->end() <= log_end) return;

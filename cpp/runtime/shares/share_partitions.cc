@@ -13,7 +13,7 @@ Result<std::shared_ptr<SharePartition>> SharePartitions::find_or_create(const st
     std::shared_ptr<SharePartition>& known = all_[key];
     if (known && known->is_current()) return known;
     if (known) known->close();
-    known = std::make_shared<SharePartition>(context_, states_, &tally_, std::move(key),
+    known = std::make_shared<SharePartition>(context_, states_, &tally_, &slicer_, std::move(key),
                                              partition->shared_from_this());
     schedule_review();
     return known;
@@ -46,6 +46,7 @@ void SharePartitions::schedule_review() {
     if (review_timer_ != 0 || all_.empty()) return;
     review_timer_ = context_->clock().at(context_->clock().now() + interval, [this] {
         review_timer_ = 0;
+        slicer_.clear();
         std::erase_if(all_, [](const auto& each) {
             if (each.second->review()) return false;
             each.second->close();

@@ -38,6 +38,7 @@ private:
     ShareContext* context_;
     ShareStates* states_;
     ShareTally tally_;
+    BatchSlicer slicer_;
     std::map<share::Key, std::shared_ptr<SharePartition>> all_;
     io::TimerId review_timer_ = 0;
 };

@@ -36,6 +36,14 @@ void put_state(const share::StoredState& state, Item* item) {
         item->delivery_complete_count = state.finished_count;
     if constexpr (requires { item->state_batches; })
         share::batches_to_wire(state.batches, &item->state_batches);
+    if constexpr (requires { item->deleted_count; })
+        share::deletions_to_wire(state.deletions, item);
+}
+
+inline share::StoredState without_own_fields(share::StoredState state) {
+    for (share::StateBatch& batch : state.batches) batch.retry_at = {};
+    state.deletions = {};
+    return state;
 }
 
 template <class Item>
@@ -48,6 +56,8 @@ share::StoredState state_in(const Item& item) {
         state.finished_count = item.delivery_complete_count;
     if constexpr (requires { item.state_batches; })
         state.batches = share::batches_from_wire(item.state_batches);
+    if constexpr (requires { item.deleted_count; })
+        state.deletions = share::deletions_from_wire(item);
     return state;
 }
 
@@ -72,6 +82,8 @@ std::vector<share::StateCall> calls_in(const Request& request) {
             calls.push_back({kind_of<Request>(),
                              {request.group_id, {topic.topic_id, entry.partition}},
                              state_in(entry)});
+            if constexpr (requires { request.is_extended; })
+                calls.back().is_extended = request.is_extended;
         }
     }
     return calls;
@@ -83,7 +95,7 @@ Response response_to(const std::vector<share::StateCall>& calls) {
     for (const share::StateCall& call : calls) {
         auto& entry = add_entry(call.key.partition, &response.results);
         if (call.outcome.ok()) {
-            put_state(call.state, &entry);
+            put_state(call.is_extended ? call.state : without_own_fields(call.state), &entry);
         } else {
             entry.error_code = call.outcome.error().code;
             entry.error_message = call.outcome.error().message;
@@ -98,6 +110,7 @@ template <class Request>
 Request request_for(std::span<share::StateCall* const> calls) {
     Request request;
     request.group_id = calls.front()->key.group;
+    if constexpr (requires { request.is_extended; }) request.is_extended = true;
     for (const share::StateCall* call : calls)
         put_state(call->state, &add_entry(call->key.partition, &request.topics));
     return request;

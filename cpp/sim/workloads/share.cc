@@ -1,6 +1,7 @@
 // The members of one share group with dead letters. Each takes records from a leader, and accepts,
 // releases or rejects them, keeps them too long, or vanishes with them. In the end the first one
-// empties the queue, and shows the checkers the start offsets and the dead letters.
+// empties the queue, and shows the checkers the start offsets and the dead letters. Half of
+// their fetches are those of pabal's queues.
 #include <algorithm>
 #include <map>
 
@@ -179,6 +180,7 @@ private:
         request.max_records =
             static_cast<std::int32_t>(random.between(1, load_.stopping ? 500 : 40));
         request.share_acquire_mode = static_cast<std::int8_t>(random.below(2));
+        request.is_extended = random.chance(1, 2);
         request.topics.push_back(
             {load_.topic(partition.topic).id, {{PartitionIndex(partition.index), {}}}});
         WireClient* leader = &client.route().broker(broker);
@@ -196,7 +198,7 @@ private:
                     seat->session_epochs[broker] = 0;
                     client.route().forget(partition);
                 }
-                for (const auto& [first, last, count] : got.acquired_records) {
+                for (const auto& [first, last, count, was_abandoned] : got.acquired_records) {
                     jobs.push_back({broker,
                                     no_leader_epoch,
                                     {topic.topic_id, got.partition_index},
@@ -216,7 +218,7 @@ private:
 
     void check_delivered(const wire::ShareFetchResponse::PartitionData& got) {
         const auto read = read_records(got.records.value_or(Rope()), codecs_, load_.batches);
-        for (const auto& [first, last, count] : got.acquired_records) {
+        for (const auto& [first, last, count, was_abandoned] : got.acquired_records) {
             const auto is_acquired = [&, from = first, to = last](const ReadRecord& each) {
                 return each.offset >= from && each.offset <= to && !each.record.damaged;
             };
@@ -250,8 +252,10 @@ private:
                 load_.ledger.each(
                     [&](Checker& checker) { checker.accept_sent(job.partition, offset); });
             }
+            const auto delay_ms =
+                static_cast<std::int32_t>(random.chance(1, 4) ? random.between(0, 500) : -1);
             request.topics.back().partitions.back().acknowledgement_batches.push_back(
-                {job.first, job.last, std::move(verdicts)});
+                {job.first, job.last, std::move(verdicts), delay_ms, random.chance(1, 10)});
         }
         WireClient* leader = &seat->client.route().broker(broker);
         auto answer = co_await leader->ask<wire::ShareAcknowledgeResponse>(request, 2, patience);

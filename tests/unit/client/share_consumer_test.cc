@@ -105,9 +105,9 @@ private:
         for (const auto& topic : request.topics) {
             for (const auto& run : topic.partitions.at(0).acknowledgement_batches) {
                 const char* names[] = {"gap", "accept", "release", "reject", "renew"};
-                acknowledged.push_back(fmt::format("{}-{} {}", run.first_offset.value(),
-                                                   run.last_offset.value(),
-                                                   names[run.acknowledge_types.at(0)]));
+                acknowledged.push_back(fmt::format(
+                    "{}-{} {}{}", run.first_offset.value(), run.last_offset.value(),
+                    names[run.acknowledge_types.at(0)], run.is_unstarted ? " unstarted" : ""));
             }
         }
         verdict_ = acknowledged.size() > count ? next_of(&partition_errors) : ErrorCode::none;
@@ -202,7 +202,7 @@ TEST_F(ShareConsumerTest, a_record_that_no_poller_takes_is_released) {
         run_a_second();
     }
     scheduler.run_for(Duration::seconds(10));
-    EXPECT_THAT(broker.acknowledged, ElementsAre("0-0 release"));
+    EXPECT_THAT(broker.acknowledged, ElementsAre("0-0 release unstarted"));
     EXPECT_THAT(poll(1), IsEmpty());
 }
 

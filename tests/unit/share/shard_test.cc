@@ -58,6 +58,34 @@ TEST_F(ShareShardTest, late_repetitions_of_requests_undo_nothing) {
     EXPECT_EQ(call(Kind::read, {}).state, before);
 }
 
+TEST_F(ShareShardTest, delays_and_deletions_are_stored) {
+    call(Kind::initialize, {.state_epoch = 1, .start = Offset(0)});
+    const StateBatch waiting{Offset(5), Offset(5), DeliveryState::available, 1, WallTime{60}};
+    const StoredState state{1, LeaderEpoch(0), Offset(5), 0, {waiting}, {5, WallTime{7}}};
+    call(Kind::write, state);
+    for (int i = 0; i < 5; ++i) {
+        call(Kind::write, {1, LeaderEpoch(0), Offset(5), 0});
+        EXPECT_EQ(replayed(0), state);
+    }
+    call(Kind::initialize, {.state_epoch = 2, .start = Offset(9)});
+    EXPECT_EQ(replayed(0).deletions, Deletions());
+}
+
+TEST_F(ShareShardTest, the_state_behind_an_unfinished_record_stays_small) {
+    call(Kind::initialize, {.state_epoch = 1, .start = Offset(0)});
+    const auto write_one = [&](std::int64_t offset, DeliveryState state) {
+        const auto count = static_cast<std::int16_t>(1 + offset % 3);
+        call(Kind::write,
+             {1, LeaderEpoch(0), Offset(0), 0, {{Offset(offset), Offset(offset), state, count}}});
+    };
+    for (std::int64_t offset = 1; offset < 1000; ++offset)
+        write_one(offset, offset % 2 == 0 ? DeliveryState::acknowledged : DeliveryState::archived);
+    const StoredState state = call(Kind::read, {}).state;
+    EXPECT_LE(state.batches.size(), StateBatches::max_exact_count + 1);
+    write_one(899, DeliveryState::archiving);  // A late repetition.
+    EXPECT_EQ(call(Kind::read, {}).state, state);
+}
+
 TEST_F(ShareShardTest, the_state_of_a_deleted_topic_is_removed) {
     call(Kind::initialize, {.state_epoch = 1});
     shard.forget_deleted_topics(*image, &log);
