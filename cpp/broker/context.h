@@ -74,8 +74,11 @@ struct Context {
     ClientTelemetry* telemetry = nullptr;
     Security* security = nullptr;
     FaultHook* faults = nullptr;  // Null unless the node was started to accept faults.
-    // Returns the names and values of the status of links. Only on the first shard.
-    std::function<io::Task<std::vector<std::pair<std::string, std::string>>>()> link_status = {};
+    // Return the names and values of the status of links, and of their sources' inventories. Only
+    // on the first shard.
+    using LinkReport = std::function<io::Task<std::vector<std::pair<std::string, std::string>>>()>;
+    LinkReport link_status = {};
+    LinkReport link_inventories = {};
     // What this shard's partitions and coordinators have applied.
     std::shared_ptr<const metadata::ClusterImage> applied_image = nullptr;
     io::Siblings<Context> siblings{this};

@@ -118,7 +118,19 @@ io::Task<Result<std::map<std::string, Result<SeenSettings>>>> ClusterReader::set
 io::Task<std::map<NamedPartition, Result<Offset>>> ClusterReader::ends(
     const SeenCluster* cluster, std::vector<NamedPartition> partitions, BrokerId replica_id) {
     constexpr std::int64_t latest_timestamp = -1;
-    std::map<NamedPartition, Result<Offset>> ends;
+    return list_offsets(cluster, std::move(partitions), latest_timestamp, replica_id);
+}
+
+io::Task<std::map<NamedPartition, Result<Offset>>> ClusterReader::starts(
+    const SeenCluster* cluster, std::vector<NamedPartition> partitions) {
+    constexpr std::int64_t earliest_timestamp = -2;
+    return list_offsets(cluster, std::move(partitions), earliest_timestamp, no_broker);
+}
+
+io::Task<std::map<NamedPartition, Result<Offset>>> ClusterReader::list_offsets(
+    const SeenCluster* cluster, std::vector<NamedPartition> partitions, std::int64_t timestamp,
+    BrokerId replica_id) {
+    std::map<NamedPartition, Result<Offset>> offsets;
     std::map<BrokerId, wire::ListOffsetsRequest> requests;
     std::ranges::sort(partitions);
     for (const NamedPartition& name : partitions) {
@@ -128,15 +140,14 @@ io::Task<std::map<NamedPartition, Result<Offset>>> ClusterReader::ends(
             topic != cluster->topics.end() && index < topic->second.partitions.size();
         if (!exists || topic->second.partitions[index].leader == no_broker) {
             const char* lacking = exists ? " has no leader" : " does not exist";
-            ends.emplace(name, Error{ErrorCode::leader_not_available, text(name) + lacking});
+            offsets.emplace(name, Error{ErrorCode::leader_not_available, text(name) + lacking});
             continue;
         }
         const auto& partition = topic->second.partitions[index];
         auto& topics = requests[partition.leader].topics;
         if (topics.empty() || topics.back().name != name.topic)
             topics.emplace_back().name = name.topic;
-        topics.back().partitions.push_back(
-            {name.partition, partition.leader_epoch, latest_timestamp});
+        topics.back().partitions.push_back({name.partition, partition.leader_epoch, timestamp});
     }
     for (auto& entry : requests) {
         const BrokerId leader = entry.first;
@@ -147,21 +158,21 @@ io::Task<std::map<NamedPartition, Result<Offset>>> ClusterReader::ends(
         if (!response.ok()) {
             for (const auto& topic : entry.second.topics) {
                 for (const auto& each : topic.partitions)
-                    ends.emplace(NamedPartition{topic.name, each.partition_index},
-                                 response.error());
+                    offsets.emplace(NamedPartition{topic.name, each.partition_index},
+                                    response.error());
             }
             continue;
         }
         for (const auto& topic : response->topics) {
             for (const auto& each : topic.partitions) {
-                ends.emplace(NamedPartition{topic.name, each.partition_index},
-                             each.error_code == ErrorCode::none
-                                 ? Result<Offset>(each.offset)
-                                 : refusal(each.error_code, "DESCRIBE", topic.name));
+                offsets.emplace(NamedPartition{topic.name, each.partition_index},
+                                each.error_code == ErrorCode::none
+                                    ? Result<Offset>(each.offset)
+                                    : refusal(each.error_code, "DESCRIBE", topic.name));
             }
         }
     }
-    co_return ends;
+    co_return offsets;
 }
 
 }  // namespace pabal::links

@@ -56,8 +56,16 @@ public:
     io::Task<std::map<client::NamedPartition, Result<Offset>>> ends(
         const SeenCluster* cluster, std::vector<client::NamedPartition> partitions,
         BrokerId replica_id = no_broker);
+    // The same for the log start offsets.
+    io::Task<std::map<client::NamedPartition, Result<Offset>>> starts(
+        const SeenCluster* cluster, std::vector<client::NamedPartition> partitions);
 
     client::Brokers brokers;
+
+private:
+    io::Task<std::map<client::NamedPartition, Result<Offset>>> list_offsets(
+        const SeenCluster* cluster, std::vector<client::NamedPartition> partitions,
+        std::int64_t timestamp, BrokerId replica_id);
 };
 
 }  // namespace pabal::links

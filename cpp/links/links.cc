@@ -61,6 +61,16 @@ io::Task<StatusEntries> Links::status() {
     co_return entries;
 }
 
+io::Task<StatusEntries> Links::inventories() {
+    StatusEntries entries;
+    for (const auto& [name, watch] : watches_) {
+        if (watch->sighting().coordinates)
+            describe(name, watch->sighting().inventory, broker_.ports->clock.now(), &entries);
+        watch->renew_inventory();
+    }
+    co_return entries;
+}
+
 io::Task<void> Links::add_metrics(Metrics* metrics) {
     if (watches_.empty()) co_return;
     for (const auto& [name, watch] : watches_) {

@@ -23,6 +23,8 @@ public:
     void apply(const metadata::ClusterImage& image);
     // Returns what is known now, and makes the links look at their sources again.
     io::Task<StatusEntries> status();
+    // Returns the last reading of each source, and makes the links read them again.
+    io::Task<StatusEntries> inventories();
     io::Task<void> add_metrics(Metrics* metrics);
 
     // `ended` follows once calls to the controller have ended.

@@ -7,23 +7,6 @@
 namespace pabal::links {
 namespace {
 
-class Lines {
-public:
-    void add(std::string_view key, std::string_view value) {
-        text.append(key).append("=");
-        // An entry is a string of the protocol, and has one line for each key.
-        for (const char c : value.substr(0, 4096)) text += c == '\n' ? ' ' : c;
-        text += '\n';
-    }
-    void add(std::string_view key, std::int64_t value) { add(key, std::to_string(value)); }
-    void add(std::string_view key, Offset value) { add(key, value.value()); }
-    void add_age(std::string_view key, std::optional<Instant> then, Instant now) {
-        if (then) add(key, (now - *then).to_microseconds());
-    }
-
-    std::string text;
-};
-
 void add_lag(runtime::Partition& partition, WallTime now, PartitionStatus* status) {
     const replication::PartitionCopy& copy = status->copy.emplace(partition.copy());
     const Offset source_end = copy.source_end().value_or(status->committed);

@@ -4,10 +4,10 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "base/metrics.h"
+#include "links/status_lines.h"
 #include "links/watch.h"
 
 namespace pabal::links {
@@ -33,8 +33,6 @@ struct PartitionStatus {
 // Adds those of one shard.
 void add_partition_statuses(runtime::Partitions* shard, std::vector<PartitionStatus>* statuses);
 
-// Entries with a name, and a value of KEY=VALUE lines.
-using StatusEntries = std::vector<std::pair<std::string, std::string>>;
 void describe(const std::string& link, const Sighting& sighting, Instant now, StatusEntries* into);
 void describe_topics(const metadata::ClusterImage& image, StatusEntries* into);
 // Names the linked topics of which this shard has ever compacted a replica.

@@ -18,6 +18,8 @@ using Kind = Finding::Kind;
 constexpr Duration shortest_pause = Duration::milliseconds(2);
 // Settings rarely change and are long, so most rounds do not read them.
 constexpr int rounds_between_settings = 10;
+// A fail-over goes by the last inventory, so it is also read when no operator asks.
+constexpr Duration inventory_interval = Duration::seconds(60);
 constexpr std::size_t most_partitions_in_request = 2000;
 
 Result<std::vector<io::Address>> bootstrap_in(const security::Settings& settings) {
@@ -69,7 +71,10 @@ void note_refusal(const std::string& topic, const Answer& answer, Findings* find
 }  // namespace
 
 Watch::Watch(const Surroundings* broker, std::string name)
-    : broker_(broker), name_(std::move(name)), log_(broker->log->with({{"link", name_}})) {}
+    : broker_(broker),
+      name_(std::move(name)),
+      log_(broker->log->with({{"link", name_}})),
+      inventory_due_(broker->ports->clock.now() + inventory_interval) {}
 
 void Watch::configure(metadata::LinkSettings settings) {
     if (settings.client != settings_.client) {
@@ -86,6 +91,11 @@ void Watch::wake(bool thorough) {
     woken_ = true;
     wants_thorough_ = wants_thorough_ || thorough;
     wait_over_.notify_all();
+}
+
+void Watch::renew_inventory() {
+    inventory_due_ = std::min(inventory_due_, broker_->ports->clock.now());
+    wake(false);
 }
 
 void Watch::close() {
@@ -147,8 +157,10 @@ io::Task<Status> Watch::round(bool thorough) {
     if (!sighting_.coordinates) {
         sighting_.topics.clear();
         sighting_.groups.clear();
+        sighting_.inventory = {};
         co_return Status();
     }
+    co_await take_inventory(seen);
     const Status topics = co_await copy_topics(seen, thorough);
     if (!topics.ok()) co_return topics;
     const Status groups = co_await copy_offsets(seen, thorough);
@@ -255,6 +267,19 @@ io::Task<void> Watch::list_ends(const SeenCluster* source) {
     }
     const std::vector<Listed>* all = &listed;
     if (!closed_) co_await broker_->partitions->siblings().call_each(&tell_ends, all, asked, when);
+}
+
+io::Task<void> Watch::take_inventory(const SeenCluster* source) {
+    // The reading is as old as `source`, so a request during a round waits for the next one.
+    const std::optional<Instant> asked = sighting_.heard_at;
+    if (!asked || *asked < inventory_due_) co_return;
+    inventory_due_ = *asked + inventory_interval;
+    const auto image = broker_->partitions->image();
+    auto read =
+        co_await read_inventory(source_.get(), source, image.get(), name_, settings_.topics);
+    if (!read) co_return;
+    read->read_at = asked;
+    sighting_.inventory = std::move(*read);
 }
 
 io::Task<Status> Watch::copy_topics(const SeenCluster* source, bool thorough) {

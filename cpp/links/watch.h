@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "io/condition.h"
 #include "links/group_copy.h"
+#include "links/inventory.h"
 #include "links/topic_plan.h"
 #include "runtime/replicas/fetchers.h"
 
@@ -43,6 +44,7 @@ struct Sighting {
     std::optional<Instant> checked_at;  // The start of the last round that compared everything.
     Findings topics;
     Findings groups;
+    Inventory inventory;
 };
 
 class Watch : public std::enable_shared_from_this<Watch> {
@@ -54,6 +56,8 @@ public:
     void configure(metadata::LinkSettings settings);
     // Starts the next round soon. A thorough one reads the settings of all topics again.
     void wake(bool thorough);
+    // Starts the next round soon, and lets it read the inventory.
+    void renew_inventory();
     void close();
 
     const Sighting& sighting() const { return sighting_; }
@@ -65,6 +69,7 @@ private:
     io::Task<Result<SeenCluster>> describe_source();
     void publish(const SeenCluster* source);
     io::Task<void> list_ends(const SeenCluster* source);
+    io::Task<void> take_inventory(const SeenCluster* source);
     io::Task<Status> copy_topics(const SeenCluster* source, bool thorough);
     io::Task<Status> carry_out(TopicPlan* plan);
     io::Task<Status> copy_offsets(const SeenCluster* source, bool thorough);
@@ -83,6 +88,7 @@ private:
     SettingsOfTopics source_settings_;
     GroupMemory group_memory_;
     Sighting sighting_;
+    Instant inventory_due_;
     bool woken_ = false;
     bool wants_thorough_ = true;
     bool closed_ = false;

@@ -373,6 +373,7 @@ void Node::Parts::make_broker(runtime::ControllerOptions controller_options,
                             link.get(), credentials.brokers, directories.cluster_id});
     broker::Context* context = first->context.get();
     context->link_status = [this] { return links->status(); };
+    context->link_inventories = [this] { return links->inventories(); };
     context->controller = controller.get();
     context->producer_ids = producer_ids.get();
     context->topic_creation = topic_creation.get();

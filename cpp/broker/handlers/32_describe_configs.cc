@@ -1,6 +1,6 @@
 // DescribeConfigs: returns the effective settings of a topic, a group or this broker, with their
-// sources. Contains only settings that have an effect. The key pabal.link.status of a broker
-// stands for the status of its links.
+// sources. Contains only settings that have an effect. The keys pabal.link.status and
+// pabal.link.inventory of a broker stand for the status of its links, and what their sources have.
 //
 // 1     sources and synonyms (KIP-226) · 3 types and documentation (KIP-569)
 #include <algorithm>
@@ -20,6 +20,15 @@ namespace {
 using metadata::ResourceType;
 using Resource = wire::DescribeConfigsRequest::DescribeConfigsResource;
 using Described = wire::DescribeConfigsResponse::DescribeConfigsResult;
+
+// Returns null unless a request has only one of the keys of links.
+const Context::LinkReport* link_report_for(const Context& context, const Resource& resource) {
+    const auto& keys = resource.configuration_keys;
+    if (ResourceType{resource.resource_type} != ResourceType::broker || !keys || keys->size() != 1)
+        return nullptr;
+    if (keys->front() == "pabal.link.status") return &context.link_status;
+    return keys->front() == "pabal.link.inventory" ? &context.link_inventories : nullptr;
+}
 
 Result<std::vector<metadata::EffectiveConfig>> in_force(const Context& context,
                                                         const Access& access,
@@ -113,17 +122,14 @@ io::Task<wire::DescribeConfigsResponse> handle_describe_configs(
     wire::DescribeConfigsResponse response;
     auto image = context->image();
     for (Resource& resource : message.resources) {
-        const bool wants_links =
-            ResourceType{resource.resource_type} == ResourceType::broker &&
-            resource.configuration_keys == std::vector<std::string>{"pabal.link.status"};
+        const Context::LinkReport* links = link_report_for(*context, resource);
         response.results.push_back(describe(*context, access, *image, std::move(resource),
                                             message.include_synonyms,
                                             message.include_documentation));
         Described& described = response.results.back();
         request->failed(described.error_code);
-        if (!wants_links || described.error_code != ErrorCode::none || !context->link_status)
-            continue;
-        auto entries = co_await context->link_status();
+        if (!links || !*links || described.error_code != ErrorCode::none) continue;
+        auto entries = co_await (*links)();
         for (auto& [name, value] : entries) {
             auto& entry = described.configs.emplace_back();
             entry.name = std::move(name);
