@@ -1230,6 +1230,7 @@ class Admin:
         groups: str | Iterable[str] = (),
         source_config: Mapping[str, Any] | None = None,
         throttle: int | None = None,
+        acls: bool | None = None,
         timeout: Duration | None = None,
     ) -> Link:
         """Let this pabal cluster copy topics from another one, or from Apache Kafka.
@@ -1248,6 +1249,10 @@ class Admin:
             A client's settings for TLS and the login at the source.
         throttle : int, optional
             The bytes per second that each broker may copy.
+        acls : bool, optional
+            True copies the source's ACLs, and applies its later grants and revocations when the
+            link is promoted or fails over. False says that this cluster has its own ACLs, users and
+            quotas, so that none of the source's count as left behind.
 
         Raises
         ------
@@ -1267,7 +1272,7 @@ class Admin:
 
         site, limit = Site.of_source(source, source_config), self._limit(timeout)
         return create_link(
-            self._site(), site, name, topics, groups, throttle, limit, exclude=exclude
+            self._site(), site, name, topics, groups, throttle, limit, exclude=exclude, acls=acls
         )
 
     def links(self, *, timeout: Duration | None = None) -> dict[str, Link]:

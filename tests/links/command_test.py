@@ -2,24 +2,9 @@
 
 import json
 
-import pytest
-
 import pabal
 from links.inspection import send, values
 from pabal.command.cli import main
-
-
-@pytest.fixture
-def run(capsys):
-    """Runs the command against a cluster, and returns what it printed."""
-
-    def running(cluster, words, status=0):
-        ended = main(["link", *words.split(), "-b", cluster.bootstrap_servers])
-        output = capsys.readouterr()
-        assert ended == status, output.err
-        return output.out + output.err
-
-    return running
 
 
 def test_there_and_back(run, seoul, tokyo, tmp_path):

@@ -4,6 +4,7 @@ import pytest
 
 import pabal
 from links.inspection import QUICK_CLEANER
+from pabal.command.cli import main
 
 
 @pytest.fixture
@@ -25,3 +26,16 @@ def link(seoul, tokyo):
     made = tokyo.link(seoul, topics=".*", groups=".*")
     made.wait_until_in_sync()
     return made
+
+
+@pytest.fixture
+def run(capsys):
+    """Runs the command against a cluster, and returns what it printed."""
+
+    def running(cluster, words, status=0):
+        ended = main(["link", *words.split(), "-b", cluster.bootstrap_servers])
+        output = capsys.readouterr()
+        assert ended == status, output.err
+        return output.out + output.err
+
+    return running

@@ -17,12 +17,22 @@ from pabal._requests.sending import Api, ask, require, send
 from pabal._requests.topics import setting
 from pabal.descriptions import ConfigEntry
 
-__all__ = ["LINK_STATUS", "Changes", "alter", "alter_each", "describe", "names", "values"]
+__all__ = [
+    "LINK_INVENTORY",
+    "LINK_STATUS",
+    "Changes",
+    "alter",
+    "alter_each",
+    "describe",
+    "names",
+    "values",
+]
 
 # New values, where None restores the default; or names with their ConfigOperation and value.
 Changes = Mapping[str, str | None] | list[tuple[str, int, str | None]]
 
 LINK_STATUS = "pabal.link.status"  # Only pabal's brokers have it, and only on request.
+LINK_INVENTORY = "pabal.link.inventory"  # Likewise.
 
 _DESCRIBE = Api("DescribeConfigs", "describing settings", "1.1", "DESCRIBE_CONFIGS")
 _ALTER = Api("IncrementalAlterConfigs", "changing single settings", "2.3", "ALTER_CONFIGS")

@@ -60,7 +60,7 @@ def describe_acls(client: Client, matching: Acl | AclFilter | None) -> list[Acl]
     """Return the rules that match a filter, or all, sorted by principal."""
     request = _acl_filter(AclFilter() if matching is None else matching)
     resources = send(client, _DESCRIBE_ACLS, request)["resources"]
-    return sorted(_acl(resource | one) for resource in resources for one in resource["acls"])
+    return sorted(acl_of(resource | one) for resource in resources for one in resource["acls"])
 
 
 def delete_acls(client: Client, matching: Acl | AclFilter | Iterable[Acl | AclFilter]) -> list[Acl]:
@@ -70,7 +70,7 @@ def delete_acls(client: Client, matching: Acl | AclFilter | Iterable[Acl | AclFi
         return []
     response = send(client, _DELETE_ACLS, {"filters": [_acl_filter(one) for one in given]})
     results = response["filterResults"]
-    return sorted({_acl(one) for result in results for one in result["matchingAcls"]})
+    return sorted({acl_of(one) for result in results for one in result["matchingAcls"]})
 
 
 def set_user(
@@ -237,7 +237,8 @@ def _acl_filter(rule: object) -> Message:
     }
 
 
-def _acl(fields: Message) -> Acl:
+def acl_of(fields: Message) -> Acl:
+    """Return the rule that has these fields in DescribeAcls."""
     return Acl(
         fields["principal"],
         _word(fields["operation"], "operation"),

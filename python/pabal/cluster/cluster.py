@@ -500,6 +500,7 @@ class Cluster:
         name: str = "source",
         source_config: Mapping[str, Any] | None = None,
         throttle: int | None = None,
+        acls: bool | None = None,
         timeout: Duration = 30.0,
     ) -> Link:
         """Copy topics from another cluster, continuously, with the same offsets.
@@ -508,7 +509,7 @@ class Cluster:
         ----------
         source : Cluster, str or list of str
             A cluster of this process, or the addresses of any pabal or Apache Kafka.
-        topics, exclude, groups, name, source_config, throttle
+        topics, exclude, groups, name, source_config, throttle, acls
             As in `pabal.Admin.create_link`.
 
         Examples
@@ -526,7 +527,9 @@ class Cluster:
         site = source_site(source._parts if isinstance(source, Cluster) else source, source_config)
         limit = seconds(timeout, "timeout")
         home = site_of(self._parts)
-        return create_link(home, site, name, topics, groups, throttle, limit, exclude=exclude)
+        return create_link(
+            home, site, name, topics, groups, throttle, limit, exclude=exclude, acls=acls
+        )
 
     def links(self, *, timeout: Duration = 30.0) -> dict[str, Link]:
         """The links by which this cluster copies from others, by name.

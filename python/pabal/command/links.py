@@ -3,24 +3,22 @@
 from __future__ import annotations
 
 import sys
-from argparse import Namespace
-from collections.abc import Iterator
+from argparse import BooleanOptionalAction, Namespace
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import fields, is_dataclass
 from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-from pabal._base.plurals import counted
 from pabal._client.client_config import SECURITY
-from pabal.admin import Admin
 from pabal.command.client_properties import settings_of
 from pabal.command.connection import administrator
 from pabal.command.parser import CommandParser, byte_rate, did_you_mean
 from pabal.command.terminal import print_json, print_table
+from pabal.display import printable
 from pabal.errors import PabalError
 from pabal.links import Link
-from pabal.links.session import Site
 
 __all__ = ["add_options"]
 
@@ -34,11 +32,12 @@ def add_options(parser: CommandParser) -> None:
         name: parser.add_request(name, text, run)
         for name, text, run in (
             ("create", "start to copy topics and group offsets from another cluster", _create),
-            ("describe", "show the lag and the problems; exit with 1 if there are any", _describe),
+            ("describe", "show the lag; exit with 1 if something is not copied", _describe),
             ("wait", "wait until the copies have what the source has now", _wait),
+            ("verify", "read both clusters and compare them; exit with 1 if they differ", _verify),
             ("alter", "change the patterns, the throttle or the way to the source", _alter),
             ("pause", "stop copying for a while", _pause),
-            ("resume", "go on copying, also after a partition has stopped", _resume),
+            ("resume", "go on copying, also after a partition has stopped or a drill", _resume),
             ("promote", "move the writes here as planned, and lose nothing", _promote),
             ("fail-over", "accept writes here at once, because the source is lost", _fail_over),
             ("reverse", "make the old source the copy of this cluster", _reverse),
@@ -59,7 +58,7 @@ def add_options(parser: CommandParser) -> None:
     )
     add("alter", "--source", metavar="HOST:PORT", help="new addresses of the same cluster")
     add(
-        "create alter promote reverse",
+        "create alter verify promote reverse",
         "--source-config",
         metavar="FILE",
         help="a properties file with Kafka's settings for TLS and the login at the source",
@@ -72,7 +71,7 @@ def add_options(parser: CommandParser) -> None:
     add("create alter", "--exclude", metavar="PATTERN", help=text, **many)
     text = "only these topics, by name"
     add(
-        "wait pause resume promote fail-over reverse",
+        "wait verify pause resume promote fail-over reverse",
         "--topics",
         metavar="TOPIC",
         help=text,
@@ -80,8 +79,9 @@ def add_options(parser: CommandParser) -> None:
     )
     text = "bytes per second that each broker may copy, such as 50MB, or none"
     add("create alter", "--throttle", type=byte_rate, default=_UNSET, metavar="RATE", help=text)
-    add_flag("create", "--acls", "also copy the source's ACLs, once")
-    add_flag("resume", "--truncate", "cut off what the source no longer has, or copy it again")
+    text = "copy the source's ACLs now and at a switch; or keep own ACLs, users and quotas here"
+    add("create alter", "--acls", action=BooleanOptionalAction, help=text)
+    add_flag("resume", "--truncate", "cut off what the source does not have; this undoes a drill")
     add_flag("resume", "--skip", "go on although the source has deleted what the copy lacks")
     add_flag("promote", "--writers-stopped", "nothing writes to the source; needed for Kafka")
     add_flag("promote fail-over reverse", "--dry-run", "only report what would be missing")
@@ -135,6 +135,11 @@ def _done(options: Namespace, state: str) -> int:
     return 0
 
 
+def _warn(label: str, texts: Iterable[str]) -> None:
+    for text in texts:
+        print(printable(f"{label}: {text}"), file=sys.stderr)
+
+
 def _list(options: Namespace) -> int:
     with administrator(options) as admin:
         statuses = [link.status(timeout=options.timeout) for link in admin.links().values()]
@@ -146,7 +151,7 @@ def _list(options: Namespace) -> int:
             one.source,
             one.state,
             str(len({part.topic for part in one.partitions})),
-            str(one.lag),
+            "-" if one.state == "failed-over" else str(one.lag),
         )
         for one in statuses
     ]
@@ -157,12 +162,7 @@ def _list(options: Namespace) -> int:
 def _create(options: Namespace) -> int:
     config = _source_config(options)
     with administrator(options) as admin:
-        acls = []
-        if options.acls:
-            with Admin(**Site.of_source(options.source, config).settings()) as source:
-                acls = source.describe_acls(timeout=options.timeout)
-            admin.describe_acls()  # Fails without an authorizer, before anything has changed.
-        admin.create_link(
+        link = admin.create_link(
             options.name,
             options.source,
             topics=options.topics or ".*",
@@ -170,31 +170,39 @@ def _create(options: Namespace) -> int:
             groups=options.groups or (),
             source_config=config,
             throttle=None if options.throttle is _UNSET else options.throttle,
+            acls=options.acls,
         )
-        if acls:
-            admin.create_acls(acls)
-            print(f"{counted(len(acls), 'ACL')} copied", file=sys.stderr)
+        status = link.status(timeout=options.timeout)
+    _warn("left behind", status.left_behind)
     return _done(options, "created")
 
 
 def _describe(options: Namespace) -> int:
     with _named(options) as link:
         status = link.status(timeout=options.timeout)
-    return _show(options, status) or int(bool(status.problems))
+    return _show(options, status) or int(bool(status.problems or status.left_behind))
 
 
 def _wait(options: Namespace) -> int:
     with _named(options) as link:
-        link.wait_until_in_sync(options.topics, timeout=options.timeout)
+        link.wait_until_in_sync(options.topics, strict=True, timeout=options.timeout)
     return _done(options, "in sync")
+
+
+def _verify(options: Namespace) -> int:
+    with _named(options) as link:
+        config = _source_config(options)
+        report = link.verify(options.topics, source_config=config, timeout=options.timeout)
+    return _show(options, report) or int(bool(report.differences))
 
 
 def _alter(options: Namespace) -> int:
     throttle = None if options.throttle is _UNSET else options.throttle or 0
     patterns = (options.topics, options.exclude, options.groups)
-    if all(one is None for one in (*patterns, throttle, options.source, options.source_config)):
+    others = (throttle, options.acls, options.source, options.source_config)
+    if all(one is None for one in (*patterns, *others)):
         raise PabalError(
-            "give --topics, --groups, --exclude, --throttle, --source or --source-config"
+            "give --topics, --groups, --exclude, --throttle, --acls, --source or --source-config"
         )
     with _named(options) as link:
         link.alter(
@@ -202,6 +210,7 @@ def _alter(options: Namespace) -> int:
             exclude=options.exclude,
             groups=options.groups,
             throttle=throttle,
+            acls=options.acls,
             source=options.source,
             source_config=_source_config(options),
             timeout=options.timeout,
@@ -224,7 +233,10 @@ def _resume(options: Namespace) -> int:
             save_to=options.save_to,
             timeout=options.timeout,
         )
-    return _show(options, lost) if options.truncate else _done(options, "copying")
+    if options.truncate:
+        return _show(options, lost)
+    _warn("note", lost.notes)
+    return _done(options, "resumed" if lost.notes else "copying")
 
 
 def _promote(options: Namespace) -> int:
@@ -236,13 +248,14 @@ def _promote(options: Namespace) -> int:
             dry_run=options.dry_run,
             timeout=options.timeout,
         )
-    return _show(options, report)
+    return _show(options, report) or int(not report.is_complete)
 
 
 def _fail_over(options: Namespace) -> int:
     with _named(options) as link:
         report = link.fail_over(options.topics, dry_run=options.dry_run, timeout=options.timeout)
-    return _show(options, report)
+    # A fail-over is expected to lose something, and a script must go on to move the clients.
+    return _show(options, report) or int(options.dry_run and not report.is_complete)
 
 
 def _reverse(options: Namespace) -> int:

@@ -237,11 +237,26 @@ def _of_settings(layout: Layout, settings: Settings) -> Iterator[Finding]:
             "link",
             name,
         )
-        for name, problems in settings.links.items()
-        if problems
+        for name, one in settings.links.items()
+        if (problems := one.problems)
     ]
     yield from summed(links, "links have problems")
-    reasons = settings.unknown_brokers.values()
+    incomplete = [
+        Finding(
+            "warning",
+            "link-incomplete",
+            f"Link {name} is incomplete: {one.left_behind[0].partition('; ')[0]}.",
+            "Run pabal link describe, which lists all that is left behind, with the way out.",
+            "link",
+            name,
+        )
+        for name, one in settings.links.items()
+        if one.left_behind
+    ]
+    yield from summed(incomplete, "links are incomplete")
+    reasons = [one.unknown for one in settings.links.values() if one.unknown]
+    yield from unchecked("link-incomplete", "what links leave behind", "link", reasons)
+    reasons = [*settings.unknown_brokers.values()]
     yield from unchecked("broker-settings", "throttles and links", "broker", reasons)
     what = f"retention and min.insync.replicas of {counted(len(settings.unknown_topics), 'topic')}"
     yield from unchecked("topic-settings", what, "topic", settings.unknown_topics.values())

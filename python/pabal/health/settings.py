@@ -11,8 +11,8 @@ from pabal._requests import Client, configs
 from pabal.balancing.throttles import LISTS, RATES
 from pabal.errors import UnknownTopicOrPartitionError
 from pabal.health.layout import Layout, monitor
-from pabal.links.broker_status import COPY_STATES, Survey, survey_of
-from pabal.links.lag import partition_lags, problems_of
+from pabal.links.broker_status import survey_of
+from pabal.links.status import Concerns, concerns_of
 
 if TYPE_CHECKING:
     from pabal.admin import Admin
@@ -34,8 +34,8 @@ class Settings:
         rate, also the lists of throttled replicas.
     throttles : dict of int to int
         The lower replication rate of each broker that has one, in bytes per second.
-    links : dict of str to tuple of str
-        The problems of each link that copies to this cluster.
+    links : dict of str to Concerns
+        What needs attention in each link that copies to this cluster.
     unknown_topics : dict of str to str
         The reason for each topic that is missing.
     unknown_brokers : dict of int to str
@@ -44,7 +44,7 @@ class Settings:
 
     topics: dict[str, dict[str, str]]
     throttles: dict[int, int]
-    links: dict[str, tuple[str, ...]]
+    links: dict[str, Concerns]
     unknown_topics: dict[str, str]
     unknown_brokers: dict[int, str]
 
@@ -81,7 +81,8 @@ def read_settings(admin: Admin, layout: Layout, timeout: float) -> Settings:
     keys = (*TOPIC_SETTINGS, *LISTS) if throttles else TOPIC_SETTINGS
     topics, unknown_topics = _of_topics(client, layout, keys)
     survey = survey_of([(one, began) for one in statuses.found.values()])
-    return Settings(topics, throttles, _links(survey, began), unknown_topics, unknown)
+    links = concerns_of(client, survey, began, timeout)
+    return Settings(topics, throttles, links, unknown_topics, unknown)
 
 
 def _of_topics(
@@ -96,13 +97,3 @@ def _of_topics(
         for name, error in results.errors.items()
         if not isinstance(error, UnknownTopicOrPartitionError)  # It was just created or deleted.
     }
-
-
-def _links(found: Survey, began: float) -> dict[str, tuple[str, ...]]:
-    links = {}
-    for link in sorted({name for sources in found.brokers for name in sources}):
-        copies = found.topics_of(link, COPY_STATES)
-        has_failed_over = not copies and bool(found.topics_of(link, ("failed-over",)))
-        lags = partition_lags(found, link, copies, began)
-        links[link] = () if has_failed_over else tuple(problems_of(found, link, lags))
-    return links

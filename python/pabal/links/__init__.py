@@ -11,6 +11,7 @@ from pabal.links.reports import (
     LinkStatus,
     LostRecords,
     PartitionLag,
+    Verification,
 )
 from pabal.links.session import LinkError
 
@@ -23,4 +24,5 @@ __all__ = [
     "LinkStatus",
     "LostRecords",
     "PartitionLag",
+    "Verification",
 ]

@@ -8,22 +8,28 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
+from datetime import datetime
 from typing import NamedTuple
 
 from pabal import _requests
-from pabal._base.real_time import monotonic
+from pabal._base.real_time import monotonic, since_1970
+from pabal._requests import Client
 from pabal.descriptions import TopicPartition
 from pabal.errors import BrokerNotAvailableError, RetriableError
 from pabal.links.session import Session
 
 __all__ = [
     "COPY_STATES",
+    "MOVED_STATES",
     "STATE",
     "Entry",
     "Finding",
     "LinkedTopic",
     "Survey",
+    "answers_to",
     "await_state",
+    "date_of",
+    "has_deleted_fail_over",
     "name_of",
     "survey",
     "survey_of",
@@ -31,6 +37,7 @@ __all__ = [
 
 STATE = "pabal.link.state"
 COPY_STATES = ("copying", "paused")
+MOVED_STATES = ("failed-over", "sealed")
 _BROKER_SECONDS = 2.0  # A broker that hangs must not hide the others.
 
 
@@ -43,6 +50,11 @@ def name_of(partition: TopicPartition) -> str:
     'orders-3'
     """
     return f"{partition.topic}-{partition.partition}"
+
+
+def date_of(time: float) -> datetime:
+    """The local date of a time by `monotonic`."""
+    return datetime.fromtimestamp(since_1970() - (monotonic() - time)).astimezone()
 
 
 @dataclass(frozen=True)
@@ -80,6 +92,12 @@ class Entry:
         }
 
 
+def has_deleted_fail_over(entry: Entry) -> bool:
+    """Whether retention has deleted the place at which a partition failed over."""
+    copied_end = entry.number("copied.end")
+    return copied_end is None or 0 < entry["start"] == copied_end
+
+
 class LinkedTopic(NamedTuple):
     """A topic that has a state of a link.
 
@@ -100,6 +118,11 @@ class Finding(NamedTuple):
     name: str
     kind: str
     text: str
+
+    @property
+    def is_pending_topic(self) -> bool:
+        """Whether the link has yet to create or adjust a copy."""
+        return (self.subject, self.kind) == ("topic", "pending")
 
     def __str__(self) -> str:
         return f"{self.subject} {self.name}: {self.text}"
@@ -128,6 +151,10 @@ class Survey:
             for entry in self.sources(link)
         )
 
+    def has_heard(self, link: str, moment: float) -> bool:
+        """Whether the source has answered a request that was sent after ``moment``."""
+        return any(entry.is_after("heard", moment) for entry in self.sources(link))
+
     def lacks_topics(self, link: str) -> bool:
         """Whether some topic is not copied although it should be."""
         findings = self.findings.get(link, ())
@@ -152,22 +179,31 @@ class Survey:
         return {name: one.partitions for name, one in self.topics.items()}
 
 
+def answers_to(client: Client, key: str) -> list[dict[str, Entry]]:
+    """The entries that each broker has for a key, of the brokers that answer."""
+    brokers = list(map(str, _requests.cluster.running_brokers(client)))
+    asked_at, client = monotonic(), client.without_retries(_BROKER_SECONDS)
+    results = _requests.configs.values(client, "broker", brokers, [key])
+    answers = results.all(RetriableError, BrokerNotAvailableError)
+    return [_entries(one, asked_at) for one in answers.values()]
+
+
+def _entries(answer: Mapping[str, str | None], asked_at: float) -> dict[str, Entry]:
+    return {name: Entry(_values(value or ""), asked_at) for name, value in answer.items()}
+
+
 def survey(session: Session) -> Survey:
     """Ask all brokers that answer."""
-    brokers = list(map(str, _requests.cluster.running_brokers(session.admin)))
-    asked_at, client = monotonic(), session.admin.without_retries(_BROKER_SECONDS)
-    results = _requests.configs.values(client, "broker", brokers, [_requests.configs.LINK_STATUS])
-    statuses = results.all(RetriableError, BrokerNotAvailableError)
-    return survey_of((one, asked_at) for one in statuses.values())
+    return _joined(answers_to(session.admin, _requests.configs.LINK_STATUS))
 
 
 def survey_of(statuses: Iterable[tuple[Mapping[str, str | None], float]]) -> Survey:
     """Join the answers of brokers to ``pabal.link.status``, each with the time of its request."""
-    answers = [
-        {name: Entry(_values(value or ""), asked_at) for name, value in status.items()}
-        for status, asked_at in statuses
-        if "broker" in status
-    ]
+    return _joined(_entries(*one) for one in statuses)
+
+
+def _joined(statuses: Iterable[dict[str, Entry]]) -> Survey:
+    answers = [one for one in statuses if "broker" in one]
     found = Survey(is_pabal=bool(answers))
     # The broker with the newest metadata has the last word.
     for entries in sorted(answers, key=lambda entries: entries["broker"]["metadata.offset"]):

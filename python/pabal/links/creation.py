@@ -19,6 +19,7 @@ from pabal.links.session import Changes, LinkError, Session, listed
 
 __all__ = [
     "Patterns",
+    "alternatives",
     "change_link",
     "either",
     "link_name",
@@ -30,6 +31,10 @@ __all__ = [
 Patterns = str | Iterable[str]
 
 _LONGEST_VALUE = 32_000
+# A part of a pattern in which a comma has another meaning, or else a comma.
+_LIST_ITEM = re.compile(
+    r"(\\Q.*?(?:\\E|$)|\\.|\[\^?\]?(?:\\.|\[:\w+:\]|[^\]])*\]|\{\d+,\d*\})|\s*,\s*"
+)
 # Files that the brokers get as text, because they may run on other machines.
 _TEXT_OF_FILE = {
     "ssl.truststore.location": "ssl.truststore.certificates",
@@ -58,6 +63,8 @@ def pattern_of(patterns: Patterns, name: str) -> str:
     --------
     >>> pattern_of(["orders.*", "(?i)payments"], "topics")
     'orders.*|(?:(?i)payments)'
+    >>> pattern_of("orders, payments-[0-9]{1,3}", "topics")
+    'orders|payments-[0-9]{1,3}'
     """
     parts = [patterns] if isinstance(patterns, str) else items(patterns, name)
     for part in parts:
@@ -69,10 +76,24 @@ def pattern_of(patterns: Patterns, name: str) -> str:
             raise ValueError(
                 f"{name}: {part!r} is not a regular expression: {reason}{hint}"
             ) from None
+    if name != "groups":  # No topic has a comma in its name, and MirrorMaker's lists use them.
+        parts = [_LIST_ITEM.sub(lambda found: found[1] or "|", part) for part in parts]
     joined = "|".join(f"(?:{part})" if "(?" in part or r"\Q" in part else part for part in parts)
     if len(joined.encode()) > _LONGEST_VALUE:
         raise ValueError(f"the patterns of {name} have more than {_LONGEST_VALUE:,} bytes together")
     return joined
+
+
+def alternatives(pattern: str) -> list[str]:
+    """The parts of a result of `pattern_of`, where they are easy to tell apart.
+
+    Examples
+    --------
+    >>> alternatives("orders|eu.*"), alternatives("(a|b)c")
+    (['orders', 'eu.*'], ['(a|b)c'])
+    """
+    may_nest = re.search(r"\(|\\[|Q\]]|\[:|\[\^?\]?[^\]]*\|", pattern)
+    return [pattern] if may_nest else pattern.split("|")
 
 
 def either(one: str | None, other: str | None) -> str:
@@ -83,11 +104,7 @@ def either(one: str | None, other: str | None) -> str:
     >>> either("orders|eu.*", "orders|.*")
     'orders|eu.*|.*'
     """
-    parts = [
-        part
-        for pattern in filter(None, (one, other))
-        for part in ([pattern] if re.search(r"[(\[]|\\[|Q]", pattern) else pattern.split("|"))
-    ]
+    parts = [part for pattern in filter(None, (one, other)) for part in alternatives(pattern)]
     return "|".join(dict.fromkeys(parts))
 
 
@@ -125,7 +142,7 @@ def new_link(session: Session, name: str, settings: Changes) -> Iterator[Survey]
             raise LinkError(f"cannot copy {listed(problems)}; change the patterns or the topics")
         yield found
     except BaseException:
-        session.alter_link(name, dict.fromkeys([*settings, "cluster.id"]))
+        session.alter_link(name, dict.fromkeys([*settings, *session.links().get(name, ())]))
         raise
 
 

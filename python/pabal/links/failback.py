@@ -12,13 +12,14 @@ from pabal._base.arguments import LOG_END, LOG_START
 from pabal._base.real_time import since_1970
 from pabal.descriptions import TopicPartition
 from pabal.errors import UnknownTopicOrPartitionError
-from pabal.links import steps
+from pabal.links import memos
+from pabal.links.access import inherited
 from pabal.links.broker_status import (
     COPY_STATES,
     STATE,
-    Entry,
     Survey,
     await_state,
+    has_deleted_fail_over,
     name_of,
     survey,
 )
@@ -26,8 +27,7 @@ from pabal.links.creation import change_link, either, new_link
 from pabal.links.reports import LostRecords
 from pabal.links.resumption import Allowed, check_all_run, copy_again, end_stops
 from pabal.links.session import LinkError, Session, listed
-from pabal.links.switch import Rollback
-from pabal.links.switching import await_transactions, sealed
+from pabal.links.switching import abort_transactions, await_transactions, sealed
 from pabal.links.truncation import Cut, lost_by, read, rewinds, save, settle
 from pabal.records import Record
 
@@ -103,7 +103,7 @@ class WayBack:
         cuts = {}
         for partition, end in ends.items():
             entry = self._at_home.partitions[partition]
-            if not _has_deleted_fail_over(entry):
+            if not has_deleted_fail_over(entry):
                 cuts[partition] = Cut(entry["copied.end"], end)
             else:
                 cuts[partition] = Cut(end if partition.topic in self._promoted else 0, end)
@@ -118,7 +118,7 @@ class WayBack:
             f"topic {one} was never copied; it stays at the old source" for one in self._stranded
         ]
         for one, cut in cuts.items():
-            if _has_deleted_fail_over(self._at_home.partitions[one]):
+            if has_deleted_fail_over(self._at_home.partitions[one]):
                 notes.append(f"{name_of(one)} has deleted its fail-over, so all old records count")
             elif starts[one] > cut.start:
                 notes.append(
@@ -164,7 +164,7 @@ class WayBack:
             name = self._link_back(name, home, stack)
             found = stack.enter_context(sealed(self.old, self._kept))
             if may_lose:
-                self._abort_transactions(found)
+                abort_transactions(self.old, found, self._kept)
             found = await_transactions(self.old, self._kept)
             ends = {one: entry["end"] for one, entry in found.of(self._kept) if entry}
             cuts = self._cuts(ends)
@@ -184,10 +184,7 @@ class WayBack:
         allowed = Allowed(
             cutting=may_lose, copying_again=True, skipping=True, keeping_deleted_keys=False
         )
-        lost += self._turn(name, cuts_to_make, again, allowed, save_to)
-        starts = {one: cut.start for one, cut in cuts_to_make.items()}
-        notes = steps.after_cut(Rollback(self.old, name, [*self._kept, *self._turned], starts))
-        return name, lost + LostRecords(notes=notes)
+        return name, lost + self._turn(name, cuts_to_make, again, allowed, save_to)
 
     def _outdated(self, found: Survey, cuts: Collection[TopicPartition]) -> set[str]:
         """The topics that these cuts would not make equal to their new home."""
@@ -241,7 +238,9 @@ class WayBack:
         known = self.old.link(link)
         if stale := [key for topic in self._kept if (key := f"deleted.{topic}") in known]:
             self.old.alter_link(link, dict.fromkeys(stale))
-        self.old.alter_link(link, {"cluster.id": self.home.cluster_id, "paused": None})
+        acls = inherited(self._settings, known)
+        self.old.alter_link(link, {"cluster.id": self.home.cluster_id, "paused": None, **acls})
+        memos.update(self.home, self.link, memos.PROMOTED, remove=self.topics)
         turn = {"pabal.link": link, STATE: "copying"}
         self.old.alter_topics(dict.fromkeys(self._kept, turn), self._at_home.sizes)
         topics, settings = {*self._kept, *self._turned}, self.old.link(link)
@@ -283,21 +282,6 @@ class WayBack:
         patterns["exclude"] = self._settings.get("exclude")
         stack.enter_context(new_link(self.old, name, {**home, **patterns}))
         return name
-
-    def _abort_transactions(self, found: Survey) -> None:
-        """Fence their producers, which would otherwise block the reading until they time out."""
-        open_ones = [entry.below("open.") for _, entry in found.of(self._kept) if entry]
-        if not (producers := sorted({int(one) for each in open_ones for one in each})):
-            return
-        for transaction in _requests.transactions.list_all(self.old.admin, ["Ongoing"]):
-            if transaction.producer_id in producers:
-                _requests.transactions.fence(self.old.admin, transaction.id)
-
-
-def _has_deleted_fail_over(entry: Entry) -> bool:
-    """Whether retention has deleted the place of the fail-over."""
-    copied_end = entry.number("copied.end")
-    return copied_end is None or 0 < entry["start"] == copied_end
 
 
 def _refuse_loss(lost: LostRecords) -> None:

@@ -4,21 +4,20 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator
-from datetime import datetime
 
-from pabal._base.real_time import attempts, monotonic, since_1970
+from pabal._base.real_time import attempts, monotonic
 from pabal.descriptions import TopicPartition
 from pabal.display import progress_line
-from pabal.links.broker_status import COPY_STATES, Entry, Survey, name_of, survey
-from pabal.links.reports import Lag, LinkStatus, PartitionLag
+from pabal.links.broker_status import COPY_STATES, Entry, Survey, date_of, name_of, survey
+from pabal.links.reports import Lag, PartitionLag
 from pabal.links.session import LinkError, Session, listed
 
 __all__ = [
+    "await_groups",
     "await_sync",
     "fresh_survey",
     "partition_lags",
     "problems_of",
-    "status_of",
     "why_stopped",
 ]
 
@@ -76,15 +75,11 @@ def partition_lags(
             entry["lag.bytes"],
             0.0 if is_exact and not records else entry["lag.ms"] / 1000,
             is_exact,
-            None if time is None else _date(time),
+            None if time is None else date_of(time),
         )
         problem = stop or entry.text("problem")
         state = "stopped" if stop or partition.topic in stuck else state
         yield PartitionLag(*partition, state, end, source_end, lag, problem)
-
-
-def _date(time: float) -> datetime:
-    return datetime.fromtimestamp(since_1970() - (monotonic() - time)).astimezone()
 
 
 def problems_of(found: Survey, link: str, partitions: Iterable[PartitionLag]) -> list[str]:
@@ -97,47 +92,6 @@ def problems_of(found: Survey, link: str, partitions: Iterable[PartitionLag]) ->
             names[one.problem].append(f"{one.topic}-{one.partition}")
     problems += [f"{listed(names[problem], ', ')}: {problem}" for problem in names]
     return list(dict.fromkeys(problems))
-
-
-def status_of(session: Session, link: str, patience: float) -> LinkStatus:
-    """The status, after waiting at most ``patience`` seconds for news from the source."""
-    settings = session.link(link)
-    found, began = fresh_survey(session, link, patience)
-    topics = found.topics_of(link, (*COPY_STATES, "failed-over", "sealed"))
-    partitions = tuple(partition_lags(found, link, topics, began))
-    copies = set(found.topics_of(link, COPY_STATES))
-    lag = Lag.total(one.lag for one in partitions if one.topic in copies)
-    findings = found.findings.get(link, [])
-    is_heard = any(one.is_after("heard", began) for one in found.sources(link))
-    if topics and not copies and settings.get("paused") == "true":
-        state = "failed-over"
-    elif any(one.state == "stopped" for one in partitions):
-        state = "stopped"
-    elif not is_heard:
-        state = "disconnected"
-    else:
-        state = "paused" if settings.get("paused") == "true" else "copying"
-    problems = problems_of(found, link, partitions) if state != "failed-over" else []
-    if state == "disconnected" and not problems:
-        problems.append("the source does not answer")
-    if state != "failed-over" and (found.lacks_topics(link) or not is_heard):
-        lag = lag._replace(is_exact=False)
-    return LinkStatus(
-        link,
-        settings.get("bootstrap.servers") or "",
-        state,
-        settings.get("topics") or "",
-        settings.get("groups") or "",
-        lag,
-        partitions,
-        tuple(problems),
-        tuple(
-            str(one)
-            for one in findings
-            if one.kind != "problem"
-            and not (one.subject == "topic" and one.name in set(topics) - copies)
-        ),
-    )
 
 
 class _Sync:
@@ -165,11 +119,20 @@ class _Sync:
 
     def groups_missing(self, moment: float) -> list[str]:
         self.found = survey(self._session)
-        reasons = {*self._unchecked("group", moment)}
-        if self.found.has_checked(self._link, moment):
-            # Groups that keep committing in transactions are not all at rest at the same time.
-            reasons = self._pending = reasons & (self._pending or reasons)
-        return sorted(reasons)
+        reasons = self._unchecked("group", moment)
+        if not self.found.has_checked(self._link, moment):
+            return reasons
+        # Groups that keep committing in transactions are not all at rest at the same time.
+        findings = self.found.findings.get(self._link, ())
+        now = {one.name: one for one in findings if (one.subject, one.kind) == ("group", "pending")}
+        self._pending = now.keys() & (self._pending or now)
+        return [str(now[name]) for name in sorted(self._pending)]
+
+    def await_groups(self) -> None:
+        if self._session.link(self._link).get("groups"):
+            moment = monotonic()
+            what = f"link {self._link} did not copy the groups"
+            self._session.wait(what, lambda: self.groups_missing(moment))
 
     def _concerns(self, topic: str) -> bool:
         return self._topics is None or topic in self._topics
@@ -231,7 +194,10 @@ def await_sync(session: Session, link: str, topics: Collection[str] | None = Non
             return reasons
 
         session.wait(f"link {link} was not in sync", missing)
-    if session.link(link).get("groups"):
-        moment = monotonic()
-        session.wait(f"link {link} did not copy the groups", lambda: sync.groups_missing(moment))
+    sync.await_groups()
     return sync.found
+
+
+def await_groups(session: Session, link: str) -> None:
+    """Wait until the group offsets that the source has now are copied, up to the copies' ends."""
+    _Sync(session, link, None).await_groups()

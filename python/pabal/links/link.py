@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import os
 import warnings
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
@@ -14,9 +15,20 @@ from pabal import _requests
 from pabal._base.arguments import Connected, TopicName, flag, items, text, whole
 from pabal._base.duration import Duration, seconds
 from pabal._base.local_clusters import Address
+from pabal._base.real_time import monotonic
 from pabal.errors import PabalError
 from pabal.links import switching
-from pabal.links.broker_status import COPY_STATES, STATE, await_state, name_of, survey
+from pabal.links.access import FOLLOWS_ACLS, copy_acls
+from pabal.links.broker_status import (
+    COPY_STATES,
+    MOVED_STATES,
+    STATE,
+    Survey,
+    await_state,
+    name_of,
+    survey,
+)
+from pabal.links.coverage import Coverage
 from pabal.links.creation import (
     Patterns,
     change_link,
@@ -25,12 +37,17 @@ from pabal.links.creation import (
     pattern_of,
     source_settings,
 )
+from pabal.links.drill import undo_fail_over
 from pabal.links.failback import WayBack
-from pabal.links.lag import await_sync, status_of, why_stopped
-from pabal.links.reports import FailOver, LinkStatus, LostRecords
+from pabal.links.inventory import read_inventory
+from pabal.links.lag import await_sync, why_stopped
+from pabal.links.reports import FailOver, LinkStatus, LostRecords, Verification
 from pabal.links.resumption import Allowed, copy_again, end_stops
-from pabal.links.session import LinkError, Session, Site, listed
+from pabal.links.session import LinkError, Session, Site, listed, named
+from pabal.links.status import status_of
+from pabal.links.switch import Problem, texts_of
 from pabal.links.truncation import save, settle
+from pabal.links.verification import verify
 
 if TYPE_CHECKING:
     from pabal.records import Record
@@ -44,6 +61,8 @@ _TIMEOUT = 30.0
 _PATIENCE = 1.0
 _PROBE_SECONDS = 3.0
 
+_log = logging.getLogger("pabal")
+
 
 def create_link(
     home: Site,
@@ -55,6 +74,7 @@ def create_link(
     timeout: float,
     *,
     exclude: Patterns = (),
+    acls: bool | None = None,
 ) -> Link:
     """Create a link once the brokers have tried its source."""
     settings = {"topics": pattern_of(topics, "topics"), "groups": pattern_of(groups, "groups")}
@@ -66,8 +86,22 @@ def create_link(
         settings["bytes.per.second"] = str(whole(throttle, "throttle", 1))
     settings |= source_settings(source.link_settings())
     with home.session(timeout) as session, new_link(session, link_name(name), settings) as found:
+        if acls is not None:
+            _choose_acls(session, name, follows=flag(acls, "acls"))
         session.alter_link(name, {"cluster.id": found.sources(name)[0].text("cluster.id")})
     return Link(name, home, source)
+
+
+def _choose_acls(session: Session, link: str, *, follows: bool) -> None:
+    """Copy the source's ACLs now and at each switch, or leave this cluster its own."""
+    if follows:
+        inventory = read_inventory(session.admin, link, session.left)
+        if not inventory.is_fresh:
+            raise LinkError("cannot read the ACLs of the source: it does not answer")
+        coverage = Coverage(session.admin, link, session.link(link), survey(session), inventory)
+        for problem in texts_of(copy_acls(session, link, coverage.access()), Problem):
+            _log.warning("link %s: %s", link, problem)
+    session.alter_link(link, {FOLLOWS_ACLS: str(follows).lower()})
 
 
 def list_links(home: Site, timeout: float) -> dict[str, Link]:
@@ -105,9 +139,10 @@ class Link(Connected):
         self._home = home
         self._source = source
         self._line_faults: list[Callable[[], None]] = []
+        self._warned: set[str] = set()
 
     def status(self, *, patience: Duration = _PATIENCE, timeout: Duration = _TIMEOUT) -> LinkStatus:
-        """The state, the lag and the problems.
+        """The state, the lag, the problems and what is left behind.
 
         Parameters
         ----------
@@ -117,22 +152,49 @@ class Link(Connected):
         with self._session(timeout) as session:
             return status_of(session, self.name, seconds(patience, "patience"))
 
-    def wait_until_in_sync(self, topics: Topics = None, *, timeout: Duration = _TIMEOUT) -> None:
+    def wait_until_in_sync(
+        self, topics: Topics = None, *, strict: bool = False, timeout: Duration = _TIMEOUT
+    ) -> None:
         """Return when this cluster has the topics, records and group offsets of the call's moment.
+
+        Parameters
+        ----------
+        strict : bool
+            Raise an error if something is `LinkStatus.left_behind`, and not only log a warning.
 
         Raises
         ------
         LinkError
-            If that needs you: a partition has stopped, the link is paused, a name is taken.
+            If that needs you: a partition has stopped, the link is paused or has failed over, a
+            name is taken.
         TimeoutError
             If it takes too long. The message says what is behind.
         """
+        strict, began = flag(strict, "strict"), monotonic()
         with self._session(timeout) as session:
-            if session.link(self.name).get("paused") == "true" and topics is None:
+            settings = session.link(self.name)
+            if settings.get("paused") == "true" and topics is None:
                 raise LinkError(f"link {self.name} is paused or has failed over: resume it first")
             names = None if topics is None else _names(topics)
+            read_inventory(session.admin, self.name, 0)  # The brokers read it meanwhile.
             found = await_sync(session, self.name, names)
-            self._check_among(names or (), found.topics_of(self.name, COPY_STATES), "copy")
+            copies = found.topics_of(self.name, COPY_STATES)
+            self._check_among(names or (), copies, "copy")
+            if not copies and found.topics_of(self.name, MOVED_STATES):
+                raise LinkError(
+                    f"link {self.name} copies nothing, because its topics have failed over: "
+                    "reverse it, or undo the fail-over by resuming with truncate"
+                )
+            inventory = read_inventory(session.admin, self.name, session.left, began)
+            coverage = Coverage(session.admin, self.name, settings, found, inventory, names)
+            left = [*coverage.stranded_records(), *texts_of(coverage.remarks(), Problem)]
+        if left and strict:
+            raise LinkError(
+                "\n".join([f"link {self.name} has caught up, but leaves behind:", *left])
+            )
+        for news in (one for one in left if one not in self._warned):
+            _log.warning("link %s is incomplete: %s", self.name, news)
+        self._warned = {*left}
 
     def alter(
         self,
@@ -141,6 +203,7 @@ class Link(Connected):
         exclude: Patterns | None = None,
         groups: Patterns | None = None,
         throttle: int | None = None,
+        acls: bool | None = None,
         source: Address | None = None,
         source_config: Mapping[str, Any] | None = None,
         timeout: Duration = _TIMEOUT,
@@ -153,6 +216,8 @@ class Link(Connected):
             Patterns that replace the earlier ones; an empty list matches nothing.
         throttle : int, optional
             Bytes per second for each broker; 0 for no limit.
+        acls : bool, optional
+            As in `pabal.Admin.create_link`. True also brings the ACLs up to date.
         source, source_config : optional
             New addresses or a new login of the same cluster, which replace all earlier security
             settings. The brokers try them first.
@@ -168,10 +233,13 @@ class Link(Connected):
             if source is not None or source_config is not None:
                 servers = source or session.link(self.name)["bootstrap.servers"]
                 site = Site.of_source(servers, source_config)
-            elif not changes:
+            elif not changes and acls is None:
                 raise TypeError("alter() needs something to change")
             way = None if site is None else source_settings(site.link_settings())
-            change_link(session, self.name, changes, way)
+            if changes or way:
+                change_link(session, self.name, changes, way)
+            if acls is not None:
+                _choose_acls(session, self.name, follows=flag(acls, "acls"))
         if site is not None and (self._source is None or self._source.disturb is None):
             self._source = site
 
@@ -201,7 +269,9 @@ class Link(Connected):
         ----------
         truncate : bool
             Cut off the records that the source no longer has. A compacted topic that has such
-            records, or may have missed deletions, is copied again.
+            records, or may have missed deletions, is copied again. This also ends a drill: topics
+            that have failed over lose all that was written to them here, and become copies again.
+            They must be named, unless the whole link has failed over.
         skip : bool
             Go on although the source has deleted records or tombstones that the copy lacks.
         save_to : path, optional
@@ -215,10 +285,19 @@ class Link(Connected):
         truncate, skip = flag(truncate, "truncate"), flag(skip, "skip")
         with self._session(timeout) as session:
             settings = session.link(self.name)
-            named = [] if topics is None else _names(topics)
-            deleted = [topic for topic in named if f"deleted.{topic}" in settings]
-            others = None if topics is None else [one for one in named if one not in deleted]
+            given, before = [] if topics is None else _names(topics), survey(session)
+            deleted = [topic for topic in given if f"deleted.{topic}" in settings]
+            moved = before.topics_of(self.name, ["failed-over"])
+            drilled = self._drilled(before, None if topics is None else given) if truncate else []
+            others = None if topics is None else sorted({*given} - {*deleted, *drilled})
             names = self._chosen(session, others, COPY_STATES)
+            lost = LostRecords()
+            if drilled:
+                lost = undo_fail_over(
+                    session, self.name, drilled, save_to, is_all=topics is None, skip=skip
+                )
+            elif topics is None and moved:
+                lost = LostRecords(notes=(f"{named('topic', moved)}: failed over, and not copied",))
             if deleted:
                 copy_again(session, self.name, deleted)
             if topics is None:
@@ -232,13 +311,22 @@ class Link(Connected):
                     if entry and (why := why_stopped(entry))
                 ]:
                     raise LinkError(listed(stops))
-                return LostRecords()
+                return lost
             allowed = Allowed(
                 cutting=truncate, copying_again=truncate, skipping=skip, keeping_deleted_keys=skip
             )
-            return end_stops(
+            return lost + end_stops(
                 session, self.name, settle(session, names, {}), names, allowed, save_to
             )
+
+    def _drilled(self, found: Survey, names: Collection[str] | None) -> list[str]:
+        """The topics whose fail-over `resume` undoes. An interrupted run has left some sealed."""
+        if names is not None:
+            moved = found.topics_of(self.name, MOVED_STATES)
+            return [one for one in moved if one in names and not found.topics[one].successor]
+        # Next to copies, topics have usually moved for good, and another one needs the truncation.
+        has_copies = bool(found.topics_of(self.name, COPY_STATES))
+        return [] if has_copies else found.topics_of(self.name, ["failed-over"])
 
     def fail_over(
         self, topics: Topics = None, *, dry_run: bool = False, timeout: Duration = _TIMEOUT
@@ -316,6 +404,38 @@ class Link(Connected):
             return switching.promote(
                 session, source, self.name, names, is_all=is_all, writers_stopped=stopped
             )
+
+    def verify(
+        self,
+        topics: Topics = None,
+        *,
+        source_config: Mapping[str, Any] | None = None,
+        timeout: Duration = _TIMEOUT,
+    ) -> Verification:
+        """Read both clusters, and compare their records, settings, groups and access rules.
+
+        The source may go on writing. A topic that has failed over is compared up to that place.
+
+        Parameters
+        ----------
+        source_config : mapping, optional
+            As in `promote`.
+        timeout : timedelta or float
+            How long to wait for the link to be in sync, and then for each step of the reading.
+
+        Examples
+        --------
+        >>> import pabal
+        >>> _ = producer.send("orders", b"tea").result()
+        >>> with pabal.Cluster() as tokyo:
+        ...     tokyo.link(cluster, topics="orders").verify().differences
+        ()
+        """
+        with self._session(timeout) as session:
+            states = (*COPY_STATES, "failed-over")
+            names = None if topics is None else self._chosen(session, topics, states)
+            with self._source_session(session, source_config) as source:
+                return verify(session, source, self.name, names)
 
     def lost_records(
         self,

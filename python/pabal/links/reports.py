@@ -15,7 +15,15 @@ from pabal._base.plurals import counted
 from pabal.descriptions import TopicPartition
 from pabal.display import html_table, printable, size_text, text_table
 
-__all__ = ["AbortedTransaction", "FailOver", "Lag", "LinkStatus", "LostRecords", "PartitionLag"]
+__all__ = [
+    "AbortedTransaction",
+    "FailOver",
+    "Lag",
+    "LinkStatus",
+    "LostRecords",
+    "PartitionLag",
+    "Verification",
+]
 
 _COLUMNS = ("topic", "state", "partitions", "records behind", "bytes", "seconds")
 
@@ -143,7 +151,8 @@ class LinkStatus(_Shown):
         The addresses of the source.
     state : str
         ``copying``, ``paused`` or ``failed-over``; ``stopped`` if a partition has stopped;
-        ``disconnected`` while the source does not answer.
+        ``disconnected`` while the source does not answer; ``incomplete`` if the link copies, but
+        has problems or leaves something behind.
     topics, groups : str
         The patterns.
     lag : Lag
@@ -152,6 +161,9 @@ class LinkStatus(_Shown):
         What is not copied, and why.
     notes : tuple of str
         What the link leaves as it is on purpose, such as a group with members here.
+    left_behind : tuple of str
+        What a fail-over would lack although the copies have no lag: topics, groups, users, ACLs
+        and quotas. Each line says how to get it here.
     """
 
     name: str
@@ -163,6 +175,14 @@ class LinkStatus(_Shown):
     partitions: tuple[PartitionLag, ...]
     problems: tuple[str, ...]
     notes: tuple[str, ...]
+    left_behind: tuple[str, ...] = ()
+
+    @property
+    def further_notes(self) -> tuple[str, ...]:
+        """The notes that `left_behind` does not repeat."""
+        return tuple(
+            note for note in self.notes if not any(one.startswith(note) for one in self.left_behind)
+        )
 
     def _headline(self) -> str:
         lag = "" if self.state == "failed-over" else f"; lag: {self.lag}"
@@ -171,7 +191,8 @@ class LinkStatus(_Shown):
     def _remarks(self) -> list[str]:
         return [
             *(f"problem: {one}" for one in self.problems),
-            *(f"note: {one}" for one in self.notes),
+            *(f"left behind: {one}" for one in self.left_behind),
+            *(f"note: {one}" for one in self.further_notes),
         ]
 
 
@@ -199,9 +220,12 @@ class FailOver(_Shown):
     programs : tuple of str
         The Streams programs that a fail-over concerns. Problems and notes say what differs.
     problems : tuple of str
-        What was not copied at all, and the groups whose offsets here are not the source's.
+        What was not copied at all, including users, ACLs and quotas, and the groups whose offsets
+        here are not the source's.
     notes : tuple of str
         What else you should know before the clients move.
+    is_complete : bool
+        Whether there are no problems, except for groups that have moved here ahead of the topics.
     """
 
     topics: tuple[str, ...]
@@ -212,6 +236,7 @@ class FailOver(_Shown):
     programs: tuple[str, ...] = ()
     problems: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
+    is_complete: bool = True
 
     def _headline(self) -> str:
         verb = "would take writes" if self.is_dry_run else "now taking writes"
@@ -228,6 +253,48 @@ class FailOver(_Shown):
             *(f"problem: {one}" for one in self.problems),
             *(f"note: {one}" for one in self.notes),
         ]
+
+
+@dataclass(frozen=True, repr=False)
+class Verification:
+    """The result of comparing the two clusters of a link.
+
+    Attributes
+    ----------
+    topics, groups : tuple of str
+        Those that were compared.
+    records : int
+        How many were compared.
+    differences : tuple of str
+        Empty if the clusters agree.
+    notes : tuple of str
+        What differs on purpose, and what could not be compared.
+
+    Examples
+    --------
+    >>> print(Verification("seoul", ("orders",), 1200, (), (), ()))
+    link seoul: no differences in 1 topic, 1,200 records and 0 groups
+    """
+
+    name: str
+    topics: tuple[str, ...]
+    records: int
+    groups: tuple[str, ...]
+    differences: tuple[str, ...]
+    notes: tuple[str, ...]
+
+    def _headline(self) -> str:
+        found = counted(len(self.differences), "difference") if self.differences else ""
+        topics, groups = counted(len(self.topics), "topic"), counted(len(self.groups), "group")
+        records = counted(self.records, "record", commas=True)
+        return f"link {self.name}: {found or 'no differences'} in {topics}, {records} and {groups}"
+
+    def __str__(self) -> str:
+        lines = [self._headline(), *(f"difference: {one}" for one in self.differences)]
+        return "\n".join(map(printable, [*lines, *(f"note: {one}" for one in self.notes)]))
+
+    def __repr__(self) -> str:
+        return f"<{self._headline()}>"
 
 
 @dataclass(frozen=True)

@@ -17,7 +17,7 @@ from pabal.links.reports import LostRecords
 from pabal.links.session import LinkError, Session, listed
 from pabal.links.truncation import Cut, lost_by, rewinds, save, settle
 
-__all__ = ["Allowed", "check_all_run", "copy_again", "end_stops"]
+__all__ = ["Allowed", "check_all_run", "check_no_own_retention", "copy_again", "end_stops"]
 
 _OWN_SETTINGS = ("min.insync.replicas", "unclean.leader.election.enable")  # No link copies them.
 
@@ -80,7 +80,7 @@ def end_stops(
             for one in skips
             if stopped[one].text("stop") == "gap" and stopped[one]["start"] < stopped[one]["end"]
         }
-        _check_no_own_retention(session, again | damaged | emptied)
+        check_no_own_retention(session, again | damaged | emptied)
         if again := again | damaged:
             check_all_run(session)
             if session.link(link).get("paused") == "true":
@@ -93,7 +93,7 @@ def end_stops(
     return lost
 
 
-def _check_no_own_retention(session: Session, topics: Collection[str]) -> None:
+def check_no_own_retention(session: Session, topics: Collection[str]) -> None:
     """Refuse to empty a copy that may be the only place of its older records."""
     for topic in sorted(topics):
         if own := session.topic_settings(topic).get("pabal.link.own"):

@@ -21,7 +21,7 @@ from pabal.errors import PabalError
 if TYPE_CHECKING:
     from pabal.consumer import Consumer
 
-__all__ = ["Changes", "LinkError", "Session", "Site", "listed"]
+__all__ = ["Changes", "LinkError", "Session", "Site", "link_settings", "listed", "named"]
 
 Changes = Mapping[str, str | None]  # None deletes a setting.
 
@@ -43,6 +43,27 @@ def listed(texts: Collection[str], separator: str = "; ") -> str:
     """
     more = [f"and {len(texts) - _SHOWN} more"] if len(texts) > _SHOWN else []
     return separator.join([*[*texts][:_SHOWN], *more])
+
+
+def named(noun: str, names: Collection[str]) -> str:
+    """The first few names after their noun.
+
+    Examples
+    --------
+    >>> named("group", ["billing"]), named("topic", ["orders", "payments"])
+    ('group billing', 'topics orders, payments')
+    """
+    return f"{noun}{'' if len(names) == 1 else 's'} {listed(sorted(names), ', ')}"
+
+
+def link_settings(client: Client) -> dict[str, dict[str, str | None]]:
+    """The settings of each link of a cluster, without their prefix. Secrets are None."""
+    links: dict[str, dict[str, str | None]] = {}
+    for name, entry in _requests.configs.describe(client, "broker", "").items():
+        if name.startswith("pabal.link."):
+            link, _, key = name.removeprefix("pabal.link.").partition(".")
+            links.setdefault(link, {})[key] = entry.value
+    return links
 
 
 @dataclass(frozen=True)
@@ -146,13 +167,8 @@ class Session:
         raise TimeoutError(f"{what} within {self.timeout:g} s: {listed(reasons)}")
 
     def links(self) -> dict[str, dict[str, str | None]]:
-        """The settings of each link, without their prefix. Secrets are None."""
-        links: dict[str, dict[str, str | None]] = {}
-        for name, entry in _requests.configs.describe(self.admin, "broker", "").items():
-            if name.startswith("pabal.link."):
-                link, _, key = name.removeprefix("pabal.link.").partition(".")
-                links.setdefault(link, {})[key] = entry.value
-        return links
+        """The `link_settings` of the cluster."""
+        return link_settings(self.admin)
 
     def link(self, name: str) -> dict[str, str | None]:
         """The settings of a link that must exist."""

@@ -1,15 +1,14 @@
-"""What the steps of a promotion, a fail-over and a fail-back are given, and what they report."""
+"""What the steps of a promotion and a fail-over are given, and what they report."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 
-from pabal.descriptions import TopicPartition
 from pabal.links.broker_status import Survey
 from pabal.links.session import Session
 
-__all__ = ["Note", "Problem", "Remark", "Rollback", "Switch"]
+__all__ = ["Note", "Problem", "Remark", "Switch", "texts_of"]
 
 
 @dataclass(frozen=True)
@@ -25,6 +24,17 @@ class Problem(Remark):
 
 class Note(Remark):
     """Something that the operator should know, but that may need no action."""
+
+
+def texts_of(remarks: Iterable[Remark], kind: type[Remark]) -> tuple[str, ...]:
+    """The texts of one kind of remarks, each once.
+
+    Examples
+    --------
+    >>> texts_of([Note("a"), Problem("b"), Note("a")], Note)
+    ('a',)
+    """
+    return tuple(dict.fromkeys(one.text for one in remarks if isinstance(one, kind)))
 
 
 @dataclass(frozen=True)
@@ -51,21 +61,3 @@ class Switch:
     is_all: bool
     is_planned: bool
     is_dry_run: bool
-
-
-@dataclass(frozen=True)
-class Rollback:
-    """Topics that accepted writes and are copies again, after a fail-back or a drill.
-
-    Attributes
-    ----------
-    session : Session
-        The cluster whose logs were cut. ``link`` copies to it.
-    starts : mapping
-        The first offset that was cut off, for each partition that was cut.
-    """
-
-    session: Session
-    link: str
-    topics: Collection[str]
-    starts: Mapping[TopicPartition, int]

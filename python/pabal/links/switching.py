@@ -7,16 +7,36 @@ from collections.abc import Collection, Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 
+from pabal import _requests
 from pabal._base.real_time import attempts, monotonic
-from pabal.links import steps
-from pabal.links.broker_status import COPY_STATES, STATE, Survey, await_state, name_of, survey
+from pabal.links import memos, steps
+from pabal.links.broker_status import (
+    COPY_STATES,
+    MOVED_STATES,
+    STATE,
+    Survey,
+    await_state,
+    name_of,
+    survey,
+)
+from pabal.links.coverage import has_moved_here
+from pabal.links.handover import hand_over
+from pabal.links.inventory import read_inventory
 from pabal.links.lag import await_sync, fresh_survey, partition_lags, problems_of
 from pabal.links.programs import programs_of
 from pabal.links.reports import AbortedTransaction, FailOver, Lag
 from pabal.links.session import LinkError, Session, listed
-from pabal.links.switch import Note, Problem, Remark, Switch
+from pabal.links.switch import Note, Problem, Remark, Switch, texts_of
 
-__all__ = ["await_transactions", "check_quiet", "fail_over", "preview", "promote", "sealed"]
+__all__ = [
+    "abort_transactions",
+    "await_transactions",
+    "check_quiet",
+    "fail_over",
+    "preview",
+    "promote",
+    "sealed",
+]
 
 _SUCCESSOR = "pabal.link.successor"
 _NEWS_SECONDS = 1.0  # How long a dry run waits for the source.
@@ -38,12 +58,12 @@ def _report(switch: Switch, began: float, remarks: Iterable[Remark]) -> FailOver
         for partition, entry in found.of(topics)
         if entry and (more := entry["open"] - len(entry.below("open.")))
     ]
-    problems += [
-        str(one)
+    findings = [
+        one
         for one in found.findings.get(link, ())
         if one.kind == "pending" or (one.kind, one.subject) == ("note", "group")
     ]
-    problems += [one.text for one in remarks if isinstance(one, Problem)]
+    problems += [*map(str, findings), *texts_of(remarks, Problem)]
     return FailOver(
         tuple(topics),
         switch.is_dry_run,
@@ -52,7 +72,8 @@ def _report(switch: Switch, began: float, remarks: Iterable[Remark]) -> FailOver
         aborted,
         programs_of(switch),
         tuple(problems),
-        tuple(one.text for one in remarks if isinstance(one, Note)),
+        texts_of(remarks, Note),
+        is_complete=len(problems) == sum(map(has_moved_here, findings)),
     )
 
 
@@ -68,13 +89,15 @@ def preview(
     """What a promotion or a fail-over would leave behind now."""
     found, began = fresh_survey(session, link, _NEWS_SECONDS)
     switch = Switch(session, source, link, topics, found, is_all, is_planned, is_dry_run=True)
-    report = _report(switch, began, steps.attempt(steps.CHECKS, switch))
+    report = _report(switch, began, steps.attempt(steps.CHECKS, switch) + hand_over(switch, began))
     is_exact = report.missing.is_exact and not (is_all and found.lacks_topics(link))
     return replace(report, missing=report.missing._replace(is_exact=is_exact))
 
 
 def fail_over(session: Session, link: str, topics: Collection[str], *, is_all: bool) -> FailOver:
     """Let the copies accept writes. They pause first, so that the report is that of their ends."""
+    began = monotonic()
+    read_inventory(session.admin, link, 0)  # The brokers read it meanwhile, if the source answers.
     if is_all:
         session.alter_link(link, {"paused": "true"})
     before = survey(session)
@@ -91,9 +114,9 @@ def fail_over(session: Session, link: str, topics: Collection[str], *, is_all: b
             break
     found = replace(found, findings=before.findings)
     switch = Switch(session, None, link, topics, found, is_all, is_planned=False, is_dry_run=False)
-    remarks = steps.attempt((*steps.BEFORE_RELEASE, *steps.CHECKS), switch)
+    remarks = steps.attempt(steps.CHECKS, switch)
     _release(session, found, topics)
-    remarks += steps.attempt(steps.AFTER_RELEASE, switch)
+    remarks += steps.attempt(steps.AFTER_RELEASE, switch) + hand_over(switch, began)
     # The source may have accepted more at any time since it was last heard.
     return _report(switch, float("inf"), remarks)
 
@@ -147,6 +170,16 @@ def sealed(session: Session, topics: Collection[str], successor: str = "") -> It
         raise
 
 
+def abort_transactions(session: Session, found: Survey, topics: Collection[str]) -> None:
+    """Fence the producers of open transactions, which would otherwise have to time out."""
+    open_ones = [entry.below("open.") for _, entry in found.of(topics) if entry]
+    if not (producers := {int(one) for each in open_ones for one in each}):
+        return
+    for transaction in _requests.transactions.list_all(session.admin, ["Ongoing"]):
+        if transaction.producer_id in producers:
+            _requests.transactions.fence(session.admin, transaction.id)
+
+
 def await_transactions(session: Session, topics: Collection[str]) -> Survey:
     """Wait until the sealed topics have no open transactions."""
 
@@ -174,6 +207,9 @@ def promote(
     chosen = None if is_all else topics
     # Most of the lag is copied while the source still accepts writes.
     found = await_sync(session, link, chosen)
+    began = monotonic()
+    if not found.topics_of(link, (*COPY_STATES, *MOVED_STATES)):
+        raise LinkError(f"link {link} has no copies: no topic of the source matches its patterns")
     with ExitStack() as seals:
         if writers_stopped or source is None:
             found = check_quiet(session, link, chosen, found)
@@ -189,12 +225,15 @@ def promote(
         switch = Switch(
             session, source, link, topics, found, is_all, is_planned=True, is_dry_run=False
         )
-        remarks = steps.run(steps.BEFORE_RELEASE, switch) + steps.attempt(steps.CHECKS, switch)
+        remarks = steps.attempt(steps.CHECKS, switch)
+        if writers_stopped:
+            memos.update(session, link, memos.PROMOTED, add=topics)
     # From here on the source stays sealed, whatever happens: both sides must not accept writes.
     _release(session, found, topics)
     if is_all:
         session.alter_link(link, {"paused": "true"})
-    report = _report(switch, 0.0, remarks + steps.attempt(steps.AFTER_RELEASE, switch))
+    remarks += steps.attempt(steps.AFTER_RELEASE, switch) + hand_over(switch, began)
+    report = _report(switch, 0.0, remarks)
     nothing = Lag(0, 0, 0.0, True, report.missing.as_of)
     partitions = tuple(one._replace(state="failed-over", lag=nothing) for one in report.partitions)
     return replace(report, missing=nothing, partitions=partitions, programs=())

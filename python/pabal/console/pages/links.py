@@ -33,7 +33,7 @@ __all__ = ["ROUTES"]
 
 _TONES: dict[str, Tone] = {
     "copying": "good",
-    **dict.fromkeys(("paused", "retrying"), "warn"),
+    **dict.fromkeys(("paused", "retrying", "incomplete"), "warn"),
     **dict.fromkeys(("stopped", "disconnected", "offline"), "bad"),
 }
 _NO_COPIES = ("failed-over", "sealed")
@@ -71,11 +71,12 @@ def _link_table(visit: Visit) -> Child:
 
 
 def _first_problem(status: LinkStatus) -> Child:
-    if not status.problems:
+    if not status.problems and not status.left_behind:
         return None
-    first, *others = status.problems
+    first, *others = *status.problems, *status.left_behind
+    tone: Tone = "bad" if status.problems else "warn"
     more = bool(others) and muted(f" (and {len(others):,} more)")
-    return notice("bad", link(status.name, address("links", status.name)), ": ", first, more)
+    return notice(tone, link(status.name, address("links", status.name)), ": ", first, more)
 
 
 def one_link(visit: Visit, name: str) -> Page:
@@ -116,9 +117,10 @@ def _summary(visit: Visit, name: str) -> Child:
         settings["Lag as of"] = time_text(status.lag.as_of.timestamp())
     return [
         _remarks("bad", status.problems, name),
+        _remarks("warn", status.left_behind, name),
         figures(counts),
         facts(settings),
-        _remarks("info", status.notes, name),
+        _remarks("info", status.further_notes, name),
     ]
 
 

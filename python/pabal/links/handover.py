@@ -1,0 +1,75 @@
+"""Takes the ACLs along in a switch, and names what stays at the source."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pabal.links import steps
+from pabal.links.access import AccessComparison, copy_acls
+from pabal.links.coverage import Coverage
+from pabal.links.inventory import Inventory, read_access, read_inventory
+from pabal.links.session import named
+from pabal.links.switch import Note, Problem, Remark, Switch
+
+__all__ = ["hand_over"]
+
+_FAIL_OVER_SECONDS = 2.0  # How long a fail-over waits for a source that has just answered.
+
+
+def hand_over(switch: Switch, began: float) -> list[Remark]:
+    """Go by what the source had after ``began``, or else by the brokers' last reading of it."""
+
+    def compare_with_the_source(switch: Switch) -> Iterator[Remark]:
+        here, link = switch.here, switch.link
+        patience = here.left if switch.is_planned or switch.is_dry_run else _FAIL_OVER_SECONDS
+        is_heard = switch.found.has_heard(link, began)
+        inventory = read_inventory(here.admin, link, patience if is_heard else 0, began)
+        chosen = None if switch.is_all else switch.topics
+        coverage = Coverage(here.admin, link, here.link(link), switch.found, inventory, chosen)
+        yield from _of_topics_and_groups(switch, coverage)
+        yield from _of_access(switch, coverage)
+
+    return steps.attempt([compare_with_the_source], switch)
+
+
+def _of_topics_and_groups(switch: Switch, coverage: Coverage) -> Iterator[Remark]:
+    yield from coverage.of_topics()
+    if switch.source:
+        yield from coverage.of_hidden_topics(switch.source.admin)
+    if switch.is_all and (others := coverage.unwanted_topics()):
+        yield Note(f"the link leaves out {named('topic', others)} of the source")
+    for one in switch.found.findings.get(switch.link, ()):
+        if (one.subject, one.kind) == ("topic", "note") and one.name in switch.topics:
+            yield Note(str(one))
+    yield from coverage.of_groups(is_switching=True)
+    if not switch.is_planned and (groups := coverage.copied_groups()):
+        yield Note(f"{named('group', groups)} may read again what was read since the last copy")
+
+
+def _of_access(switch: Switch, coverage: Coverage) -> Iterator[Remark]:
+    inventory = coverage.inventory
+    access = inventory.access
+    if switch.source and access.unknown:
+        # The operator may have more rights at the source than the link's user.
+        access = min(access, read_access(switch.source.admin), key=lambda one: len(one.unknown))
+    comparison = coverage.access(access)
+    if not inventory.is_fresh and access is inventory.access:
+        yield _outdated(inventory, comparison)
+        if inventory.as_of is None:
+            return
+    yield from comparison.remarks(with_changes=False)
+    if shared := access.users & comparison.here.users:
+        yield Note(
+            f"passwords and delegation tokens are not copied: check that {named('user', shared)} "
+            "can log in here"
+        )
+    if comparison.follows and "ACLs" not in {*access.unknown, *comparison.here.unknown}:
+        yield from copy_acls(switch.here, switch.link, comparison, dry_run=switch.is_dry_run)
+
+
+def _outdated(inventory: Inventory, comparison: AccessComparison) -> Remark:
+    when = f"as of {inventory.as_of:%Y-%m-%d %H:%M:%S}" if inventory.as_of else "unknown"
+    text = f"the source's topics, groups, ACLs, users and quotas are {when}"
+    if comparison.follows:
+        return Problem(f"{text}: what it has revoked since may still be allowed here")
+    return Note(text)
