@@ -21,6 +21,8 @@ COLUMNS: Final = "columns"  # See `encode_columns`.
 POSITION: Final = "position"  # The transaction's place in the database's log: an LSN, a GTID.
 TIME: Final = "time"  # When the transaction was committed, in milliseconds since 1970.
 KEY_COLUMNS: Final = "key_columns"  # A JSON array of the columns that the key holds.
+ROW_KEY: Final = "row_key"  # A JSON array of the columns that identify a row, if the key does not.
+RESENT: Final = "resent"  # A repair sends a row of a snapshot whose key the topic had already.
 UNCHANGED: Final = "unchanged"  # A JSON array of the columns that an update leaves out.
 BEFORE: Final = "before"  # The deleted row, if its table has no key.
 
@@ -55,6 +57,7 @@ class Change:
     envelope: Row | None = None  # Debezium's.
     had_schema: bool = False  # The value was in JsonConverter's envelope.
     has_named_key: bool = False  # The header KEY_COLUMNS has named the columns of the key.
+    row_key: Sequence[str] | None = None  # See the header ROW_KEY.
 
     def key_fields(self) -> Row:
         """Return the fields of the key; none if it is a single value."""
@@ -71,6 +74,7 @@ class Change:
             return {rename(name): row[name] for name in row} if isinstance(row, dict) else row
 
         fields = {name: of(getattr(self, name)) for name in ("row", "key", "types", "before")}
+        fields["row_key"] = self.row_key and [rename(name) for name in self.row_key]
         return replace(self, unchanged=[rename(name) for name in self.unchanged], **fields)
 
     def encoded(self, headers: Headers = ()) -> Message:
@@ -98,7 +102,7 @@ def with_headers(headers: Headers, changed: Mapping[str, bytes | None]) -> Heade
 
 
 def names_in(headers: Mapping[str, bytes | None], header: str) -> list[str]:
-    """Return the columns that the header UNCHANGED or KEY_COLUMNS lists."""
+    """Return the columns that the header UNCHANGED, KEY_COLUMNS or ROW_KEY lists."""
     if not (value := headers.get(header)):
         return []
     names = from_json(value, f"the header {header}")

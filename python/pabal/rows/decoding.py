@@ -55,6 +55,9 @@ def decode(
         if change.operation is None or change.envelope:
             if change.row and _PLACEHOLDER.search(value or b""):
                 _drop_placeholders(change, change.row)
+        if changes.ROW_KEY in named:
+            names = changes.names_in(named, changes.ROW_KEY)
+            change.row_key = names if set(names) <= set(change.row or ()) else None
         if key is not None and not (lazy_key and change.row is not None):
             _add_key(change, key, changes.names_in(named, changes.KEY_COLUMNS))
     except (LookupError, TypeError, AttributeError, ArithmeticError, RecursionError) as error:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from itertools import compress, groupby
+from itertools import groupby
 from operator import attrgetter, itemgetter
 from typing import Any
 
@@ -30,7 +30,9 @@ __all__ = ["Comparison"]
 _PAGE_ROWS = 1000
 _PAGE_BYTES = 4 << 20
 _TRANSACTION_SECONDS = 900  # How long one may stay open: Kafka's transaction.max.timeout.ms.
-_FIELDS = attrgetter("value", "key", "headers", "timestamp", "partition")
+_RESENT = ((changes.RESENT, b"true"),)
+
+_Mark = changes.Headers | None  # The headers that a row gets, or None if it is not sent.
 
 
 class Comparison(Replacement):
@@ -116,29 +118,38 @@ class Comparison(Replacement):
         keys = [encoded(key) or b"" for key in given_keys]
         values = [encoded(value) or b"" for value in batch.values]
         names, columns = list(map(name_of_plain, keys)), dict(headers).get(changes.COLUMNS)
-        is_new = self._cross_off(batch.topic, names, [digest_of(one, columns) for one in values])
-        if rows := list(compress(zip(names, values, keys, strict=True), is_new)):
-            self._ledger.keep((batch.topic, rows, headers))
+        marks = self._cross_off(batch.topic, names, [digest_of(one, columns) for one in values])
+        for mark, rows in _runs(zip(names, values, keys, strict=True), marks):
+            self._ledger.keep((batch.topic, rows, [*headers, *mark]))
 
     def _add_converted(self, topic: str, records: Sequence[ConnectRecord]) -> None:
         rows = [self._records.row_of(record) for record in records]
         names = [row.name if row else b"" for row in rows]
-        is_new = self._cross_off(topic, names, [row.digest if row else b"" for row in rows])
-        fields = [(name, *_FIELDS(record)) for name, record in zip(names, records, strict=True)]
-        if new := list(compress(fields, is_new)):
+        marks = self._cross_off(topic, names, [row.digest if row else b"" for row in rows])
+        new = [
+            (name, one.value, one.key, [*one.headers, *mark], one.timestamp, one.partition)
+            for name, one, mark in zip(names, records, marks, strict=True)
+            if mark is not None
+        ]
+        if new:
             self._ledger.keep((topic, new, None))
 
-    def _cross_off(self, topic: str, names: list[bytes], digests: list[bytes]) -> list[bool]:
-        """Note that the table has these rows, and return for each whether it has to be sent."""
+    def _cross_off(self, topic: str, names: list[bytes], digests: list[bytes]) -> list[_Mark]:
+        """Note that the table has these rows, and return for each how it has to be sent."""
         ledger, pairs = self._ledger, list(zip(names, digests, strict=True))
         sent = ledger.cross_off_keys(topic, [name for name, digest in pairs if name != digest])
         # What sinks have made of a stray delete is unknown. Rows without a key are then not crossed
         # off, so they are deleted before they are sent again.
         if self._request or ledger.has_stray_delete:
-            return list(map(self._is_asked_for, names))
+            is_due = list(map(self._is_asked_for, names))
+        else:
+            is_due = [
+                not ledger.cross_off_copy(topic, name) if name == own else sent.get(name) != own
+                for name, own in pairs
+            ]
         return [
-            not ledger.cross_off_copy(topic, name) if name == digest else sent.get(name) != digest
-            for name, digest in pairs
+            (_RESENT if name in sent else ()) if due else None
+            for name, due in zip(names, is_due, strict=True)
         ]
 
     # The difference. The log has turns in between, so spared rows are left out as late as possible.
@@ -224,6 +235,15 @@ class Comparison(Replacement):
                 f"nothing was sent for {counted(len(unknown), 'key')} that neither "
                 f"{self.origin.table} nor its topic has, such as {next(iter(unknown)).decode()}"
             )
+
+
+def _runs(
+    rows: Iterable[Any], marks: Sequence[_Mark]
+) -> Iterator[tuple[changes.Headers, list[Any]]]:
+    """Yield the rows that are sent, in runs with the same mark."""
+    due = ((mark, row) for row, mark in zip(rows, marks, strict=True) if mark is not None)
+    for mark, run in groupby(due, itemgetter(0)):
+        yield mark, [row for _, row in run]
 
 
 def _milliseconds() -> int:

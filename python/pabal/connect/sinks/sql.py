@@ -299,7 +299,8 @@ class SqlSink(Sink, ABC):
             if change.has_named_key:
                 _require_equal_key(in_key, in_value, change.types)
             has_primary_key = primary_key and all(name in fields for name in primary_key)
-            names = self.key or (primary_key if has_primary_key else tuple(in_key))
+            own = in_key if change.row_key is None else change.row_key
+            names = self.key or (primary_key if has_primary_key else tuple(own))
         else:
             fields = in_key if self.key_from == "key" else in_value
             names = self.key or tuple(fields)
