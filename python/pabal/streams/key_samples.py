@@ -95,6 +95,13 @@ class SampledKeys:
         is_binary = len(sizes) == 1 and not self._is_avro and _look(self._raw[0]) == "binary"
         return _JAVA_NUMBERS.get(sizes.pop()) if is_binary else None
 
+    @property
+    def _may_be_text(self) -> bool:
+        """Whether keys with a control character are text. Java's numbers begin with one."""
+        return self._java_deserializer is not None and all(
+            key[0] >= 9 and key.decode(errors="ignore").encode() == key for key in self._raw
+        )
+
     def lack_values_of(self, column: str) -> bool:
         """Whether a JSON record has a number or word in this column that is not in its key."""
         for key, value, _ in self._records:
@@ -132,6 +139,8 @@ class SampledKeys:
         if not self._raw and not self._sample.types and kind != "decimal":
             return {"needs_plain_keys": bool(wanted) and self._sample.may_grow}
         translation = self._translation
+        if kind == "text" and not translation.key_deserializer and self._may_be_text:
+            return {}
         if self._is_avro and not (translation.registry or translation.key_deserializer):
             raise self._refusal(wanted, "they are in Avro, so give registry=")
         if not translation.key_deserializer and self._raw:
