@@ -313,7 +313,7 @@ private:
         if (tracks_keys)
             node.step.name = unused_name(node.step.name + "-in-" + plan_.topics[node.topic].name);
         const bool has_state =
-            tracks_keys || keeps_versions ||
+            tracks_keys || keeps_versions || explodes_table(node.step) ||
             is_one_of<Aggregate, Over, Unique, Process, Table, JoinStreams, Order, Retract>(
                 node.step) ||
             is_one_of<Subscribe, Answer, JoinForeign>(node.step) ||
@@ -322,6 +322,10 @@ private:
         plan_.nodes.push_back(std::move(node));
         places_.push_back(place);
         return plan_.nodes.size() - 1;
+    }
+
+    bool explodes_table(const Step& step) const {
+        return is_one_of<Explode>(step) && plan_.nodes[step.inputs[0]].shape.is_table;
     }
 
     // Otherwise the last update of a key wins, as in a compacted topic.
@@ -429,7 +433,8 @@ private:
         } else if (!is_one_of<Filter, JoinTable, Send, Order, Over>(step)) {
             place.key_column.reset();
         }
-        if (is_one_of<Subscribe, Answer>(step)) place.by = Placement::By::nothing;
+        if (is_one_of<Subscribe, Answer>(step) || explodes_table(step))
+            place.by = Placement::By::nothing;
         if (is_one_of<Order>(step)) place.is_mixed = false;
         if (const Aggregate* one = aggregate_of(step); one && goes_by_time(one->window)) {
             place.is_from_windows = !one->emits_updates;

@@ -16,6 +16,15 @@ void append_quoted(std::string_view text, std::string* out) {
     columns::spell_json_string(text, [&](auto part) { *out += part; });
 }
 
+std::string json_array(const std::vector<std::string>& names) {
+    std::string all = "[";
+    for (const std::string& name : names) {
+        if (all.size() > 1) all += ',';
+        append_quoted(name, &all);
+    }
+    return all + ']';
+}
+
 // Returns true if a reader cannot tell the type from the JSON of its values.
 bool is_hidden_in_json(const columns::Type& type) {
     using columns::Kind;
@@ -38,6 +47,11 @@ ChangeKind change_kind(std::string_view headers) {
     if (operation == "snapshot") return snapshot_change;
     const bool is_known = operation == "insert" || operation == "update" || operation == "delete";
     return is_known ? logged_change : no_change;
+}
+
+bool is_resent(std::string_view headers) {
+    return !columns::last_header(headers, "resent").empty() &&
+           change_kind(headers) == snapshot_change;
 }
 
 std::string_view unchanged_header(std::string_view headers) {
@@ -77,8 +91,9 @@ bool looks_foreign(std::string_view bytes) {
     return begins_envelope && has(R"("source")") && (has(R"("after")") || has(R"("before")"));
 }
 
-ResultHeaders::ResultHeaders(const Shape& shape, columns::Format format) {
-    if (format == columns::Format::json) {
+ResultHeaders::ResultHeaders(const Shape& shape, const Sink& sink) {
+    if (sink.format == columns::Format::json) {
+        if (sink.row_key) row_key_ = json_array(*sink.row_key);
         needs_columns_ = shape.is_table;
         columns_ = "{";
         for (const columns::Field& field : shape.schema) {
@@ -93,11 +108,9 @@ ResultHeaders::ResultHeaders(const Shape& shape, columns::Format format) {
     const bool is_key_a_column =
         !shape.key.empty() && find_field(shape.schema, shape.key.front().name, "").ok();
     if (shape.is_table && (is_key_a_column || !is_opaque(shape.key))) {
-        for (const columns::Field& field : shape.key) {
-            key_columns_ += key_columns_.empty() ? '[' : ',';
-            append_quoted(field.name, &key_columns_);
-        }
-        key_columns_ += ']';
+        std::vector<std::string> names;
+        for (const columns::Field& field : shape.key) names.push_back(field.name);
+        key_columns_ = json_array(names);
     }
     own_ = encoded({}, false);
 }
@@ -117,6 +130,7 @@ std::string ResultHeaders::encoded(std::string_view headers, bool has_source_typ
     if (!columns_.empty() && (needs_columns_ || has_source_types))
         added.push_back({"columns", columns_});
     if (!key_columns_.empty()) added.push_back({"key_columns", key_columns_});
+    if (!row_key_.empty()) added.push_back({"row_key", row_key_});
     const auto removed = std::span(row_headers).first(has_source_types ? 4 : 0);
     return columns::changed_headers(headers, removed, added);
 }

@@ -16,6 +16,8 @@ namespace pabal::streams {
 enum ChangeKind : std::int64_t { no_change, logged_change, snapshot_change };
 
 ChangeKind change_kind(std::string_view headers);
+// Returns true if a source's repair has sent a row that the topic had already.
+bool is_resent(std::string_view headers);
 // Returns the header that lists the columns which an update leaves out, or a null.
 std::string_view unchanged_header(std::string_view headers);
 // Returns the indexes of the columns that this header lists, or nothing if it is malformed.
@@ -28,7 +30,7 @@ bool looks_foreign(std::string_view bytes);
 // Gives results the headers that tell a reader their types and their key.
 class ResultHeaders {
 public:
-    ResultHeaders(const Shape& shape, columns::Format format);
+    ResultHeaders(const Shape& shape, const Sink& sink);
 
     // Returns the headers of a result, given those of its source record.
     std::string_view of(std::string_view headers, columns::Arena* arena) const;
@@ -38,6 +40,7 @@ private:
 
     std::string columns_;  // Empty unless the format is JSON.
     std::string key_columns_;
+    std::string row_key_;
     bool needs_columns_ = false;
     std::string own_;  // For a source record without headers.
 };

@@ -127,6 +127,8 @@ void describe_store(const Plan& plan, Plan::Store* store) {
         }
     } else if (is_one_of<Sink>(node.step)) {
         store->definition = "the keys that were written" + read_key_text(input);
+    } else if (is_one_of<Explode>(node.step)) {
+        store->definition = "the lengths of lists" + read_key_text(input);
     } else if (is_one_of<JoinTables>(node.step)) {
         store->definition = "updates that wait for another table" + read_key_text(input);
     } else if (const auto* unique = std::get_if<Unique>(&action)) {

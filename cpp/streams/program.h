@@ -66,8 +66,8 @@ struct Source {
     // Turns a record of another format into a change record. It gets the column "value", and gives
     // the key, the value and the headers as bytes.
     std::shared_ptr<Function> translator;
-    // Which records it gets: those that look foreign; also the first with each header "columns"; or
-    // all.
+    // Which records it gets: those that look foreign; also those whose header "columns" it changes;
+    // or all.
     enum class Translation { foreign, new_columns, all };
     Translation translation = Translation::foreign;
 };
@@ -83,9 +83,11 @@ struct Filter {
     columns::Expression condition;
 };
 
-// Yields a row for each item of a list, and none for an empty list.
+// Yields a row for each item of a list, and none for an empty list. In a table, the key gains the
+// item's index.
 struct Explode {
     std::string column;
+    bool keeps_empty = false;  // Of a table: an empty or null list yields one row with a null.
 };
 
 struct Merge {};
@@ -160,6 +162,7 @@ struct Aggregate {
     // Yields a row for each changed window and commit instead of one when the window closes.
     bool emits_updates = false;
     std::optional<Duration> ttl;  // Without a window: a key is deleted so long after its last row.
+    bool is_total = false;        // Its only group stays when the last row of a table has left it.
 };
 
 // Appends the aggregates of its key to each row: those up to the row, or those of its whole window
@@ -236,6 +239,8 @@ struct Sink {
     std::shared_ptr<Function> key_serializer;
     // Without `topic`: those that "@destination" may name.
     std::vector<std::string> topics;
+    // The columns that identify a row, if the record's key does not. Empty if no columns do.
+    std::optional<std::vector<std::string>> row_key;
 };
 
 // Only the planner adds the next six.

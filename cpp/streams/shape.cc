@@ -70,7 +70,6 @@ public:
     }
 
     Result<Shape> operator()(const Explode& explode) const {
-        PABAL_TRY(require_streams());
         Shape shape = input();
         PABAL_TRY_ASSIGN(const auto index, find_field(shape.schema, explode.column, shape.name));
         const columns::Type list = shape.schema[index].type;
@@ -80,6 +79,14 @@ public:
         }
         shape.key_columns.erase(explode.column);
         shape.schema[index] = {explode.column, list.fields.front().type};
+        if (!shape.is_table) return shape;
+        if (shape.key.empty()) shape.key.push_back({"key", {Kind::bytes}});
+        std::string part = explode.column + "_index";
+        while (find_field(shape.key, part, "").ok() || find_field(shape.schema, part, "").ok())
+            part += '_';
+        shape.key.push_back({part, {Kind::integer}});
+        shape.key_form = KeyForm::own;
+        shape.name += "-explode-" + explode.column;
         return shape;
     }
 

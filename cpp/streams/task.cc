@@ -26,6 +26,7 @@ std::unique_ptr<Stage> make_stage(const Stage::Setup& setup) {
     if (is_one_of<Source>(step)) return make_source(setup);
     if (is_one_of<Sink>(step)) return make_sink(setup);
     if (is_one_of<Send, Receive>(step)) return make_repartition(setup);
+    if (is_one_of<Explode>(step) && setup.node->shape.is_table) return make_explode_table(setup);
     if (is_one_of<Order>(step)) return make_order(setup);
     if (is_one_of<Unique>(step)) return make_unique_rows(setup);
     if (is_one_of<Process>(step)) return make_process(setup);

@@ -1,4 +1,4 @@
-"""A table is looked up by its key, so a join must not seem to compare another of its columns."""
+"""A join on a column that is not a table's key gives SQL's rows, or is refused."""
 
 from dataclasses import dataclass, replace
 
@@ -50,9 +50,10 @@ def pairs(shop, joined, order_key=b'{"order_id":%d}'):
     return sorted((row["order_id"], row["name"]) for row in test.read("out"))
 
 
-@pytest.mark.parametrize("left", ["stream", "table"])
 @pytest.mark.parametrize("how", ["inner", "left"])
-@pytest.mark.parametrize("key", ["order_id", None])
+@pytest.mark.parametrize(
+    ("left", "key"), [("stream", "order_id"), ("stream", None), ("table", None)]
+)
 def test_a_join_on_another_column_than_the_key_is_refused(shop, left, how, key):
     customers = getattr(shop, left)("customers", Customer, key="customer_id")
     joined = customers.join(shop.table("orders", Order, key=key), on="customer_id", how=how)
@@ -69,15 +70,19 @@ def test_a_table_that_is_kept_everywhere_is_checked(shop, customers):
 @pytest.mark.parametrize(
     "derive",
     [
-        lambda orders: orders.filter(col("order_id") > 0).select("customer_id"),
+        lambda orders: orders.filter(col("order_id") > 0).select("customer_id", "order_id"),
         lambda orders: orders.with_columns(col("customer_id").cast(int)),
         lambda orders: orders.to_stream().with_key("order_id").table("newest"),
         lambda orders: orders.to_stream().group_by("order_id").agg(col("customer_id").last()),
     ],
 )
-def test_the_column_is_followed_through_steps(shop, customers, orders, derive):
-    with pytest.raises(ValueError, match=NOT_THE_KEY):
-        pairs(shop, customers.join(derive(orders), on="customer_id"))
+@pytest.mark.parametrize("left", ["stream", "table"])
+def test_the_column_is_followed_through_steps(shop, customers, orders, derive, left):
+    if left == "table":
+        assert pairs(shop, customers.join(derive(orders), on="customer_id")) == AS_IN_SQL
+    else:
+        with pytest.raises(ValueError, match=NOT_THE_KEY):
+            pairs(shop, customers.to_stream().join(derive(orders), on="customer_id"))
 
 
 def test_the_columns_of_a_group_are_refused_in_another_order(shop, customers, orders):
@@ -90,9 +95,11 @@ def test_the_columns_of_a_group_are_refused_in_another_order(shop, customers, or
 def test_a_column_that_has_taken_the_name_of_the_key_is_not_the_key(shop, customers, orders):
     buyers = orders.select(number="order_id", order_id="customer_id")
     with pytest.raises(ValueError, match="its column order_id no longer holds"):
-        customers.join(buyers, left_on="customer_id", right_on="order_id")
+        customers.to_stream().join(buyers, left_on="customer_id", right_on="order_id")
     joined = buyers.join(customers, left_on="order_id").select("name", order_id="number")
-    assert pairs(shop, joined) == AS_IN_SQL
+    swapped = customers.join(buyers, left_on="customer_id", right_on="order_id", name="swapped")
+    swapped.select("name", order_id="number").to("out")
+    assert pairs(shop, joined) == sorted(2 * AS_IN_SQL)
 
 
 @pytest.mark.parametrize("key", [None, int])

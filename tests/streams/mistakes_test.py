@@ -79,7 +79,9 @@ VALUE_ERRORS = {
         "the table shops can only be joined by its key, which is that of its records, not by "
         'col("value"); leave that out'
     ),
-    "totals.join(totals, right_on='total')": "can only be joined by its key, which is (shop), not",
+    "totals.to_stream().join(totals, right_on='total')": (
+        "can only be joined by its key, which is (shop), not"
+    ),
     "totals.join(shops, on='total', how='full')": "on a foreign key by how='inner' or 'left', not",
     "totals.join(totals, on=['shop', 'total'])": "on (shop: str, total: int) with",
     "(totals.to('a'), groups.agg(col('amount').max()).to('b'), shop.plan())": "name=",

@@ -21,6 +21,8 @@ public:
     py::object operator[](const char* name) const { return options_[name]; }
     bool has(const char* name) const { return !(*this)[name].is_none(); }
     bool flag(const char* name) const { return (*this)[name].cast<bool>(); }
+    // Like `flag`, for an option that a step may lack.
+    bool is_set(const char* name) const { return options_.contains(name) && flag(name); }
     std::string text(const char* name) const { return (*this)[name].cast<std::string>(); }
 
     Duration duration(const char* name) const {
@@ -113,6 +115,7 @@ streams::Aggregate aggregate_action(const StepOptions& options, py::handle fold)
     if (options.has("window")) aggregate.window = window_from(options);
     aggregate.emits_updates = options.flag("emits_updates");
     aggregate.ttl = options.optional_duration("ttl");
+    aggregate.is_total = options.is_set("is_total");
     for (const py::handle given : options["aggregations"]) {
         streams::Aggregation& aggregation = aggregate.aggregations.emplace_back();
         aggregation.name = given.attr("name").cast<std::string>();
@@ -142,7 +145,9 @@ streams::Action action_from(py::handle step) {
         return streams::Select{options.expressions("columns"), options.flag("keeps_others")};
     }
     if (kind == "filter") return streams::Filter{expression_from(options["condition"])};
-    if (kind == "explode") return streams::Explode{options.text("column")};
+    if (kind == "explode") {
+        return streams::Explode{options.text("column"), options.is_set("keeps_empty")};
+    }
     if (kind == "merge") return streams::Merge{};
     if (kind == "with_key") return streams::WithKey{options.expressions("key")};
     if (kind == "call") return call_action(options, call);
@@ -183,9 +188,11 @@ streams::Action action_from(py::handle step) {
         return streams::JoinTables{options.join_kind(), options.text("suffix")};
     }
     if (kind == "sink") {
+        using Names = std::vector<std::string>;
         return streams::Sink{options.text("topic"), format_from(options["format"]),
                              call.is_none() ? nullptr : function_from(call),
-                             options["topics"].cast<std::vector<std::string>>()};
+                             options["topics"].cast<Names>(),
+                             options["row_key"].cast<std::optional<Names>>()};
     }
     throw py::value_error("unknown kind of step: " + kind);
 }

@@ -42,7 +42,9 @@ protected:
     const std::vector<Time>& latest() const { return latest_; }
 
     // Returns true if the last row of an aggregated table has left the group.
-    bool is_empty(std::uint32_t group) const { return counts_rows_ && row_counts_[group] == 0; }
+    bool is_empty(std::uint32_t group) const {
+        return counts_rows_ && !aggregate_.is_total && row_counts_[group] == 0;
+    }
 
     // These are for a group that has no entry, and for the entry of an empty group. A later table
     // would ignore a group that is older than its own deletion, so `time` is that of the latest.

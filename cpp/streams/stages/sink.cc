@@ -24,7 +24,7 @@ constexpr const char* gap_mark = "gap";
 class SinkStage final : public Stage {
 public:
     explicit SinkStage(const Setup& setup)
-        : Stage(setup), sink_(action<Sink>()), headers_(input(), sink_.format) {
+        : Stage(setup), sink_(action<Sink>()), headers_(input(), sink_) {
         for (const std::size_t topic : node_.topics) topics_[plan().topics[topic].name] = topic;
         if (setup.state == nullptr) return;
         // Without exactly-once, a crash leaves records that the state has not heard of.

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <charconv>
-#include <set>
 
 #include "base/crc32c.h"
 #include "base/plural.h"
@@ -47,7 +46,7 @@ public:
     void read(std::int32_t partition, std::span<const Record> records) override {
         if (plan().topics[node_.topic].needs_default_hash) check_hash(partition, records);
         std::vector<columns::RowError> errors;
-        Frame rows = with_read_keys(translated(rows_of(partition, records)));
+        Frame rows = with_read_keys(translated(without_resent(rows_of(partition, records))));
         rows = decode(std::move(rows), &errors);
         if (time_) rows.columns[meta::processing_time] = times_now(rows.row_count);
         if (time_) rows.columns[meta::timestamp] = extract_times(rows, partition, &errors);
@@ -141,6 +140,18 @@ private:
         return with_values(std::move(rows), {share(bytes_column(views(&Record::value)))});
     }
 
+    // A stream would take them for new events. A value that passes on whole keeps its header.
+    Frame without_resent(Frame rows) {
+        if (source_.is_table || source_.format != columns::Format::json) return rows;
+        const std::size_t before = rows.row_count;
+        const columns::ColumnPtr headers = rows.columns[meta::headers];
+        rows = filtered(std::move(rows), [&](std::uint32_t row) {
+            return headers->texts[row].empty() || !is_resent(headers->texts[row]);
+        });
+        count(Drop::ignored, before - rows.row_count);
+        return rows;
+    }
+
     bool needs_translation(const Frame& rows, std::uint32_t row) {
         if (source_.translation == Source::Translation::all) return true;
         if (source_.format == columns::Format::json &&
@@ -149,7 +160,14 @@ private:
         if (!source_.key.empty() && looks_foreign(rows.columns[meta::key]->texts[row])) return true;
         if (source_.translation == Source::Translation::foreign) return false;
         const auto types = columns::last_header(rows.columns[meta::headers]->texts[row], "columns");
-        return !seen_types_.contains(types) && seen_types_.emplace(types).second;
+        if (types == last_types_) return !are_types_read_;
+        // The translator says about the first of a run of records whether they need it.
+        const Function::Outcome outcome = source_.translator->call(take(rows, {&row, 1}), arena());
+        if (outcome.stop_reason || outcome.sources.empty()) return true;
+        last_types_ = types;
+        are_types_read_ =
+            columns::last_header(bytes_in(*outcome.values.columns[2], 0), "columns") == types;
+        return !are_types_read_;
     }
 
     Frame translated(Frame rows) {
@@ -315,7 +333,8 @@ private:
     const Source& source_;
     const columns::Schema raw_{{"value", {columns::Kind::bytes}}};
     std::vector<bool> wanted_;
-    std::set<std::string, std::less<>> seen_types_;  // The values of the header "columns".
+    std::optional<std::string> last_types_;  // The header "columns" of the latest record.
+    bool are_types_read_ = false;            // Records with that header need no translation.
     const std::string tag_;
     std::optional<columns::Computation> time_;
     std::map<std::int32_t, SourceTime> times_;  // By partition.

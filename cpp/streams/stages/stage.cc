@@ -168,6 +168,7 @@ Frame Stage::call_for_updates(Function& function, Frame rows, const columns::Sch
         }
         rows = with_values(std::move(rows), values.columns);
     }
+    if (is_one_of<Call>(node_.step) && input().is_table) return rows;
     return filtered(std::move(rows), [&](std::uint32_t row) { return !has_failed[row]; });
 }
 

@@ -118,12 +118,15 @@ protected:
     // Does the same for rows whose value has this schema.
     Frame without_failed(Frame rows, const std::vector<columns::RowError>& errors,
                          const columns::Schema& schema);
+    // Does the same, but turns the failed updates of a table into deletions, so that their earlier
+    // versions leave the results. Deletions never fail.
+    Frame with_failed_deleted(Frame rows, std::vector<columns::RowError> errors);
     void fail(const Frame& rows, const FunctionError& error, const columns::Schema& schema);
     // Calls a function and reports its errors. `schema` is that of the rows' value.
     Function::Outcome call(Function& function, const Frame& rows, const columns::Schema& schema);
     // Does the same for rows that each give at most one. Deletions pass without a call, and a row
-    // without a result becomes one. Returns the rows that did not fail, with the function's values
-    // if it `has_values`.
+    // without a result becomes one, as does a table's row that fails. Returns the rows, with the
+    // function's values if it `has_values`.
     Frame call_for_updates(Function& function, Frame rows, const columns::Schema& schema,
                            bool has_values);
     // In format 1, a row that no step changed was stored as its record's value, in "@value". These
@@ -208,6 +211,7 @@ private:
 
 // Each kind of stage has a file of its own.
 std::unique_ptr<Stage> make_aggregate(const Stage::Setup& setup);
+std::unique_ptr<Stage> make_explode_table(const Stage::Setup& setup);
 std::unique_ptr<Stage> make_fixed_windows(const Stage::Setup& setup);
 std::unique_ptr<Stage> make_join_foreign(const Stage::Setup& setup);
 std::unique_ptr<Stage> make_join_streams(const Stage::Setup& setup);

@@ -91,6 +91,20 @@ Frame Stage::without_failed(Frame rows, const std::vector<columns::RowError>& er
     return filtered(std::move(rows), [&](std::uint32_t row) { return !has_failed[row]; });
 }
 
+Frame Stage::with_failed_deleted(Frame rows, std::vector<columns::RowError> errors) {
+    if (may_delete(input())) {
+        std::erase_if(errors, [&](const columns::RowError& error) {
+            return numbers_in(rows, meta::deleted)[error.row] != 0;
+        });
+    }
+    if (errors.empty() || !input().is_table) return without_failed(std::move(rows), errors);
+    without_failed(rows, errors);
+    std::vector<bool> has_failed(rows.row_count);
+    for (const columns::RowError& error : errors) has_failed[error.row] = true;
+    mark_deleted(&rows, [&](std::uint32_t row) -> bool { return has_failed[row]; });
+    return rows;
+}
+
 void Stage::fail(const Frame& rows, const FunctionError& error, const columns::Schema& schema) {
     Failure failure = failure_of(rows, error.row);
     failure.field = error.field;

@@ -27,13 +27,6 @@ Frame rearranged(const Frame& rows, const std::vector<std::size_t>& indexes) {
     return result;
 }
 
-// The columns of a deletion are null, which must not keep it from arriving.
-void ignore_errors_of_deletions(const Frame& rows, std::vector<columns::RowError>* errors) {
-    std::erase_if(*errors, [&](const columns::RowError& error) {
-        return numbers_in(rows, meta::deleted)[error.row] != 0;
-    });
-}
-
 class SelectStage final : public Stage {
 public:
     explicit SelectStage(const Setup& setup)
@@ -53,8 +46,7 @@ public:
         std::vector<columns::RowError> errors;
         for (const auto& one : computations_)
             rows.columns.push_back(one.evaluate(rows, arena(), &errors));
-        if (may_delete(input())) ignore_errors_of_deletions(rows, &errors);
-        yield(rearranged(without_failed(std::move(rows), errors), sources_));
+        yield(rearranged(with_failed_deleted(std::move(rows), std::move(errors)), sources_));
     }
 
 private:
@@ -69,8 +61,7 @@ public:
     void accept(std::size_t, Frame rows) override {
         std::vector<columns::RowError> errors;
         rows.columns.push_back(condition_.evaluate(rows, arena(), &errors));
-        if (may_delete(input())) ignore_errors_of_deletions(rows, &errors);
-        rows = without_failed(std::move(rows), errors);
+        rows = with_failed_deleted(std::move(rows), std::move(errors));
         const columns::ColumnPtr condition = rows.columns.back();
         const auto is_met = [&](std::uint32_t row) {
             return condition->is_valid(row) && condition->integers[row] != 0;
@@ -144,9 +135,8 @@ public:
         std::vector<columns::RowError> errors;
         const columns::ColumnPtr keys = maker_.keys(rows, with_key.use, arena(), &errors);
         if (with_key.rejects_nulls) maker_.reject_nulls(*keys, &errors);
-        if (input().has_deletions) ignore_errors_of_deletions(rows, &errors);
         rows.columns[meta::key] = keys;
-        yield(without_failed(std::move(rows), errors));
+        yield(with_failed_deleted(std::move(rows), std::move(errors)));
     }
 
 private:

@@ -20,6 +20,7 @@ from pabal.streams.grouped import Grouped, as_table
 from pabal.streams.node import Columns, Exprs, Node, key_of, labelled
 from pabal.streams.offline import preview
 from pabal.streams.over import with_other_rows
+from pabal.streams.row_identity import row_key
 from pabal.streams.sources import OPAQUE_KEY
 from pabal.streams.windows import optional_microseconds
 
@@ -195,7 +196,7 @@ class Flow(Generic[T]):
             serializer = serializer_of(serializer, "value_serializer")
         if isinstance(key_serializer, str):
             key_serializer = serializer_of(key_serializer, "key_serializer")
-        node = self._node
+        node, identity = self._node, row_key(self._node.step)
         if isinstance(topic, Expr):
             label, name, names = labelled("to", [repr(topic)]), "", listed_topics(topic, topics)
             node = _with_hidden(node, label, "destination", topic.cast(str))
@@ -211,7 +212,8 @@ class Flow(Generic[T]):
             node = node.call(serialize, serializes=True)
         key = node.step.shape.key or OPAQUE_KEY
         writes = key_serializer and stateless.key_serializer_call(key_serializer, key, name)
-        node.then("sink", label, call=writes, topic=name, topics=names, format=node.format).keep()
+        options = {"topic": name, "topics": names, "format": node.format, "row_key": identity}
+        node.then("sink", label, name=None, call=writes, rows=None, **options).keep()
         return None
 
     def _to_each(
@@ -262,6 +264,9 @@ class Flow(Generic[T]):
             return node.select("with_columns", columns, keeps_others=True)
         label = labelled("with_columns", (name for name, _ in columns))
         return _own_columns(self._node, node, label, columns)
+
+    def _explode(self, name: str) -> Node:
+        return self._node.then("explode", f"explode({text(name, 'column')})", column=name)
 
     def _unnest(self, names: Iterable[str]) -> Node:
         nested = list(names)

@@ -18,7 +18,7 @@ from pabal.rows.column_types import Schema
 from pabal.rows.json_values import from_json
 from pabal.streams.functions.stateless import key_serializer_call
 from pabal.streams.key_samples import Sample, SampledKeys
-from pabal.streams.lineage import CHANGE_KEY, Lineage, is_record_key, key_option
+from pabal.streams.lineage import CHANGE_KEY, Lineage, are_alike, is_record_key, key_option
 from pabal.streams.sources import OPAQUE_KEY
 from pabal.streams.steps import Step
 
@@ -105,7 +105,7 @@ class _Program:
         message = _not_the_key(left, table, [name for name, _ in on])
         if any(one and one.differs_from(part) for one, part in zip(origins, key, strict=False)):
             pairs = product(lineage.sources(left), lineage.sources(table))
-            if not any(_are_alike(*pair) for pair in pairs):
+            if not any(are_alike(*pair) for pair in pairs):
                 raise ValueError(message)
             _log.warning("%s", message)
         elif not key and any(
@@ -142,12 +142,6 @@ class _Program:
         return self._side(
             self._inputs[step][0], key_option(step) if step.kind in CHANGE_KEY else None
         )
-
-
-def _are_alike(source: Step, other: Step) -> bool:
-    """Whether two sources have the same topic or the same columns."""
-    own, others = ({field.name for field in one.shape.schema} for one in (source, other))
-    return own == others or source.options["topic"] == other.options["topic"]
 
 
 def _not_the_key(left: Step, table: Step, on: list[str]) -> str:

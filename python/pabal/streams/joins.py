@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import math
 from dataclasses import dataclass
+from itertools import product
 from typing import Literal, get_args
 
 from pabal._base.arguments import text
 from pabal._base.duration import Duration
-from pabal.streams.lineage import Lineage, is_record_key
+from pabal._base.plurals import counted
+from pabal.streams import matching
+from pabal.streams.lineage import Lineage, are_alike, is_record_key
 from pabal.streams.node import Columns, Exprs, Node, key_of, late_topic
 from pabal.streams.windows import microseconds
 
@@ -56,12 +59,45 @@ class Join:
         return self._step("join_table", key=key, by_name=on is not None, wait=waited)
 
     def of_tables(self, on: Exprs, left_on: Exprs, right_on: Exprs) -> Node:
-        """Add the join of two tables, by their keys or by a foreign key of the left one."""
+        """Add the join of two tables, by their keys, by a foreign key, or by any columns."""
         left, right = (left_on, right_on) if on is None else (on, on)
         if _is_own_key(self.left, left) and _is_own_key(self.right, right):
             return self._step("join_tables")
+        if self._compares_other_columns(on, right_on):
+            return self._of_any_columns(left, right, is_shared=on is not None)
         key = _in_key_order(self.right, on, left_on, right_on)
         return self._step("join_foreign", key=key, by_name=on is not None)
+
+    def _compares_other_columns(self, on: Exprs, right_on: Exprs) -> bool:
+        """Whether the right table is to be matched by something that is known not to be its key."""
+        table, lineage = self.right.step, Lineage()
+        given = _key(right_on if on is None else on)
+        key = lineage.of_key(table)
+        origins = [lineage.of_value(table, part) for _, part in given]
+        if is_record_key(given) or (None not in key and key and set(origins) == set(key)):
+            return False
+        if on is None:
+            return not _is_own_key(self.right, right_on)
+        # Rows may refer to rows of their own kind by a column, as employees do to their boss.
+        pairs = product(lineage.sources(self.left.step), lineage.sources(table))
+        if any(are_alike(*pair) for pair in pairs) or None in origins:
+            return False
+        return any(one and one.differs_from(part) for one, part in zip(origins, key, strict=False))
+
+    def _of_any_columns(self, left_on: Exprs, right_on: Exprs, *, is_shared: bool) -> Node:
+        left, right = _key(left_on), _key(right_on)
+        if len(left) != len(right):
+            raise ValueError(
+                f"left_on has {counted(len(left), 'column')}, but right_on has {len(right)}"
+            )
+        if self.how == "full":
+            raise ValueError(
+                "only tables that are joined by their keys allow how='full'; use 'inner' or 'left'"
+            )
+        left_out = {name for name, _ in right} if is_shared else set[str]()
+        if self.how == "inner" and _is_own_key(self.left, left_on):
+            return matching.by_left_key(self, right, left_out)._node
+        return matching.by_lists(self, left, right, left_out)._node
 
     def _step(self, kind: str, **options: object) -> Node:
         label = f"join({self.right.step.shape.name})"

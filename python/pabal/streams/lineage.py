@@ -87,5 +87,11 @@ def is_record_key(key: Columns) -> bool:
     return [repr(part) for _, part in key] in ([repr(record.key)], [repr(record.key_bytes)])
 
 
+def are_alike(source: Step, other: Step) -> bool:
+    """Whether two sources have the same topic or the same columns."""
+    own, others = ({field.name for field in one.shape.schema} for one in (source, other))
+    return own == others or source.options["topic"] == other.options["topic"]
+
+
 def _has_column(step: Step, name: str) -> bool:
     return any(one.name == name for one in step.shape.schema)

@@ -137,9 +137,7 @@ class Stream(Flow[T]):
         >>> text.apply(lines=["green tea"])["out"]
         ['green', 'tea']
         """
-        return Stream(
-            self._node.then("explode", f"explode({text(column, 'column')})", column=column)
-        )
+        return Stream(self._explode(column))
 
     def with_key(self, *by: Exprs, **named: IntoExpr) -> Stream[T]:
         """Give each row a new key: a single text as UTF-8, several columns as a JSON array.

@@ -6,9 +6,10 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from pabal.streams.expressions.expr import IntoExpr
+from pabal.streams.expressions.outputs import is_total, named_expressions
 from pabal.streams.flow import Flow
 from pabal.streams.functions import stateless
-from pabal.streams.grouped import as_stream
+from pabal.streams.grouped import as_stream, total_of
 from pabal.streams.joins import How, Join
 from pabal.streams.node import Exprs, Row
 from pabal.streams.of_type import of_type
@@ -35,8 +36,18 @@ class Table(Flow[T]):
     """
 
     def select(self, *exprs: Exprs, **named: IntoExpr) -> Table[Row]:
-        """Compute the columns of each row, like `Stream.select`."""
-        return Table(self._select(exprs, named))
+        """Compute the columns of each row, like `Stream.select`; or with aggregates, one total.
+
+        Examples
+        --------
+        >>> from pabal.streams import Streams, col
+        >>> Streams("shop").table("prices", float).select(highest=col("value").max()).columns
+        ['highest']
+        """
+        columns = named_expressions(*exprs, **named)
+        if any(is_total(expression) for _, expression in columns):
+            return Table(total_of(self._node, columns))
+        return Table(self._select((), dict(columns)))
 
     def with_columns(self, *exprs: Exprs, **named: IntoExpr) -> Table[Row]:
         """Add or replace columns, like `Stream.with_columns`."""
@@ -49,6 +60,18 @@ class Table(Flow[T]):
     def rename(self, mapping: Mapping[str, str]) -> Table[Row]:
         """Rename columns, like `Stream.rename`."""
         return Table(self._rename(mapping))
+
+    def explode(self, column: str) -> Table[Row]:
+        """Make a row of each item of a list. Its key is this table's and the item's index.
+
+        Examples
+        --------
+        >>> from pabal.streams import Streams, col
+        >>> lines = Streams("text").table("lines", str)
+        >>> lines.select(word=col("value").str.split(" ")).explode("word")
+        <pabal.streams.Table lines-explode-word (word: str)>
+        """
+        return Table(self._explode(column))
 
     def unnest(self, *columns: str) -> Table[Row]:
         """Replace structures with their fields, like `Stream.unnest`."""
@@ -79,17 +102,17 @@ class Table(Flow[T]):
         suffix: str = "_right",
         name: str | None = None,
     ) -> Table[Row]:
-        """Join each row with a row of another table. A change of either one updates the result.
+        """Join the rows of two tables, as in SQL. A change of either one updates the result.
 
         Parameters
         ----------
         other : Table
-            Its columns follow those of this table. It is looked up by its key.
+            Its columns follow those of this table.
         on, left_on, right_on : str, expression or list, optional
-            What has to equal the key of ``other``; by default the key of this table. With other
-            columns, a foreign key, the result keeps this table's key. A null matches nothing.
+            The columns that have to be equal; by default the keys. A column that ``other`` lacks,
+            or ``left_on`` alone, is compared with its key. A null matches nothing.
         how, suffix, name
-            As in `Stream.join`. A foreign key does not allow ``how="full"``.
+            As in `Stream.join`. Only a join of two keys allows ``how="full"``.
 
         Examples
         --------

@@ -114,6 +114,13 @@ def is_aggregate(expression: Expr) -> bool:
     return expression._function in _AGGREGATES or expression._function in _BOXED
 
 
+def is_total(expression: Expr) -> bool:
+    """Return whether an expression aggregates all rows, as opposed to those of a window."""
+    if expression._function in ("over", "rolling"):
+        return False
+    return is_aggregate(expression) or any(map(is_total, expression._arguments))
+
+
 def options_of(expression: Expr) -> dict[str, Any]:
     """Return the keyword arguments of the outermost function of an expression."""
     options = (one for one in expression._arguments if one._function == "option")

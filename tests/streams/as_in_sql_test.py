@@ -1,0 +1,202 @@
+"""Steps over tables give the rows of the same query in SQLite, under changes and crashes."""
+
+import json
+import random
+import sqlite3
+from collections import Counter
+from contextlib import closing
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+
+import pytest
+
+from pabal.streams import Streams, TestDriver, col, record, tumbling
+from support.seed import SEED
+
+
+@dataclass
+class Post:
+    id: int
+    author: int | None
+    city: str | None
+    likes: int
+    tags: list[str] | None
+
+
+@dataclass
+class Person:
+    author: int
+    city: str | None
+
+
+def per_like(post: Post) -> int:
+    return 60 // post.likes
+
+
+QUERIES = {
+    "select posts.id, value from posts, json_each(tags)": (
+        lambda posts, _: posts.explode("tags").select("id", "tags")
+    ),
+    "select value, count(*), sum(likes) from posts, json_each(tags) group by 1": (
+        lambda posts, _: (
+            posts.explode("tags").group_by("tags").agg(n=col("id").len(), likes=col("likes").sum())
+        )
+    ),
+    "select count(*), coalesce(sum(likes), 0) + 1, max(likes), avg(likes) from posts": (
+        lambda posts, _: posts.select(
+            n=col("id").len(),
+            more=col("likes").sum() + 1,
+            most=col("likes").max(),
+            mean=col("likes").mean(),
+        )
+    ),
+    "select author, people.city, id, posts.city from people join posts using (author)": (
+        lambda posts, people: people.join(posts, on="author").drop("likes", "tags")
+    ),
+    "select author, id from people left join posts using (author)": (
+        lambda posts, people: people.join(posts, on="author", how="left").select("author", "id")
+    ),
+    "select id, people.author from posts join people using (city)": (
+        lambda posts, people: posts.join(people, on="city").select("id", "author_right")
+    ),
+    "select a.id, b.id from posts a left join posts b on a.author = b.likes and a.city = b.city": (
+        lambda posts, _: posts.join(
+            posts, left_on=["author", "city"], right_on=["likes", "city"], how="left"
+        ).select("id", "id_right")
+    ),
+    "select people.city, sum(likes) from people join posts using (city) group by 1": (
+        lambda posts, people: people.join(posts, on="city").group_by("city").agg(col("likes").sum())
+    ),
+    # The rows for which these three fail are in no result.
+    "select city, sum(60 / likes) from posts where likes > 0 group by 1": (
+        lambda posts, _: (
+            posts.select("city", share=(60.0 / col("likes")).cast(int))
+            .group_by("city")
+            .agg(col("share").sum())
+        )
+    ),
+    "select id from posts where likes > 0 and 60 / likes > 20": (
+        lambda posts, _: posts.filter((60.0 / col("likes")).cast(int) > 20).select("id")
+    ),
+    "select 60 / likes from posts where likes > 0": (
+        lambda posts, _: posts.map(per_like).select(share="value")
+    ),
+}
+
+
+def change(database, test, chance):
+    city = chance.choice([None, "Bonn", "Lyon"])
+    if chance.random() < 0.7:
+        tags = chance.choice([None, *(chance.choices("abc", k=size) for size in range(4))])
+        author = chance.choice([None, *range(4)])
+        table, row = "posts", Post(chance.randrange(8), author, city, chance.randrange(4), tags)
+    else:
+        table, row = "people", Person(chance.randrange(4), city)
+    (column, key), *_ = vars(row).items()
+    if chance.random() < 0.3:
+        database.execute(f"delete from {table} where {column} = ?", [key])
+        test.send(table, None, key=key)
+    else:
+        values = [json.dumps(one) if isinstance(one, list) else one for one in vars(row).values()]
+        database.execute(f"replace into {table} values ({', '.join('?' * len(values))})", values)
+        test.send(table, row, key=key)
+
+
+@pytest.mark.parametrize("query", QUERIES)
+def test_a_result_equals_its_query(query):
+    chance, blog = random.Random(f"{SEED} {query}"), Streams("blog", on_error=lambda _: True)
+    posts, people = blog.table("posts", Post, key="id"), blog.table("people", Person, key="author")
+    QUERIES[query](posts, people).to("out")
+    test, written = TestDriver(blog, partitions=3, seed=SEED, crashes=True), {}
+    with closing(sqlite3.connect(":memory:")) as database:
+        database.execute("create table posts (id integer primary key, author, city, likes, tags)")
+        database.execute("create table people (author integer primary key, city)")
+
+        def compare():
+            written.update({one.key: one.value for one in test.read_records("out")})
+            rows = [tuple(row.values()) for row in written.values() if row is not None]
+            assert Counter(rows) == Counter(database.execute(query))
+
+        database.execute("insert into posts values (0, 0, null, 1, null)")
+        test.send("posts", Post(0, 0, None, 1, None), key=0)
+        for _ in range(25):
+            for _ in range(chance.choice([1, 2, 9])):
+                change(database, test, chance)
+            compare()
+        database.execute("delete from posts")
+        for key in range(8):
+            test.send("posts", None, key=key)
+        compare()
+
+
+@dataclass
+class Bill:
+    due: datetime
+    amount: int
+
+
+def test_a_row_takes_back_what_the_clock_had_made_of_it():
+    shop = Streams("shop")
+    is_overdue = col("due") < record.processing_time
+    bills = shop.table("bills", Bill)
+    bills.group_by(overdue=is_overdue).agg(col("amount").sum()).table("groups")
+    bills.select(overdue=col("amount").filter(is_overdue).sum()).to("total")
+    test = TestDriver(shop)
+    test.send("bills", Bill(test.clock.now + timedelta(days=1), 5), key="1")
+    test.clock.advance(days=2)
+    test.send("bills", None, key="1")
+    assert len(test.table("groups").scan()) == 0
+    assert test.read("total")[-1] == {"overdue": 0}
+
+
+def test_a_join_of_other_columns_is_inner_or_left():
+    blog = Streams("blog")
+    posts, people = blog.table("posts", Post, key="id"), blog.table("people", Person, key="author")
+    with pytest.raises(ValueError, match="joined by their keys allow how='full'"):
+        posts.join(people, on="city", how="full")
+
+
+def minutes(blog):
+    windows = blog.stream("posts", Post).group_by("city").window(tumbling(60), emit="updates")
+    return windows.agg(n=col("id").len())
+
+
+def test_updates_of_windows_are_not_counted_again():
+    updates = minutes(Streams("blog")).filter(col("n") > 0)
+    with pytest.raises(TypeError, match=r"each update of .* as a new row in 'n'.*emit='final'"):
+        updates.group_by("city").window(tumbling(3600)).agg(col("n").sum())
+    assert updates.group_by("city").agg(col("n").max()).columns == ["city", "n"]
+    newest = updates.with_key("city", "window_start").table("minutes")
+    assert newest.group_by("city").agg(col("n").sum()).columns == ["city", "n"]
+
+
+@pytest.mark.parametrize(
+    ("build", "header"),
+    [
+        (minutes, '["city","window_start"]'),
+        (lambda blog: minutes(blog).rename({"window_start": "at"}), '["city","at"]'),
+        (lambda blog: minutes(blog).drop("window_start"), "[]"),
+        (lambda blog: blog.stream("posts", Post).explode("tags").select("tags"), "[]"),
+        (lambda blog: blog.stream("posts", Post).flat_map(lambda x: [x, x], returns=Post), "[]"),
+        (lambda blog: blog.stream("posts", Post).explode("tags").with_key("id", "tags"), None),
+        (lambda blog: blog.stream("posts", Post), None),
+    ],
+)
+def test_results_say_what_identifies_their_rows(build, header):
+    blog = Streams("blog")
+    build(blog).to("out")
+    test = TestDriver(blog)
+    test.send("posts", Post(1, 1, "Bonn", 1, ["a", "b"]), key="1")
+    assert test.read_records("out")[0].headers.get("row_key") == header
+
+
+@pytest.mark.parametrize("first", ["a\0", "é\1\2", "Oslo"])
+def test_keys_that_are_joined_with_text_are_text(first):
+    blog = Streams("blog")
+    blog.stream("people", Person).join(blog.table("zones", int), on="city").to("out")
+    test = TestDriver(blog)
+    for city in (first, "Bergen"):
+        test.send("zones", 1, key=city, at=1)
+        test.send("people", Person(1, city), at=2)
+    test.finish()
+    assert [row["city"] for row in test.read("out")] == [first, "Bergen"]
