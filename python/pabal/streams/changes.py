@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from typing import Literal, NamedTuple
 
@@ -53,8 +53,9 @@ class StateChange:
     ----------
     store : str
         The name of the store.
-    kind : {"kept", "new", "unused", "incompatible"}
-        A new store starts empty. An unused one stays in the cluster until a reset.
+    kind : {"kept", "new", "recomputed", "unused", "incompatible"}
+        A new store starts empty, and a recomputed one is filled again from the tables that it
+        comes from. An unused one stays in the cluster until a reset.
     added, dropped : tuple of str
         Fields of a kept store. A nested one has a name such as ``address.zip``.
     conflict : str
@@ -71,7 +72,7 @@ class StateChange:
     """
 
     store: str
-    kind: Literal["kept", "new", "unused", "incompatible"]
+    kind: Literal["kept", "new", "recomputed", "unused", "incompatible"]
     added: tuple[str, ...] = ()
     dropped: tuple[str, ...] = ()
     conflict: str = ""
@@ -162,6 +163,11 @@ def compare(old: Iterable[StoreDescription], new: Iterable[StoreDescription]) ->
     changes = [_change(earlier.pop(store.name, None), store) for store in stores]
     changes = [_unless_moved(change, stores) for change in changes]
     return changes + [StateChange(name, "unused") for name in sorted(earlier)]
+
+
+def as_recomputed(changes: Iterable[StateChange], stores: Set[str]) -> list[StateChange]:
+    """Return the changes after some stores were computed again."""
+    return [StateChange(one.store, "recomputed") if one.store in stores else one for one in changes]
 
 
 def require_compatible(changes: Iterable[StateChange]) -> None:

@@ -17,6 +17,7 @@ from pabal.rows.row_types import RowType, row_type
 from pabal.serializers import Deserializer, Format
 from pabal.streams import description, drawing
 from pabal.streams.destinations import with_existing_topics
+from pabal.streams.digests import digests_of
 from pabal.streams.expressions.expr import Expr, column_or_literal
 from pabal.streams.failures import FailureHandler, OnError
 from pabal.streams.flow import HISTORY, stored
@@ -26,15 +27,18 @@ from pabal.streams.joined_keys import with_joined_keys
 from pabal.streams.key_samples import Sample, sample_in
 from pabal.streams.live import running
 from pabal.streams.live.clients import Clients
+from pabal.streams.live.edits import Defined, Edit
+from pabal.streams.live.program_topic import ProgramTopic
 from pabal.streams.live.reset import Leftovers, reset
 from pabal.streams.live.topics import Preparation
 from pabal.streams.node import Node, checked_name
 from pabal.streams.offline import applying
 from pabal.streams.settings import checked_settings, merged_settings
-from pabal.streams.sources import Key, Reading
+from pabal.streams.sources import Key, Reading, knowing_its_use
 from pabal.streams.steps import Step, Steps
 from pabal.streams.stream import Stream
 from pabal.streams.table import Table
+from pabal.streams.used_columns import used_columns
 from pabal.streams.windows import optional_microseconds
 
 if TYPE_CHECKING:
@@ -227,6 +231,8 @@ class Streams:
     ) -> running.Running:
         """Run the program in the background, until the result is stopped or its ``with`` ends.
 
+        If an edit has changed steps over tables, their results are computed again first.
+
         Examples
         --------
         >>> amounts = cluster.create_topic("amounts")
@@ -237,7 +243,7 @@ class Streams:
         True
         """
         servers = self._starting(servers, settings)
-        return running.start(self._live_plan, FailureHandler(self), servers, self._started_with)
+        return running.start(self._defined, FailureHandler(self), servers, self._started_with)
 
     def run(
         self,
@@ -266,7 +272,7 @@ class Streams:
         if not flag(close_windows, "close_windows") and until is None:
             raise ValueError("close_windows=False is for until='end'; other runs never close them")
         servers, end = self._starting(servers, settings), running.End(bool(until), close_windows)
-        running.run(self._live_plan, FailureHandler(self), servers, self._started_with, end)
+        running.run(self._defined, FailureHandler(self), servers, self._started_with, end)
 
     def changes(
         self, servers: Servers | None = None, **settings: Unpack[StreamsSettings]
@@ -387,15 +393,17 @@ class Streams:
                 f"the program {self.id} has no result; end a stream with to(topic) or table(name)"
             )
         listed = [*steps] if sample_of is None else with_joined_keys(steps, sample_of)
+        listed = list(map(knowing_its_use, listed, used_columns(steps)))
         listed = with_existing_topics(listed, self.id, list_topics)
         dead_letters = self.dead_letters or ""
         return _core.make_plan(self.id, listed, [*steps.values()], dead_letters, on_failure)
 
-    def _live_plan(self, clients: Clients, failures: FailureHandler | None = None) -> _core.Plan:
+    def _defined(self, clients: Clients, failures: FailureHandler | None = None) -> Defined:
         """Return the plan for the topics that a cluster has, and for their keys."""
         steps, sample_of = self._steps.ordered(), partial(sample_in, clients)
         handler = failures or FailureHandler(self)
-        return self._plan(steps, handler, sample_of, clients.admin.list_topics)
+        plan = self._plan(steps, handler, sample_of, clients.admin.list_topics)
+        return Defined(plan, digests_of(steps))
 
     def _source(
         self,
@@ -457,4 +465,6 @@ class Streams:
 
 def preparation_of(program: Streams, clients: Clients) -> Preparation:
     """Return what a start on this cluster would create and change."""
-    return Preparation(clients, program._live_plan(clients))
+    defined = program._defined(clients)
+    listing = ProgramTopic(clients, program.id, set(clients.admin.list_topics()))
+    return Preparation(clients, defined.plan, Edit(clients, defined, listing).stores)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
 from pabal._base.arguments import topic_name
@@ -12,7 +12,9 @@ from pabal.rows.row_types import RowType, column_type, row_type, untyped
 from pabal.rows.topic_types import TopicTypes
 from pabal.schemas.schema_ids import registry_of
 from pabal.serializers import Deserializer, deserializer_of
+from pabal.streams.functions.known_columns import KnownColumns
 from pabal.streams.functions.translation import Translation
+from pabal.streams.steps import Step
 
 if TYPE_CHECKING:
     from pabal.registry_client import RegistryClient
@@ -82,15 +84,21 @@ class Reading:
 
     def _with_key(self, rows: RowType, found: TopicTypes) -> tuple[RowType, dict[str, Any]]:
         key, names_key = self._key_columns(rows, found)
-        names = tuple(field.name for field in rows.schema)
         is_foreign = self.registry is not None or found.needs_translation
+        known = KnownColumns(
+            self.topic,
+            {field.name: field.type for field in rows.schema},
+            frozenset(field.name for field in key),
+            not is_foreign,
+            {record.partition: record.offset for record in found.sample},
+        )
         reads_values = rows.format == "json" and self.deserializer is None
         translation = Translation(
             self.topic,
             reads_values and (self.kind is None or is_foreign or not _is_envelope(rows.schema)),
             self.registry,
             self.key_deserializer,
-            names if self.kind is None else None,
+            known if self.kind is None else None,
         )
         which = "new_columns" if self.kind is None else "foreign"
         return rows, {
@@ -136,6 +144,16 @@ def key_options(key: Schema, names_key: bool, translation: Translation) -> dict[
         "translator": translation if is_used else None,
         "key_translator": translation,
     }
+
+
+def knowing_its_use(step: Step, used: frozenset[str]) -> Step:
+    """Return a step as it is, but a source without a class with the columns that results use."""
+    translation: Translation | None = step.options.get("translator")
+    if translation is None or translation.known_columns is None:
+        return step
+    known = replace(translation.known_columns, used=used)
+    options = {**step.options, "translator": replace(translation, known_columns=known)}
+    return replace(step, options=options)
 
 
 def _is_envelope(schema: Schema) -> bool:

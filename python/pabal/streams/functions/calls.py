@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from pabal import _core
+from pabal.errors import PabalError
 from pabal.rows.column_types import Schema
 from pabal.rows.row_types import RowType
 from pabal.rows.value_types import FieldError
@@ -20,6 +21,10 @@ from pabal.serializers import RegistryUnavailableError
 __all__ = ["Call", "Failure", "Outcome", "failure", "is_own_code", "joined"]
 
 _PACKAGE = os.path.dirname(os.path.dirname(__file__)) + os.sep
+
+
+class ChangedTableError(PabalError):
+    """A table's columns have changed in a way that the running program cannot follow."""
 
 
 class Failure(NamedTuple):
@@ -54,6 +59,7 @@ class Call:
     record_columns: Sequence[str]  # Those that the function reads, e.g. "@key".
     # Called for each plan. The threads and processes of a runner end when it is freed.
     open: Callable[[], Runner]
+    code: str = ""  # See `code_text`.
 
 
 def failure(row: int, error: BaseException, field: str = "") -> Failure:
@@ -61,10 +67,10 @@ def failure(row: int, error: BaseException, field: str = "") -> Failure:
 
     Raises
     ------
-    RegistryUnavailableError
+    RegistryUnavailableError, ChangedTableError
         If that is the error, because the record may be fine.
     """
-    if isinstance(error, RegistryUnavailableError):
+    if isinstance(error, RegistryUnavailableError | ChangedTableError):
         raise error
     frames = error.__traceback__
     while frames is not None and is_own_code(frames.tb_frame.f_code.co_filename):

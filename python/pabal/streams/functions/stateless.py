@@ -21,6 +21,7 @@ from pabal.schemas import has_record_schema
 from pabal.serializers import Deserializer, Serializer, json_serializer, serialized
 from pabal.streams.functions.batch_runner import BatchRunner, table_maker
 from pabal.streams.functions.calls import Call, Outcome, Runner, failure
+from pabal.streams.functions.code_text import code_text
 from pabal.streams.functions.context import RECORD_COLUMNS
 from pabal.streams.functions.row_runners import (
     Collect,
@@ -265,7 +266,8 @@ def _row_call(
     rows = _rows(signature, stream)
     runner = RowRunner(signature.label, signature.function, rows, collect, finish)
     opener = _opener(signature.label, runner, result or stream, processes)
-    return Call(signature.label, result, stream.schema, _record_columns(rows), opener)
+    code = code_text(signature.function)
+    return Call(signature.label, result, stream.schema, _record_columns(rows), opener, code)
 
 
 def _opener(label: str, runner: Runner, result: RowType, processes: int) -> Callable[[], Runner]:

@@ -2,26 +2,24 @@
 
 from __future__ import annotations
 
-import logging
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from functools import cached_property, partial
 from typing import TYPE_CHECKING
 
 from pabal import _core
 from pabal.rows import changes
 from pabal.rows.column_types import Field, Type
-from pabal.rows.decoding import types_in_header
 from pabal.rows.row_types import row_type, untyped
 from pabal.rows.translation import Translator
 from pabal.serializers import Deserializer
 from pabal.streams.functions.calls import Runner
 from pabal.streams.functions.context import RECORD_COLUMNS, Context
+from pabal.streams.functions.known_columns import KnownColumns
 from pabal.streams.functions.row_runners import RowRunner, Rows, one_result
 
 if TYPE_CHECKING:
     from pabal.registry_client import RegistryClient
 
-_log = logging.getLogger("pabal.streams")
 _PARTS = ("key", "value", "headers")
 
 
@@ -34,8 +32,7 @@ class Translation:
     registry: str | RegistryClient | None = None
     key_deserializer: Deserializer | None = None
     # The columns that the program has taken from the topic, if it declares none itself.
-    known_columns: tuple[str, ...] | None = None
-    _reported: set[str] = field(default_factory=set, repr=False, compare=False)
+    known_columns: KnownColumns | None = None
 
     columns = (Field("value", Type("bytes")),)
     record_columns = RECORD_COLUMNS
@@ -62,21 +59,17 @@ class Translation:
     def _record(self, value: bytes | None, context: Context) -> dict[str, bytes | None]:
         headers: changes.Headers = context.headers
         if self.reads_values:
-            key, value, headers = self._translator(context.key, value, headers)
-            self._report_new_columns(dict(headers).get(changes.COLUMNS))
+            key, value, headers = self._change(value, context)
         else:
             key = self.key(context.key, headers)
         return dict(zip(_PARTS, (key, value, _core.encode_headers(headers)), strict=True))
 
-    def _report_new_columns(self, header: bytes | None) -> None:
-        if self.known_columns is None or not (header or b"").startswith(b"{"):
-            return
-        for name in types_in_header(header).keys() - {*self.known_columns, *self._reported}:
-            self._reported.add(name)
-            _log.warning(
-                "records of %s have the column %r, which the program does not read because the "
-                "topic's newest record lacked it when the program was defined; if it is new, start "
-                "the program again",
-                self.topic,
-                name,
-            )
+    def _change(self, value: bytes | None, context: Context) -> changes.Message:
+        key, value, headers = self._translator(context.key, value, context.headers)
+        if self.known_columns is None:
+            return key, value, headers
+        # The engine reads records by itself while their header comes back as it was.
+        if self.known_columns.is_compared and (given := dict(context.headers).get(changes.COLUMNS)):
+            headers = changes.with_headers(headers, {changes.COLUMNS: given})
+        place = context.partition or 0, context.offset or 0
+        return self.known_columns.followed((key, value, headers), *place)

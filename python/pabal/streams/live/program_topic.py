@@ -1,16 +1,17 @@
 """The compacted topic in which a program lists its stores, its internal topics and its instances.
 
 A key is ``store/NAME``, ``topic/NAME`` or ``instance/HOST:FOLDER``, and a value is a JSON object.
-Stores and topics of earlier versions stay listed, so that a reset finds them. All this is in the
-first partition; the second one is the program's `commit_log`.
+Stores and topics of earlier versions stay listed, so that a reset finds them. The keys ``version``,
+``output/TOPIC`` and ``claim/ID`` serve `recomputing`. All this is in the first partition; the
+second one is the program's `commit_log`.
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import closing
-from typing import Any
+from typing import Any, NamedTuple
 
 from pabal import _core
 from pabal.errors import PabalError
@@ -23,6 +24,21 @@ TOPIC_CONFIG = {"cleanup.policy": "compact", "segment.bytes": 1 << 20}
 PARTITIONS = 2
 
 Entries = Mapping[str, dict[str, Any] | None]
+
+
+class Version(NamedTuple):
+    """The version of a program that ran last."""
+
+    results: list[str]  # The digests of its tables and aggregates.
+    sources: list[str]
+
+
+class Output(NamedTuple):
+    """A topic to which a program writes a table."""
+
+    is_own: bool  # It had no records before the program wrote to it.
+    # By partition, the offset before which rows may be those of an earlier version.
+    stale_before: Sequence[int] = ()
 
 
 class ProgramTopic:
@@ -51,6 +67,40 @@ class ProgramTopic:
     def urls(self) -> list[str]:
         """The addresses of the instances, including those that were killed."""
         return sorted({entry["url"] for entry in self._listed("instance").values()})
+
+    @property
+    def version(self) -> Version | None:
+        """The version that ran last, unless its release did not list it."""
+        entry = self._entries.get("version")
+        return Version(entry["results"], entry["sources"]) if entry else None
+
+    @property
+    def outputs(self) -> dict[str, Output]:
+        """The topics to which any version has written a table."""
+        listed = self._listed("output").items()
+        return {name: Output(entry["is_own"], entry["stale_before"]) for name, entry in listed}
+
+    @property
+    def claims(self) -> dict[str, float]:
+        """When each start that wants to recompute has last said so, in the order of their claims."""
+        return {name: entry["at"] for name, entry in self._listed("claim").items()}
+
+    def set_version(self, version: Version | None, outputs: Mapping[str, Output]) -> None:
+        """List some outputs, and then a version unless it is None."""
+        entries: dict[str, dict[str, Any]] = {
+            f"output/{name}": {"is_own": one.is_own, "stale_before": list(one.stale_before)}
+            for name, one in outputs.items()
+        }
+        entries |= {"version": version._asdict()} if version else {}
+        self._write(entries, self._clients.timeout)
+
+    def set_claim(self, name: str, at: float | None) -> None:
+        """Make or renew a claim, or with None withdraw it."""
+        self._write({f"claim/{name}": None if at is None else {"at": at}}, self._clients.timeout)
+
+    def remove_stores(self, names: Iterable[str]) -> None:
+        """Forget stores whose changelogs are deleted."""
+        self._write({f"store/{name}": None for name in names}, self._clients.timeout)
 
     def add_plan(self, plan: _core.Plan, described: Sequence[StoreDescription]) -> None:
         """List the stores and the internal topics of a plan."""
@@ -86,6 +136,7 @@ class ProgramTopic:
 
     def _parsed(self, record: _core.Record) -> tuple[str, dict[str, Any] | None]:
         members = {"store": {"definition", "fields"}, "topic": {"kind"}, "instance": {"url"}}
+        members |= {"version": {*Version._fields}, "output": {*Output._fields}, "claim": {"at"}}
         try:
             key = record.key.decode()
             entry = None if record.value is None else json.loads(record.value)

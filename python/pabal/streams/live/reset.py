@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import shutil
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -11,8 +12,9 @@ from pabal import _core, errors
 from pabal._base.plurals import counted
 from pabal._base.real_time import is_true_by, monotonic
 from pabal.descriptions import TopicPartition
+from pabal.internal_topics import creation
 from pabal.streams.live.clients import Clients
-from pabal.streams.live.program_topic import ProgramTopic, internal_topics
+from pabal.streams.live.program_topic import TOPIC_CONFIG, ProgramTopic, Version, internal_topics
 from pabal.streams.live.state_folders import used_folders
 
 __all__ = ["Leftovers"]
@@ -68,9 +70,18 @@ def reset(clients: Clients, plan: _core.Plan, *, dry_run: bool = False) -> Lefto
         admin.delete_group(plan.id)
     for folder in found.folders:
         shutil.rmtree(folder)
+    delete_topics(clients, topics)
+    if (version := listing.version) and (outputs := listing.outputs):
+        # So that the next start deletes the rows of these outputs that it does not compute again.
+        creation.create(clients, listing.name, 1, TOPIC_CONFIG)
+        ProgramTopic(clients, plan.id, set()).set_version(Version([], version.sources), outputs)
+    return found
+
+
+def delete_topics(clients: Clients, topics: Sequence[str]) -> None:
+    """Delete topics in their order, and wait until a start would not find them in the metadata."""
+    admin = clients.admin
     for name in topics:
         with contextlib.suppress(errors.UnknownTopicOrPartitionError):
             admin.delete_topic(name)
-    # A start that follows must not find them in a broker's metadata.
     is_true_by(monotonic() + clients.timeout, lambda: set(topics).isdisjoint(admin.list_topics()))
-    return found

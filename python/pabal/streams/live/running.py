@@ -25,14 +25,16 @@ from pabal.descriptions import TopicPartition
 from pabal.display import html_table
 from pabal.http.monitoring import monitoring_server
 from pabal.http.server import HttpServer
-from pabal.streams.changes import StateChange, require_compatible
+from pabal.streams.changes import StateChange, as_recomputed, require_compatible
 from pabal.streams.drops import Drops
 from pabal.streams.failures import FailureHandler
 from pabal.streams.live import commit_partition, topic_limits
 from pabal.streams.live.clients import Clients
+from pabal.streams.live.edits import Defined
 from pabal.streams.live.log_warnings import Watch
 from pabal.streams.live.metrics import metrics_text
 from pabal.streams.live.progress import Progress
+from pabal.streams.live.recomputing import Recomputation
 from pabal.streams.live.remote import Remote, address_without_port
 from pabal.streams.live.routes import Routes
 from pabal.streams.live.routing import Router
@@ -61,7 +63,7 @@ _WORKING = ("rebalancing", "running")
 
 _log = logging.getLogger("pabal.streams")
 
-Planner = Callable[[Clients, FailureHandler], _core.Plan]
+Planner = Callable[[Clients, FailureHandler], Defined]
 
 
 class End(NamedTuple):
@@ -138,9 +140,8 @@ class Running(Connected):
         for change in self.changes:
             for warning in change.warnings:
                 _log.warning("%s: in the state %s, %s", self.id, change.store, warning)
-        self._place = clients.cluster_id, next(iter(candidate_folders(clients, self.id)))
-        if (earlier := _instances.get(self._place)) is not None:
-            earlier._stop(STOP_SECONDS)
+        self._place = _place_of(clients, self.id)
+        _stop_instance_at(self._place)
 
         routes = Routes()
         self._listen(stack, routes, protection)
@@ -425,15 +426,42 @@ def start(
     for _ in attempts(deadline, 0.1, 1.0):
         try:
             with Clients(servers, settings) as clients:
-                plan = planner(clients, failures)
-            clients = Clients(servers, {"client_id": plan.id, **settings})
-            return Running(clients, plan, failures, end)
+                defined = planner(clients, failures)
+            return _started(defined, failures, servers, settings, end)
         except errors.BrokerNotAvailableError as error:
             if outage is None:
                 _log.warning("%s; the start goes on trying for %.0f s", error, time_until(deadline))
             outage = error
     assert outage is not None
     raise outage
+
+
+def _started(
+    defined: Defined,
+    failures: FailureHandler,
+    servers: Servers,
+    settings: Mapping[str, Any],
+    end: End,
+) -> Running:
+    """Start an instance, after the tables that an edit has changed are computed again."""
+    plan = defined.plan
+
+    def connect() -> Clients:
+        return Clients(servers, {"client_id": plan.id, **settings})
+
+    with connect() as clients, contextlib.ExitStack() as stack:
+        recomputation = Recomputation(clients, defined)
+        recomputation.carry_out(
+            lambda: _stop_instance_at(_place_of(clients, plan.id)),
+            lambda: Running(connect(), plan, failures, End(stops=True, closes_windows=False)),
+        )
+        outputs = recomputation.first_outputs()
+        running = Running(connect(), plan, failures, end)
+        stack.callback(running._stop, _BRIEF_SECONDS)
+        running.changes = as_recomputed(running.changes, recomputation.stores)
+        recomputation.record(outputs)
+        stack.pop_all()
+    return running
 
 
 def run(
@@ -476,6 +504,15 @@ def _open(
         f"the state directory {taken} is in use by another instance: give each instance its own "
         "state_dir, or none"
     )
+
+
+def _place_of(clients: Clients, program_id: str) -> tuple[str, Path]:
+    return clients.cluster_id, next(iter(candidate_folders(clients, program_id)))
+
+
+def _stop_instance_at(place: tuple[str, Path]) -> None:
+    if (earlier := _instances.get(place)) is not None:
+        earlier._stop(STOP_SECONDS)
 
 
 def _unlist(preparation: Preparation, name: str) -> None:

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Mapping
+from collections.abc import Mapping, Set
 from functools import cached_property
 
 from pabal import _core
 from pabal._base.guesses import nearest
 from pabal.errors import TopicAuthorizationFailedError, UnknownTopicOrPartitionError
 from pabal.internal_topics import creation
-from pabal.streams.changes import continuation
+from pabal.streams.changes import as_recomputed, continuation
 from pabal.streams.live import program_topic
 from pabal.streams.live.clients import Clients
 from pabal.streams.live.record_checks import (
@@ -43,6 +43,8 @@ _INTERNAL_CONFIG = {
 class Preparation:
     """What a cluster has and lacks for a plan. Only `create` changes the cluster.
 
+    The stores that are ``recomputed`` count as empty.
+
     Attributes
     ----------
     layout : Layout
@@ -58,7 +60,7 @@ class Preparation:
         If the plan cannot run on these topics.
     """
 
-    def __init__(self, clients: Clients, plan: _core.Plan) -> None:
+    def __init__(self, clients: Clients, plan: _core.Plan, recomputed: Set[str] = frozenset()) -> None:
         self._clients = clients
         topics = plan.topics
         existing = set(clients.admin.list_topics())
@@ -74,11 +76,15 @@ class Preparation:
             if topic.name in existing
         }
         self.program_topic = program_topic.ProgramTopic(clients, plan.id, existing)
-        self._plan, self.changes, self._stores = continuation(
-            self.program_topic.stores,
+        self._plan, changes, self._stores = continuation(
+            [store for store in self.program_topic.stores if store.name not in recomputed],
             plan,
             lambda topic: read_entries(clients, topic) if topic in existing else (),
         )
+        self.changes = as_recomputed(changes, recomputed)
+        for store in plan.stores:
+            if store.name in recomputed and store.changelog is not None:
+                counts.pop(topics[store.changelog].name, None)
         try:
             self.layout = _core.lay_out(self._plan, counts)
         except ValueError as error:

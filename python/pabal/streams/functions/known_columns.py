@@ -1,0 +1,137 @@
+"""Lets a source without a class read records whose columns differ from those that it knows."""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from pabal import _core
+from pabal.rows import changes
+from pabal.rows.column_types import Field, Type, type_named
+from pabal.rows.decoding import types_in_header
+from pabal.rows.json_values import from_json, to_json, to_text
+from pabal.streams.functions.calls import ChangedTableError
+
+__all__ = ["KnownColumns"]
+
+_log = logging.getLogger("pabal.streams")
+# The types of these kinds differ only in how much they hold.
+_SIZED = ("integer", "decimal", "real", "text")
+
+
+@dataclass(frozen=True)
+class KnownColumns:
+    """The columns that a topic had when the program was defined.
+
+    Older records are converted to them. Newer ones are too, as long as that keeps the results
+    right; otherwise they stop the program, which takes the new columns when it is defined again.
+    """
+
+    topic: str
+    types: Mapping[str, Type]
+    key: frozenset[str]
+    # Only pabal's own change records are compared; the names of other formats' types may differ.
+    is_compared: bool
+    # By partition, the offset of the newest record at that time.
+    newest: Mapping[int, int] = field(repr=False)
+    used: frozenset[str] | None = None  # The columns on which results depend; by default all.
+    _reported: set[str] = field(default_factory=set[str], repr=False, compare=False)
+
+    def followed(self, message: changes.Message, partition: int, offset: int) -> changes.Message:
+        """Return a change record with the known columns. If it fits, its header stays the same.
+
+        Raises
+        ------
+        ChangedTableError
+            If a column that the program uses is gone, or has a type that it cannot follow.
+        """
+        key, value, headers = message
+        header = dict(headers).get(changes.COLUMNS) or b""
+        if not header.startswith(b"{"):
+            return message
+        declared = types_in_header(header)
+        is_new = offset > self.newest.get(partition, -1)
+        if is_new:
+            self._report_added(declared)
+        if not self.is_compared:
+            return message
+        if is_new and value is not None:
+            self._require_columns(declared)
+        differing = {
+            name: type_named(declared[name])
+            for name, known in self.types.items()
+            if name in declared and type_named(declared[name]) != known
+        }
+        if not differing:
+            return message
+        key, value = (self._converted(part, differing, is_new=is_new) for part in (key, value))
+        known = changes.encode_columns({name: kind.name for name, kind in self.types.items()})
+        return key, value, changes.with_headers(headers, {changes.COLUMNS: known})
+
+    def _require_columns(self, declared: Mapping[str, str]) -> None:
+        for name in self.types:
+            if name not in declared:
+                self._refuse_if_used(name, "is gone")
+
+    def _converted(
+        self, data: bytes | None, differing: Mapping[str, Type], *, is_new: bool
+    ) -> bytes | None:
+        if data is None or not data.startswith(b"{"):
+            return data
+        row: dict[str, Any] = from_json(data)
+        for name in differing.keys() & row.keys():
+            known, given = self.types[name], differing[name]
+            fitting = [one for one in _spellings(row[name]) if _fits(one, known)]
+            is_alike = known.kind == given.kind and known.kind in _SIZED
+            if is_new and not (is_alike and fitting):
+                self._refuse_if_used(name, f"is now {given.name} instead of {known.name}")
+            if fitting or not self._is_used(name):  # Otherwise the record fails.
+                row[name] = fitting[0] if fitting else None
+        return to_json(row).encode()
+
+    def _is_used(self, name: str) -> bool:
+        return self.used is None or name in self.used or name in self.key
+
+    def _refuse_if_used(self, name: str, change: str) -> None:
+        cause = f"the column {name!r} of {self.topic} {change}"
+        if self._is_used(name):
+            raise ChangedTableError(
+                f"{cause}, and the program uses it; define and start the program again, after an "
+                "edit if it needs one, and it goes on with the new columns"
+            )
+        self._report(name, f"{cause}; no result uses it, but queries of the table may show nulls")
+
+    def _report_added(self, declared: Mapping[str, str]) -> None:
+        for name in declared.keys() - self.types.keys():
+            self._report(
+                name,
+                f"records of {self.topic} have the column {name!r}, which the program does not "
+                "read because the topic's newest record lacked it when the program was defined; "
+                "if it is new, start the program again",
+            )
+
+    def _report(self, name: str, message: str) -> None:
+        if name not in self._reported:
+            self._reported.add(name)
+            _log.warning("%s", message)
+
+
+def _spellings(value: object) -> Iterator[object]:
+    """Yield a value as it is, then a number as text or a text as a number."""
+    yield value
+    if isinstance(value, str):
+        with contextlib.suppress(ValueError):
+            yield from_json(value)
+    elif value is not None:
+        yield to_text(value)
+
+
+def _fits(value: object, kind: Type) -> bool:
+    try:
+        _core.Frame.decode("json", (Field("v", kind),), [to_json({"v": value}).encode()])
+    except (TypeError, ValueError):
+        return False
+    return True

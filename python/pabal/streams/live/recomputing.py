@@ -1,0 +1,209 @@
+"""Computes the changed tables of an edited program again, before the program starts.
+
+The changed branches lose their positions and their state, and the program runs to the end of its
+sources. Then the rows of their outputs that were not written again are deleted. The program's topic
+records each step, so that a start that is killed is finished by the next one. See
+docs/decisions/0060-an-edited-report-starts-over.md.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+import math
+import uuid
+from collections.abc import Callable, Generator
+from typing import Protocol
+
+from pabal import errors
+from pabal._base.plurals import counted
+from pabal._base.real_time import attempts, monotonic, since_1970
+from pabal.descriptions import TopicPartition
+from pabal.display import progress_line
+from pabal.streams.changes import require_compatible
+from pabal.streams.live.clients import Clients
+from pabal.streams.live.edits import Branch, Defined, Edit
+from pabal.streams.live.program_topic import Output, ProgramTopic
+from pabal.streams.live.reset import delete_topics
+from pabal.streams.live.stale_rows import stale_rows, write_deletions
+from pabal.streams.live.topics import Preparation
+
+__all__ = ["Recomputation"]
+
+_log = logging.getLogger("pabal.streams")
+_CLAIM_SECONDS = 20.0  # For this long, other instances wait for one that shows no sign of life.
+_LOOK_SECONDS = 0.5
+
+
+class _Run(Protocol):
+    def wait(self, timeout: float) -> None: ...
+    def lag(self) -> dict[TopicPartition, int]: ...
+
+
+# Starts an instance that ends at the end of its sources.
+RunToEnd = Callable[[], contextlib.AbstractContextManager[_Run]]
+
+
+class Recomputation:
+    """Brings the results of a program in line with its steps.
+
+    Attributes
+    ----------
+    stores : set of str
+        The stores that were computed again.
+    """
+
+    def __init__(self, clients: Clients, defined: Defined) -> None:
+        self._clients = clients
+        self._defined = defined
+        self._id = defined.plan.id
+        self._claim = uuid.uuid4().hex
+        self._claimed_at = -math.inf
+        self._is_put_off = False
+        self.stores: set[str] = set()
+        self._look()
+
+    def carry_out(self, stop_earlier: Callable[[], None], run_to_end: RunToEnd) -> None:
+        """Compute the changed branches again, unless other instances are running."""
+        if not self._is_due():
+            return
+        # Nothing is deleted for a program that cannot start.
+        require_compatible(
+            Preparation(self._clients, self._defined.plan, self._edit.stores).changes
+        )
+        stop_earlier()
+        with self._alone():
+            if not self._is_due():
+                return
+            if members := self._clients.member_count(self._id):
+                self._is_put_off = True
+                _log.warning(
+                    "%s has changed, but its tables are not computed again while %s running, so "
+                    "the change applies only to new rows; stop them all, and start it again",
+                    self._id,
+                    f"{counted(members, 'other instance')} {'is' if members == 1 else 'are'}",
+                )
+                return
+            self._forget()  # Invariant: report-equal-or-said.
+            self._compute(run_to_end)
+            self._delete_stale_rows()
+
+    def first_outputs(self) -> dict[str, Output]:
+        """Return the outputs of tables that the program has not listed yet, before it writes."""
+        listed = self._listing.outputs
+        has_run = bool(self._listing.stores) and self._listing.version is None
+        return {
+            topic: Output(has_run or not any(self._ends(topic)))
+            for branch in self._edit.branches
+            for topic in branch.outputs
+            if topic not in listed and branch.is_of_tables
+        }
+
+    def record(self, outputs: dict[str, Output]) -> None:
+        """List the version that has started, and say what its results cover."""
+        for warning in self._edit.warnings:
+            _log.warning("%s: %s", self._id, warning)
+        self._listing.set_version(self._edit.version(is_recomputed=not self._is_put_off), outputs)
+
+    def _look(self) -> None:
+        self._listing = ProgramTopic(self._clients, self._id, {*self._clients.admin.list_topics()})
+        self._edit = Edit(self._clients, self._defined, self._listing)
+
+    def _is_due(self) -> bool:
+        return bool(self._edit.recomputed or self._unswept())
+
+    def _unswept(self) -> dict[str, Output]:
+        written = {
+            topic for one in self._edit.branches if one.is_of_tables for topic in one.outputs
+        }
+        outputs = self._listing.outputs.items()
+        return {topic: one for topic, one in outputs if one.stale_before and topic in written}
+
+    @contextlib.contextmanager
+    def _alone(self) -> Generator[None, None, None]:
+        """Wait until the earliest claim that is still renewed is this one."""
+        try:
+            for _ in attempts(math.inf, 0.05, _LOOK_SECONDS):
+                self._renew_claim()
+                self._look()
+                claims = self._listing.claims.items()
+                alive = (name for name, at in claims if since_1970() < at + _CLAIM_SECONDS)
+                if next(alive, None) == self._claim:
+                    break
+            yield
+        finally:
+            with contextlib.suppress(errors.PabalError, TimeoutError):
+                self._listing.set_claim(self._claim, None)
+
+    def _renew_claim(self) -> None:
+        if monotonic() >= self._claimed_at + _CLAIM_SECONDS / 4:
+            self._claimed_at = monotonic()
+            self._listing.set_claim(self._claim, since_1970())
+
+    def _forget(self) -> None:
+        branches, listed = self._edit.recomputed, self._listing.outputs
+        outputs = listed | self.first_outputs()
+        for topic in (topic for one in branches for topic in one.outputs if topic in outputs):
+            ends = self._ends(topic)
+            outputs[topic] = outputs[topic]._replace(stale_before=ends if any(ends) else [])
+        self._listing.set_version(self._edit.version(is_recomputed=False), outputs)
+        for branch in branches:
+            self._renew_claim()
+            self._forget_branch(branch)
+        self.stores = self._edit.stores
+        self._listing.set_version(self._edit.version(is_recomputed=True), outputs)
+
+    def _forget_branch(self, branch: Branch) -> None:
+        admin, read = self._clients.admin, {*branch.sources, *branch.repartitions}
+        if positions := [at for at in admin.list_group_offsets(self._id) if at.topic in read]:
+            admin.delete_group_offsets(self._id, positions)
+        delete_topics(self._clients, [*branch.changelogs, *branch.repartitions])
+        self._listing.remove_stores(branch.stores)
+
+    def _compute(self, run_to_end: RunToEnd) -> None:
+        _log.info("%s has changed, and computes its tables again", self._id)
+        most = 1
+        with run_to_end() as run, progress_line() as show:
+            while not _ends_soon(run):
+                self._renew_claim()
+                with contextlib.suppress(errors.PabalError):  # It has just ended.
+                    left = sum(run.lag().values())
+                    most = max(most, left)
+                    show(1 - left / most, f"computing the tables of {self._id} again")
+
+    def _delete_stale_rows(self) -> None:
+        for topic, output in self._unswept().items():
+            rows = stale_rows(self._clients, topic, output.stale_before, self._renew_claim)
+            amount = counted(len(rows), "row", commas=True)
+            if rows and output.is_own and not self._is_shared(topic):
+                write_deletions(self._clients, rows)
+                _log.info("%s has deleted %s from %s", self._id, amount, topic)
+            elif rows:
+                _log.warning(
+                    "%s has %s that %s does not compute, such as the key %r; they stay, because "
+                    "the topic has other writers",
+                    *(topic, amount, self._id, rows[0].key),
+                )
+            self._listing.set_version(None, {topic: Output(output.is_own)})
+
+    def _is_shared(self, topic: str) -> bool:
+        existing = {*self._clients.admin.list_topics()}
+        others = {name.removesuffix("-program") for name in existing if name.endswith("-program")}
+        for other in others - {self._id}:
+            with contextlib.suppress(errors.PabalError):  # It may be any topic.
+                if topic in ProgramTopic(self._clients, other, existing).outputs:
+                    return True
+        return False
+
+    def _ends(self, topic: str) -> list[int]:
+        if not self._clients.has_topic(topic):
+            return []
+        return [end or 0 for _, end in sorted(self._clients.admin.list_offsets(topic).items())]
+
+
+def _ends_soon(run: _Run) -> bool:
+    try:
+        run.wait(_LOOK_SECONDS)
+    except TimeoutError:
+        return False
+    return True

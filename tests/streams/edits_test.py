@@ -1,0 +1,262 @@
+"""An edited program gives the edited query's result, or says what its result covers."""
+
+import json
+import logging
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from uuid import uuid4
+
+import pytest
+
+import pabal
+from pabal.streams import StreamsError, col
+from pabal.streams.functions.code_text import code_text
+from pabal.streams.live import recomputing
+from streams.live import BROKERS, PATIENCE
+
+
+@dataclass
+class Sale:
+    shop: str
+    paid: bool
+    cents: int
+
+
+class Report:
+    """Three sales, and versions of a program that reads them."""
+
+    def __init__(self, cluster):
+        self.cluster, self.id = cluster, uuid4().hex
+        self.sales = cluster.create_topic(f"{self.id}.sales", partitions=2, compact=True)
+        self.out = f"{self.id}.out"
+        sales = [Sale("a", True, 10), Sale("a", False, 500), Sale("b", False, 7)]
+        self.sales.write([vars(one) for one in sales], keys=["1", "2", "3"])
+
+    def version(self, edit=lambda sales: sales, name=None):
+        program = self.cluster.streams(name or self.id)
+        sales = edit(program.table(self.sales.name, Sale))
+        sales.group_by("shop").agg(col("cents").sum()).to(self.out)
+        return program
+
+    def sums(self):
+        rows = self.cluster.topic(self.out).read(latest=True).values
+        return {row["shop"]: row["cents"] for row in rows if row}
+
+
+def paid(sales):
+    return sales.filter(col("paid"))
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with pabal.Cluster(config=BROKERS) as started:
+        yield started
+
+
+@pytest.fixture
+def report(cluster):
+    return Report(cluster)
+
+
+def test_a_new_filter_applies_to_all_rows_and_only_once(report, caplog):
+    with report.version().start() as first:
+        first.wait_until_caught_up(PATIENCE)
+        assert {one.kind for one in report.version(paid).changes()} == {"recomputed"}
+        with report.version(paid).start() as second:
+            assert first.state == "stopped"
+            assert {one.kind for one in second.changes} == {"recomputed"}
+            assert report.sums() == {"a": 10}
+    written = len(report.cluster.topic(report.out))
+    with report.version(paid).start() as third:
+        assert {one.kind for one in third.changes} == {"kept"}
+        third.wait_until_caught_up(PATIENCE)
+    assert len(report.cluster.topic(report.out)) == written
+    assert not caplog.records
+
+
+def test_an_edited_function_is_noticed(report):
+    for least, sums in [(0, {"a": 510, "b": 7}), (100, {"a": 500})]:
+
+        def edit(sales, least=least):
+            return sales.filter(lambda sale: sale.cents > least)
+
+        report.version(edit).run(until="end")
+        assert report.sums() == sums
+
+
+def test_the_text_of_a_function_has_no_places_or_addresses():
+    def defined(source):
+        space = {"__name__": "cell", "log": object()}
+        exec(source, space)
+        return code_text(space["f"])
+
+    source = "RATE = 2\ndef g(n): return n * RATE\ndef f(n): return log and [g(x) for x in {1, n}]"
+    assert defined(source) == defined(f"# A comment.\n\n{source}")
+    assert defined(source) != defined(source.replace("RATE = 2", "RATE = 3"))
+
+
+def test_the_run_after_a_reset_deletes_the_groups_that_are_gone(report):
+    report.version().run(until="end")
+    report.version(paid).reset()
+    report.version(paid).run(until="end")
+    assert report.sums() == {"a": 10}
+
+
+@pytest.mark.parametrize("step", ["delete_topics", "stale_rows", "write_deletions"])
+def test_a_start_that_is_interrupted_is_finished_by_the_next(report, monkeypatch, step):
+    def interrupt(*_):
+        raise KeyboardInterrupt
+
+    report.version().run(until="end")
+    with monkeypatch.context() as patch:
+        patch.setattr(recomputing, step, interrupt)
+        with pytest.raises(KeyboardInterrupt):
+            report.version(paid).start()
+    report.version(paid).run(until="end")
+    assert report.sums() == {"a": 10}
+
+
+def test_an_edit_that_is_undone_after_an_interruption_is_computed_again(report, monkeypatch):
+    report.version().run(until="end")
+    with monkeypatch.context() as patch:
+        patch.setattr(recomputing, "delete_topics", lambda *_: 1 / 0)
+        with pytest.raises(ZeroDivisionError):
+            report.version(paid).start()
+    report.version().run(until="end")
+    assert report.sums() == {"a": 510, "b": 7}
+
+
+def test_instances_that_start_together_compute_once(report, tmp_path):
+    report.version().run(until="end")
+    with ThreadPoolExecutor() as pool:
+        starts = [pool.submit(report.version(paid).start, state_dir=tmp_path / n) for n in "ab"]
+        with starts[0].result() as one, starts[1].result() as other:
+            assert {one.changes[0].kind, other.changes[0].kind} == {"recomputed", "kept"}
+            assert report.sums() == {"a": 10}
+
+
+def test_it_waits_for_a_start_without_other_instances(report, tmp_path, caplog):
+    with report.version().start(state_dir=tmp_path) as old:
+        old.wait_until_caught_up(PATIENCE)
+        report.version(paid).start().stop()
+        assert "not computed again while 1 other instance is running" in caplog.text
+    report.version(paid).run(until="end")
+    assert report.sums() == {"a": 10}
+
+
+@pytest.mark.parametrize("writer", ["program", "user"])
+def test_the_rows_of_other_writers_stay(report, writer, caplog):
+    if writer == "user":
+        out = report.cluster.create_topic(report.out, compact=True)
+        out.write([{"shop": "b", "cents": 7}], keys=["b"])
+    report.version().run(until="end")
+    if writer == "program":
+        report.version(name=f"{report.id}.other").run(until="end")
+    report.version(paid).run(until="end")
+    assert report.sums() == {"a": 10, "b": 7}
+    assert "does not compute, such as the key b'b'; they stay" in caplog.text
+
+
+def test_streams_are_not_repeated(report, caplog):
+    clicks = report.cluster.create_topic(f"{report.id}.clicks")
+    clicks.write(["a", "b"])
+
+    def version(edit, word):
+        program = report.version(edit)
+        words = program.stream(clicks.name, str).filter(col("value") != word)
+        words.group_by("value").agg(n=col("value").len()).table("counts")
+        words.to(f"{report.id}.copy")
+        return program
+
+    version(lambda sales: sales, "x").run(until="end")
+    version(paid, "b").run(until="end")
+    assert report.sums() == {"a": 10}
+    assert len(report.cluster.topic(f"{report.id}.copy")) == 2
+    assert "table(counts) are new or have changed" in caplog.text
+    assert "only to records from now on" in caplog.text
+
+
+def test_a_table_whose_topic_has_lost_records_keeps_its_state(report, caplog):
+    report.version().run(until="end")
+    report.sales.config["cleanup.policy"] = "delete"
+    report.sales.clear()
+    report.version(paid).run(until="end")
+    assert report.sums() == {"a": 510, "b": 7}
+    assert f"retention has deleted records of {report.sales.name}" in caplog.text
+
+
+class Table:
+    """A topic of change records whose columns change."""
+
+    def __init__(self, cluster):
+        self.cluster, self.name = cluster, uuid4().hex
+        self.types = {"id": "int32", "zip": "int32", "price": "decimal(6,2)"}
+        cluster.create_topic(self.name, compact=True)
+        self.send(id=1, zip=10115, price="10.00")
+
+    def send(self, *headers, **row):
+        given = [("op", "snapshot"), ("columns", json.dumps(self.types)), *headers]
+        with self.cluster.producer() as producer:
+            key = json.dumps({"id": row["id"]})
+            producer.send(self.name, json.dumps(row), key=key, headers=given)
+
+    def program(self):
+        program = self.cluster.streams(f"{self.name}.report", on_error="stop")
+        program.table(self.name).select(col("price").sum().cast(float)).to(f"{self.name}.out")
+        return program
+
+    def total(self):
+        return self.cluster.topic(f"{self.name}.out").tail(1).values[0]["price"]
+
+
+@pytest.fixture
+def table(cluster):
+    return Table(cluster)
+
+
+@pytest.mark.parametrize("zip_code", [{"zip": "N1 9GU"}, {}])
+def test_a_program_follows_a_column_that_it_does_not_use(table, zip_code, caplog):
+    with table.program().start() as running:
+        table.types = {"id": "int64", "price": "decimal(8,2)"} | dict.fromkeys(zip_code, "text")
+        table.send(id=2, price="5.00", **zip_code)
+        table.send(id=3, price="1.00", **zip_code)
+        running.wait_until_caught_up(PATIENCE)
+    assert table.total() == 16
+    assert caplog.text.count("no result uses it") == 1
+
+
+@pytest.mark.parametrize(
+    ("types", "row", "message"),
+    [
+        ({"price": "decimal(12,4)"}, {"price": "123456.1234"}, r"'price' .* now decimal\(12,4\)"),
+        ({"id": "text"}, {"id": "two"}, r"'id' .* is now text instead of int32"),
+    ],
+)
+def test_a_program_stops_at_a_type_that_it_cannot_follow(table, types, row, message):
+    row = {"id": 2, "zip": 1, "price": "1.00"} | row
+    program = table.program()
+    program.run(until="end")
+    table.types |= types
+    table.send(**row)
+    with pytest.raises(StreamsError, match=message):
+        program.run(until="end")
+    assert table.total() == 10
+    table.program().run(until="end")
+    assert table.total() == 10 + float(row["price"])
+
+
+def test_a_program_stops_when_a_column_that_it_uses_is_gone(table):
+    program = table.program()
+    del table.types["price"]
+    table.send(id=1, zip=10115)
+    with pytest.raises(StreamsError, match=r"the column 'price' of \w+ is gone"):
+        program.run(until="end")
+
+
+def test_a_stream_does_not_count_the_rows_that_a_repair_sends_again(table, caplog):
+    table.send(("resent", "true"), id=1, zip=10115, price="10.00")
+    program = table.cluster.streams(f"{table.name}.sums")
+    program.stream(table.name).select("id").to(f"{table.name}.out")
+    with caplog.at_level(logging.WARNING):
+        program.run(until="end")
+    assert table.cluster.topic(f"{table.name}.out").read().values == [{"id": 1}]
