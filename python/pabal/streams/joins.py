@@ -10,8 +10,8 @@ from typing import Literal, get_args
 from pabal._base.arguments import text
 from pabal._base.duration import Duration
 from pabal._base.plurals import counted
-from pabal.streams import matching
 from pabal.streams.lineage import Lineage, are_alike, is_record_key
+from pabal.streams.matching import Side, by_left_key, by_lists
 from pabal.streams.node import Columns, Exprs, Node, key_of, late_topic
 from pabal.streams.windows import microseconds
 
@@ -94,10 +94,15 @@ class Join:
             raise ValueError(
                 "only tables that are joined by their keys allow how='full'; use 'inner' or 'left'"
             )
-        left_out = {name for name, _ in right} if is_shared else set[str]()
+        own, shared = self.left.names, dict(right if is_shared else ())
+        kept = [name for name in self.right.names if name not in shared]
+        added = {name + self.suffix if name in own else name: name for name in kept}
+        if len(added) < len(kept):
+            raise ValueError(f"the suffix {self.suffix!r} gives two columns one name; use another")
+        sides = Side(self.left, left, {name: name for name in own}), Side(self.right, right, added)
         if self.how == "inner" and _is_own_key(self.left, left_on):
-            return matching.by_left_key(self, right, left_out)._node
-        return matching.by_lists(self, left, right, left_out)._node
+            return by_left_key(*sides, self.name)
+        return by_lists(*sides, self.how, self.name)
 
     def _step(self, kind: str, **options: object) -> Node:
         label = f"join({self.right.step.shape.name})"

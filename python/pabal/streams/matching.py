@@ -2,41 +2,49 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import Any, Literal, NamedTuple
 
 from pabal.streams.expressions.expr import Expr, column
 from pabal.streams.expressions.functions import struct
-from pabal.streams.grouped import as_table
-from pabal.streams.node import Columns
+from pabal.streams.node import Columns, Node
 
-if TYPE_CHECKING:
-    from pabal.streams.joins import Join
-    from pabal.streams.table import Table
+__all__ = ["Side", "by_left_key", "by_lists"]
 
-__all__ = ["by_left_key", "by_lists"]
-
-_LEFT, _RIGHT, _MATCH = "left row", "right row", "match"
+_LEFT, _MATCH = "left row", "match"
 
 
-def by_left_key(join: Join, right_key: Columns, left_out: set[str]) -> Table[Any]:
+class Side(NamedTuple):
+    """A table of a join."""
+
+    node: Node
+    on: Columns
+    columns: dict[str, str]  # Its columns that the result has, by their names there.
+
+
+def by_left_key(left: Side, right: Side, name: str | None) -> Node:
     """Let each right row look up its left row. The result has the keys of the right table."""
-    parts = _parts(right_key)
-    left = as_table(join.left).select(struct(*join.left.names).alias(_LEFT))
-    right = as_table(join.right).select(struct(*join.right.names).alias(_RIGHT), **parts)
-    pairs = right.join(left, left_on=list(parts), name=join.name)
-    return _unpacked(join, pairs, _RIGHT, left_out)
+    parts = _parts(right.on)
+    lefts = _steps_of(left.node).select(_packed(left, _LEFT))
+    rights = _steps_of(right.node).select(_packed(right, _MATCH), **parts)
+    pairs: Node = rights.join(lefts, left_on=list(parts), name=name)._node
+    return _unpacked(pairs, left, right)
 
 
-def by_lists(join: Join, left_key: Columns, right_key: Columns, left_out: set[str]) -> Table[Any]:
+def by_lists(left: Side, right: Side, how: Literal["inner", "left"], name: str | None) -> Node:
     """Let each left row look up the list of its matches, and make a row of each of them."""
-    parts = _parts(right_key)
-    right = as_table(join.right).filter(*(part.is_not_null() for part in parts.values()))
-    lists = right.group_by(**parts).agg(struct(*join.right.names).implode().alias(_MATCH))
-    wanted = {f"left {name}": part for name, (_, part) in zip(parts, left_key, strict=True)}
-    left = as_table(join.left).select(struct(*join.left.names).alias(_LEFT), **wanted)
-    found = left.join(lists, left_on=list(wanted), how=join.how, name=join.name)._node
-    pairs = found.then("explode", found.step.label, column=_MATCH, keeps_empty=join.how == "left")
-    return _unpacked(join, as_table(pairs), _MATCH, left_out)
+    parts = _parts(right.on)
+    rights = _steps_of(right.node).filter(*(part.is_not_null() for part in parts.values()))
+    lists = rights.group_by(**parts).agg(_packed(right, _MATCH).implode())
+    wanted = {f"left {one}": part for one, (_, part) in zip(parts, left.on, strict=True)}
+    lefts = _steps_of(left.node).select(_packed(left, _LEFT), **wanted)
+    found: Node = lefts.join(lists, left_on=list(wanted), how=how, name=name)._node
+    pairs = found.then("explode", found.step.label, column=_MATCH, keeps_empty=how == "left")
+    return _unpacked(pairs, left, right)
+
+
+def _steps_of(table: Node) -> Any:
+    """Return a step as a `Table`, whose module imports this one."""
+    return table.program._table(table)
 
 
 def _parts(key: Columns) -> dict[str, Expr]:
@@ -44,11 +52,15 @@ def _parts(key: Columns) -> dict[str, Expr]:
     return {f"{name}_matched": part for name, part in key}
 
 
-def _unpacked(join: Join, pairs: Table[Any], right: str, left_out: set[str]) -> Table[Any]:
-    own = join.left.names
-    columns = [column(_LEFT).struct.field(name).alias(name) for name in own]
-    for name in join.right.names:
-        if name not in left_out:
-            renamed = name + join.suffix if name in own else name
-            columns.append(column(right).struct.field(name).alias(renamed))
-    return pairs.select(columns)
+def _packed(side: Side, name: str) -> Expr:
+    """Return a row as one column, so that the names of the two sides cannot clash."""
+    return struct(*side.node.names).alias(name)
+
+
+def _unpacked(pairs: Node, left: Side, right: Side) -> Node:
+    columns = [
+        (name, column(packed).struct.field(own))
+        for packed, side in ((_LEFT, left), (_MATCH, right))
+        for name, own in side.columns.items()
+    ]
+    return pairs.select("select", columns)

@@ -82,7 +82,7 @@ class ProgramTopic:
 
     @property
     def claims(self) -> dict[str, float]:
-        """When each start that wants to recompute has last said so, in the order of their claims."""
+        """When each claim to recompute was last renewed, in the order in which they were made."""
         return {name: entry["at"] for name, entry in self._listed("claim").items()}
 
     def set_version(self, version: Version | None, outputs: Mapping[str, Output]) -> None:

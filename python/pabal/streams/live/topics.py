@@ -60,7 +60,9 @@ class Preparation:
         If the plan cannot run on these topics.
     """
 
-    def __init__(self, clients: Clients, plan: _core.Plan, recomputed: Set[str] = frozenset()) -> None:
+    def __init__(
+        self, clients: Clients, plan: _core.Plan, recomputed: Set[str] = frozenset()
+    ) -> None:
         self._clients = clients
         topics = plan.topics
         existing = set(clients.admin.list_topics())
