@@ -20,7 +20,7 @@ __all__ = ["check_programs", "move_programs", "programs_of"]
 
 # What a program commits with its offsets. Earlier versions of pabal wrote only the last two.
 _CHECKPOINT = re.compile(r"^pabal\.streams;|^[0-9a-f]{8}:-?\d+:\d+;| changelog:")
-_KEY = re.compile(rb"(store|topic|instance|read|written)/|topics$")
+_KEY = re.compile(rb"(store|topic|instance|output|claim|read|written)/|topics$|version$")
 _LOOKUP_SECONDS = 2.0
 
 

@@ -154,9 +154,8 @@ class Recomputation:
         self._listing.set_version(self._edit.version(is_recomputed=True), outputs)
 
     def _forget_branch(self, branch: Branch) -> None:
-        admin, read = self._clients.admin, {*branch.sources, *branch.repartitions}
-        if positions := [at for at in admin.list_group_offsets(self._id) if at.topic in read]:
-            admin.delete_group_offsets(self._id, positions)
+        # The positions are set, since a start after a fail-over would restore deleted ones.
+        self._clients.admin.reset_group_offsets(self._id, *branch.sources, to="earliest")
         delete_topics(self._clients, [*branch.changelogs, *branch.repartitions])
         self._listing.remove_stores(branch.stores)
 

@@ -14,7 +14,13 @@ from pabal._base.real_time import is_true_by, monotonic
 from pabal.descriptions import TopicPartition
 from pabal.internal_topics import creation
 from pabal.streams.live.clients import Clients
-from pabal.streams.live.program_topic import TOPIC_CONFIG, ProgramTopic, Version, internal_topics
+from pabal.streams.live.program_topic import (
+    PARTITIONS,
+    TOPIC_CONFIG,
+    ProgramTopic,
+    Version,
+    internal_topics,
+)
 from pabal.streams.live.state_folders import used_folders
 
 __all__ = ["Leftovers"]
@@ -73,7 +79,7 @@ def reset(clients: Clients, plan: _core.Plan, *, dry_run: bool = False) -> Lefto
     delete_topics(clients, topics)
     if (version := listing.version) and (outputs := listing.outputs):
         # So that the next start deletes the rows of these outputs that it does not compute again.
-        creation.create(clients, listing.name, 1, TOPIC_CONFIG)
+        creation.create(clients, listing.name, PARTITIONS, TOPIC_CONFIG)
         ProgramTopic(clients, plan.id, set()).set_version(Version([], version.sources), outputs)
     return found
 

@@ -81,7 +81,7 @@ def warn_of_missed_deletions(
     offsets = clients.admin.list_group_offsets(plan.id)
     with clients.consumer(group_id=plan.id, isolation_level="read_uncommitted") as consumer:
         for partition in (one for one in offsets if one.topic in by_name):
-            if (committed := consumer.committed(partition)) is None:
+            if (committed := consumer.committed(partition)) is None or committed.offset == 0:
                 continue
             read_at = _READ_AT.search(committed.metadata or "")
             away_ms = since_1970() * 1000 - (int(read_at[1]) / 1000 if read_at else 0)
