@@ -136,6 +136,26 @@ def test_lost_input_is_not_skipped_after_the_way_back(seoul, tokyo, behind):
     assert payouts(seoul) == [1, 2, 3, 4, 5, 6, 7]
 
 
+def test_the_state_of_a_drill_is_not_trusted_in_the_next_fail_over(seoul, tokyo, behind, tmp_path):
+    behind.fail_over()
+    send(tokyo, *(json.dumps({"id": 0, "amount": one}) for one in range(1, 9)))
+    run(tokyo, state_dir=tmp_path)
+    behind.delete()
+    with tokyo.admin() as admin:
+        for topic in admin.list_topics():
+            admin.delete_topic(topic)
+    for one in range(3, 8):  # The changelog grows past the offset that the folder has reached.
+        order(seoul, one)
+        run(seoul)
+    link = tokyo.link(seoul)
+    link.wait_until_in_sync()
+    link.fail_over()
+    shop = pabal.Streams("shop")
+    shop.stream("orders", Order).group_by("amount").agg(total=col("amount").sum()).table("totals")
+    with shop.start(tokyo, state_dir=tmp_path) as running:
+        assert running.table("totals").scan().to_pylist() == [{"amount": 1, "total": 7}]
+
+
 def test_earlier_records_of_an_output_are_no_difference(seoul, link):
     seoul.create_topic("payouts", partitions=2)
     send(seoul, "earlier", topic="payouts")
@@ -193,3 +213,17 @@ def test_a_table_that_is_everywhere_drops_what_the_way_back_cuts(seoul, tokyo, t
     running.stop()
     with shop.start(seoul) as running:
         assert running.table("prices")["tea"] == {"value": 1}
+
+
+def test_a_program_that_may_not_add_the_partition_runs_and_warns(caplog):
+    with pabal.Cluster(security=pabal.Security(tls=False, users={"ann": "tea"})) as cluster:
+        cluster.create_topic("orders")
+        cluster.create_topic("payouts", partitions=2)
+        cluster.create_topic("shop-program", config={"cleanup.policy": "compact"})
+        cluster.allow("ann", "read", "write", topic=["orders", "payouts", "shop-program"])
+        cluster.allow("ann", "all", group="shop", transactional_id="shop-", prefixed=True)
+        order(cluster, 1)
+        login = cluster.client_settings("ann")
+        run(login.pop("bootstrap_servers"), has_state=False, **login)
+        assert payouts(cluster) == [1]
+    assert "cannot add a partition to shop-program" in caplog.text

@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from itertools import islice, pairwise
 
 from pabal import _core, _requests
+from pabal._base.arguments import LOG_START
 from pabal._base.real_time import since_1970
 from pabal.admin import client_of
 from pabal.descriptions import TopicPartition
@@ -65,7 +66,13 @@ def history(clients: Clients, plan: _core.Plan) -> str:
         for index in range(len(creation.describe(clients, name).partitions))
     ]
     found = _requests.epochs.fail_overs(client, dict.fromkeys(partitions, 0)) if names else {}
-    leaps = {at: [one.epoch for one in own] for at, own in found.items() if own}
+    found = {at: own for at, own in found.items() if own}
+    starts = _requests.offsets.at(client, found, LOG_START).all() if found else {}
+    # After a drill, a fail-over may have the same epoch. The log start moves, and says nothing.
+    leaps = {
+        at: [(epoch, offset if offset > starts[at] else 0) for epoch, offset in own]
+        for at, own in found.items()
+    }
     if not epochs and not leaps:
         return ""
     return hashlib.sha256(repr((clients.cluster_id, epochs, leaps)).encode()).hexdigest()
