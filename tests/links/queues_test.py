@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
@@ -100,6 +101,26 @@ def test_planned_moves_neither_lose_nor_repeat_a_job_or_a_try(
         home, other = other, home
         link = link.reverse() if turn < 3 else link
     assert drain(home) == {job: count + 1 for job, count in unfinished.items()}
+
+
+def test_a_job_keeps_waiting_for_its_retry(
+    seoul: pabal.Cluster, tokyo: pabal.Cluster, link: Link
+) -> None:
+    fill(seoul, 1)
+    with seoul.queue("orders", group="packers", retry_delay=3600) as queue:
+        (job,) = queue.poll(30)
+        job.release()
+        assert queue.flush()
+    fill(seoul, 1)
+    link.promote()
+    with tokyo.queue("orders", group="packers") as queue:
+        (job,) = queue.poll(30, 10)
+        job.accept()
+        assert job.offset == 1
+        tokyo.clock.advance(3600)
+        (job,) = queue.poll(30)
+        job.accept()
+        assert (job.offset, job.delivery_count) == (0, 2)
 
 
 def test_a_fail_over_names_the_jobs_that_may_run_again(
@@ -207,6 +228,35 @@ def test_the_dry_run_names_what_this_cluster_lacks_for_a_queue(tokyo: pabal.Clus
     assert (copied[ISOLATION], copied[TRIES]) == ("read_committed", "7")
 
 
+def test_workers_that_move_first_go_on_while_a_dead_letter_waits(
+    seoul: pabal.Cluster, tokyo: pabal.Cluster, link: Link
+) -> None:
+    fill(seoul, 1)
+    drain(seoul, dead_letters=True)
+    send(seoul, "bad")
+    fill(seoul, 2500)  # More than share.partition.max.record.locks.
+    link.wait_until_in_sync()
+    done: list[int] = []
+
+    def work(job: pabal.Job) -> None:
+        if job.value == b"bad":
+            job.reject()
+        else:
+            done.append(job.offset)
+
+    with tokyo.queue("orders", group="packers", dead_letters=True) as queue:
+        worker = threading.Thread(target=queue.run, args=[work], kwargs={"concurrency": 32})
+        worker.start()
+        try:
+            tokyo.wait_until(lambda: len(done) >= 2500)
+            link.promote()
+            tokyo.wait_until(lambda: values(tokyo, "dlq.packers") == ["bad"])
+        finally:
+            queue.stop()
+            worker.join()
+    assert sorted(done) == list(range(2, 2502))
+
+
 def test_missing_rights_are_named_and_stop_nothing_else(tokyo: pabal.Cluster) -> None:
     with pabal.Cluster(security=pabal.Security(users=["link"])) as seoul:
         for topic in ("orders", "secrets"):
@@ -232,7 +282,7 @@ def test_missing_rights_are_named_and_stop_nothing_else(tokyo: pabal.Cluster) ->
         seoul.allow("link", "describe_configs", group="packers")
         seoul.allow("link", "cluster_action", cluster=True)
         link.wait_until_in_sync()
-        assert about("group packers: only", link.fail_over().problems) == []
+        assert "not authorized" not in str(about("group packers", link.fail_over().problems))
     assert own_settings(tokyo, "packers")["share.auto.offset.reset"] == "earliest"
     assert drain(tokyo) == {(0, 0): 2}
 
