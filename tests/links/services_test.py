@@ -74,9 +74,9 @@ def test_the_reports_name_registries_and_sources(seoul, tokyo):
         worker.wait_until_caught_up()
     link = tokyo.link(seoul, topics="numbers")
     link.wait_until_in_sync()
-    said = str(link.promote(dry_run=True))
-    assert "would give the schema ids in the records to other schemas" in said
-    assert "would start from the beginning" in said
+    for report in (link.promote(dry_run=True), link.fail_over(dry_run=True)):
+        assert "would give the schema ids in the records to other schemas" in str(report)
+        assert "would start from the beginning" in str(report)
     link.alter(topics=".*")
     link.wait_until_in_sync()
     assert any(note.endswith("last commits: counter") for note in link.fail_over().notes)

@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterator
 from contextlib import suppress
 
+from pabal.links.inventory import read_inventory
 from pabal.links.session import listed
 from pabal.links.switch import Note, Problem, Remark, Switch
 from pabal.links.truncation import Cut, read
@@ -19,7 +20,11 @@ _SOURCE_OFFSETS = re.compile(r"connect-(.+-)?offsets")
 
 def check_services(switch: Switch) -> Iterator[Remark]:
     """Name the topics of registries and workers that the source has and the link leaves there."""
-    for topic in sorted(switch.source.admin.topic_ids() if switch.source else ()):
+    if switch.source:
+        topics = list(switch.source.admin.topic_ids())
+    else:
+        topics = read_inventory(switch.here.admin, switch.link, 0.0).topics
+    for topic in sorted(topics):
         if topic in switch.found.topics:
             continue
         if topic == _SCHEMAS:
