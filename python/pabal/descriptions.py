@@ -249,6 +249,11 @@ class SharePartition(GroupPartition):
         The highest delivery count of those two kinds of records.
     note : str
         Why one of the last three figures is None although there is a start offset.
+    deleted : int
+        How many records at most were deleted before they were finished, as by retention. pabal
+        counts them until the group is reset; Kafka forgets them at the group's next fetch.
+    is_full : bool
+        Whether so many records are unfinished that pabal's queues get no new ones.
     """
 
     members: tuple[GroupMember, ...]
@@ -257,6 +262,8 @@ class SharePartition(GroupPartition):
     retrying: int | None = None
     tries: int | None = None
     note: str = ""
+    deleted: int = field(default=0, kw_only=True)
+    is_full: bool = field(default=False, kw_only=True)
 
     @property
     def lag(self) -> int | None:

@@ -327,6 +327,7 @@ class Group(Connected):
         for partition in self.partitions(timeout=limit):
             if isinstance(partition, SharePartition):
                 lines.append(f"  {partition.topic}-{partition.partition}: {share_text(partition)}")
+                lines += [f"  warning: {text}" for text in share_warnings(partition)]
                 continue
             who = f", read by {partition.member.client_id}" if partition.member else ""
             if partition.committed is None:
@@ -390,6 +391,16 @@ def share_row(one: SharePartition) -> list[str]:
     position = (one.topic, one.partition, one.committed, one.end, lag_text(one))
     work = (one.in_flight, one.retrying, one.tries, len(one.members))
     return [_UNKNOWN if cell is None else str(cell) for cell in (*position, *work)]
+
+
+def share_warnings(one: SharePartition) -> list[str]:
+    """Return what the figures of a partition do not show."""
+    place, texts = f"{one.topic}-{one.partition}", []
+    if one.deleted:
+        texts.append(f"up to {counted(one.deleted, 'unfinished job')} deleted from {place}")
+    if one.is_full:
+        texts.append(f"{place} hands out no new jobs until some of the unfinished ones end")
+    return texts
 
 
 def share_text(partition: SharePartition) -> str:

@@ -270,7 +270,9 @@ def _null(field: Field, version: int) -> None:
 
 
 def encode(layout: Layout, version: int, message: Mapping[str, Any]) -> bytes:
-    """The bytes of a message of numbers, strings, bytes and arrays. Tagged fields are left out.
+    """The bytes of a message of numbers, strings, bytes and arrays.
+
+    Of the tagged fields, only flags that are set are written.
 
     Raises
     ------
@@ -321,7 +323,13 @@ def _encode(
                 else:
                     parts.append(_encoded_scalar(field.type, flexible, item))
     if flexible:
-        parts.append(b"\0")  # The number of tagged fields.
+        tags = [
+            one.tag[0]
+            for one in fields
+            if one.tag and one.type == "bool" and _tagged(one, version) and message.get(one.name)
+        ]
+        parts.append(_unsigned(len(tags)))
+        parts += [_unsigned(tag) + b"\1\1" for tag in sorted(tags)]  # A size of one, and true.
 
 
 def _encoded_scalar(kind: str, flexible: bool, value: Any) -> bytes:
@@ -341,7 +349,11 @@ def _encoded_scalar(kind: str, flexible: bool, value: Any) -> bytes:
 def _length(size: int, form: str, flexible: bool) -> bytes:
     if not flexible:
         return struct.pack(form, size)
-    rest, groups = size + 1, []
+    return _unsigned(size + 1)
+
+
+def _unsigned(number: int) -> bytes:
+    rest, groups = number, []
     while rest >= 0x80:
         groups.append(rest & 0x7F | 0x80)
         rest >>= 7

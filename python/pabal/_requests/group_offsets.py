@@ -66,12 +66,21 @@ class GroupOffset(NamedTuple):
     """A group's position in a partition. A figure that is not known is -1.
 
     Only share groups have ``unfinished``: the offsets after the start that are not finished.
+    pabal's brokers also count the unfinished ones that were ``deleted`` from the log since the last
+    reset, and note when that last happened, in milliseconds since 1970.
     """
 
     offset: int
     leader_epoch: int = -1
     unfinished: int = -1
+    deleted: int = 0
+    deleted_at: int = -1
     metadata: str = ""
+
+    def deleted_before(self, log_start: int) -> int:
+        """Return how many more a share group has lost at most, of which its leader is unaware."""
+        behind = max(log_start - self.offset, 0) if self.offset >= 0 else 0
+        return behind if self.unfinished < 0 else min(behind, self.unfinished)
 
 
 GroupOffsets = dict[TopicPartition, GroupOffset]
@@ -216,13 +225,16 @@ def starts_of_each(
                 group["topics"] = list(filter(_exists, group["topics"]))
             yield group["groupId"], _checked(group, "DESCRIBE", _topic_name)
 
-    return ask(client, _FETCH_STARTS, names, _all_of, parts, known=coordinators).map(
+    def request(own: list[str]) -> Message:
+        return {**_all_of(own), "isExtended": True}
+
+    def start(one: Message) -> GroupOffset:
+        deletions = one.get("deletedCount", 0), one.get("deletedAt", -1)
+        return GroupOffset(one["startOffset"], one["leaderEpoch"], one.get("lag", -1), *deletions)
+
+    return ask(client, _FETCH_STARTS, names, request, parts, known=coordinators).map(
         lambda group: _in_order(
-            (
-                topic["topicName"],
-                one,
-                GroupOffset(one["startOffset"], one["leaderEpoch"], one.get("lag", -1)),
-            )
+            (topic["topicName"], one, start(one))
             for topic in group["topics"]
             for one in topic["partitions"]
         )

@@ -92,6 +92,10 @@ class Position(NamedTuple):
         Why a figure is missing or uncertain.
     queue : SharePartition or None
         For a share group, with the records in flight and their tries.
+    deleted_jobs : int
+        For a share group, the unfinished records that were deleted; at most so many.
+    deleted_at : float or None
+        When the last of them was, in seconds since 1970; None if that is unknown.
     """
 
     place: TopicPartition
@@ -101,6 +105,8 @@ class Position(NamedTuple):
     members: tuple[GroupMember, ...] = ()
     note: str = ""
     queue: SharePartition | None = None
+    deleted_jobs: int = 0
+    deleted_at: float | None = None
 
     @property
     def deleted(self) -> int:
@@ -235,7 +241,8 @@ class Unread:
                 tally = tallies.get(self._mark(place, first)) or Tally(first, now)
                 lag, note = _lag(tally, range(first, span.end), unfinished, now), tally.refusal
             committed = None if offset < 0 else offset
-            positions.append(Position(place, committed, span, lag, members, note))
+            position = Position(place, committed, span, lag, members, note)
+            positions.append(_with_deletions(position, at) if group.type == "share" else position)
         return positions
 
     def with_work(
@@ -284,6 +291,12 @@ def _lag(tally: Tally, unread: range, unfinished: int, now: float) -> Lag:
     return Lag(records, is_exact, None if time is None else max(now - time / 1000, 0.0))
 
 
+def _with_deletions(one: Position, at: GroupOffset) -> Position:
+    unnoticed = at.deleted_before(one.span.start) if one.span else 0
+    time = None if unnoticed or at.deleted_at < 0 else at.deleted_at / 1000
+    return one._replace(deleted_jobs=at.deleted + unnoticed, deleted_at=time)
+
+
 def _partition(group: GroupDescription, one: Position, span: Span) -> GroupPartition:
     if group.type == "share" or not one.lag:
         return _share_partition(one, span, shares.Work())
@@ -303,7 +316,7 @@ def _share_partition(one: Position, span: Span, work: shares.Work) -> ShareParti
     records, is_exact = one.lag[:2] if one.lag else (None, True)
     topic, index = one.place
     position = (topic, index, one.committed, span.end, first, one.members, records)
-    return SharePartition(*position, **work._asdict(), is_exact=is_exact)
+    return SharePartition(*position, **work._asdict(), is_exact=is_exact, deleted=one.deleted_jobs)
 
 
 def _topics(group: GroupDescription, stored: GroupOffsets) -> list[str]:

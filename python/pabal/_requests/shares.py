@@ -18,6 +18,7 @@ __all__ = ["Work", "work"]
 _READ = Api("ReadShareGroupState", "share groups", "4.1", "CLUSTER_ACTION", SHARE_COORDINATOR)
 _LIVE_EPOCH = -2  # With it, pabal's partition leaders answer from their memory.
 _AVAILABLE, _ACQUIRED = 0, 1
+_LIMIT, _LOWEST_LIMIT = "pabal.share.max.unfinished.records", 100
 _NOT_LIVE = (
     "records in flight are reported only by pabal's brokers, to users with DESCRIBE_CONFIGS on "
     "the cluster; those in a later try count as retrying"
@@ -31,6 +32,7 @@ class Work(NamedTuple):
     retrying: int | None = None
     tries: int | None = None
     note: str = ""
+    is_full: bool = False
 
     @classmethod
     def unknown(cls, reason: object) -> Work:
@@ -70,11 +72,31 @@ def work(
 
     brokers = {**SHARE_COORDINATOR.find(client, partitions.keys() - live, False), **live}
     results = ask(client, _READ, partitions, request, parts, known=brokers)
-    return {
+    found = {
         one: _work(results.found[key], is_live=key in live)
         if key in results.found
         else Work.unknown(results.errors[key])
         for key, one in partitions.items()
+    }
+    return found | _full(client, group, found)
+
+
+def _full(
+    client: Client, group: str, found: Mapping[TopicPartition, Work]
+) -> dict[TopicPartition, Work]:
+    """The partitions that have reached the group's limit of unfinished records."""
+    counts = {
+        place: one.in_flight + (one.retrying or 0)
+        for place, one in found.items()
+        if one.in_flight is not None
+    }
+    if max(counts.values(), default=0) < _LOWEST_LIMIT:
+        return {}
+    limit = configs.values(client, "group", [group], [_LIMIT]).found.get(group, {}).get(_LIMIT)
+    return {
+        place: found[place]._replace(is_full=True)
+        for place, count in counts.items()
+        if limit and count >= int(limit)
     }
 
 

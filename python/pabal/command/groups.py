@@ -18,7 +18,7 @@ from pabal.command.terminal import (
 )
 from pabal.descriptions import GroupDescription, GroupPartition, SharePartition, TopicPartition
 from pabal.errors import LeaderNotAvailableError, PabalError
-from pabal.group import SHARE_COLUMNS, group_of, lag_text, share_row
+from pabal.group import SHARE_COLUMNS, group_of, lag_text, share_row, share_warnings
 from pabal.reset import parse_place
 
 __all__ = ["add_options", "topic_partitions"]
@@ -128,6 +128,8 @@ def _partition(one: GroupPartition) -> dict[str, Any]:
         "in_flight": one.in_flight,
         "retrying": one.retrying,
         "tries": one.tries,
+        "deleted": one.deleted,
+        "is_full": one.is_full,
         "members": [member.id for member in one.members],
         "note": one.note or None,
     }
@@ -162,6 +164,9 @@ def _print_share_partitions(partitions: Sequence[SharePartition]) -> None:
     )
     for note in dict.fromkeys(one.note for one in partitions if one.note):
         print(printable(f"note: {note}"))
+    for one in partitions:
+        for text in share_warnings(one):
+            print(coloured(printable(f"warning: {text}"), "yellow"))
 
 
 def _reset(options: Namespace) -> int:

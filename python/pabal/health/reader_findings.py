@@ -19,9 +19,11 @@ LONG_SECONDS = 60.0  # The default of transaction.timeout.ms.
 HANGING_SECONDS = 900.0  # The default of transaction.max.timeout.ms.
 _STILL_SECONDS = 15.0  # Three times the default of auto.commit.interval.ms.
 _NEAR_SHARE = 0.8
+_RECENT_SECONDS = 86_400.0  # For which deleted jobs are a finding. Their count stays for good.
 _PLURALS = {
     "overtaken": "groups have lost records to retention",
     "retention": "groups will soon lose records to retention",
+    "queue-full": "queues hand out no new jobs",
     "beyond-end": "groups have offsets beyond the end of the log",
     "no-members": "groups have no members and fall behind",
     "stuck": "groups are stuck",
@@ -55,8 +57,11 @@ def of_group(
     group: GroupState, groups: Groups, settings: Settings | None, disks: Disks | None
 ) -> Finding | None:
     """The worst finding about a group. Without settings, retention is seen when it has struck."""
+    if group.description.type == "share":
+        if finding := _of_queue(group, groups.time):
+            return finding
     # A single offset is usually the marker after a transaction that the group has read.
-    if lost := [one for one in group.outside if one.deleted > 1]:
+    elif lost := [one for one in group.outside if one.deleted > 1]:
         text = (
             f"At most {sum(one.deleted for one in lost):,} records of {_topics(lost)} were "
             f"deleted before group {group.id} read them."
@@ -78,6 +83,25 @@ def of_group(
             advice = f"Restart the connector {connector}, or delete the group if that is gone."
         return Finding("warning", "no-members", text, advice, "group", group.id)
     return of_progress(group, groups)
+
+
+def _of_queue(group: GroupState, now: float) -> Finding | None:
+    if lost := [
+        one
+        for one in group.positions
+        if one.deleted_jobs and (one.deleted_at is None or now - one.deleted_at < _RECENT_SECONDS)
+    ]:
+        jobs = counted(sum(one.deleted_jobs for one in lost), "job", commas=True)
+        text = (
+            f"Group {group.id} has lost up to {jobs} of {_topics(lost)}, deleted while unfinished."
+        )
+        advice = "Raise the topic's retention, or add workers."
+        return Finding("problem", "overtaken", text, advice, "group", group.id)
+    if full := [one for one in group.positions if one.queue and one.queue.is_full]:
+        text = f"Group {group.id} gets no new jobs of {_topics(full)}: too many are unfinished."
+        advice = "Find out why they fail, or raise the group's pabal.share.max.unfinished.records."
+        return Finding("warning", "queue-full", text, advice, "group", group.id)
+    return None
 
 
 def _topics(positions: list[Position]) -> str:

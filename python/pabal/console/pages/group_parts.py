@@ -44,6 +44,7 @@ _UNITS = (("d", 86400), ("h", 3600), ("min", 60))
 _TROUBLES = {
     "overtaken": "lost records",
     "retention": "near deletion",
+    "queue-full": "full",
     "beyond-end": "beyond the end",
     "no-members": "falls behind",
     "stuck": "stuck",
