@@ -70,7 +70,9 @@ class Jobs:
 
     def worker(self) -> pabal.Queue:
         """Returns a new member of the group."""
-        return pabal.Queue(self.address, self.name, group=self.name)
+        return pabal.Queue(
+            self.address, self.name, group=self.name, retry_delay=0, dead_letters=False
+        )
 
     @contextmanager
     def worked_on(self, functions: Sequence[Callable[[pabal.Job], object]]) -> Iterator[None]:

@@ -486,14 +486,16 @@ class QueueArguments(QueueSettings, total=False):
     Attributes
     ----------
     tries : int
-        How often a job is delivered at most. Brokers allow 2 to 10, and their default is 5.
+        How often a job is delivered at most. pabal allows 1 to 10, Kafka 2 to 10; 5 by default.
     retry_delay : timedelta or float
-        How many seconds a released job waits for its next try. Apache Kafka 4.4 has no delays.
+        How many seconds a released job waits for its next try. In a new group, the delay doubles
+        from 1 to 60 by default. Apache Kafka 4.4 has no delays.
     max_retry_delay : timedelta or float
         Makes the delay double with each try, up to this.
     dead_letters : bool or str
         Whether jobs that are rejected or have used up their tries go to the topic ``dlq.GROUP``, or
-        to the topic with this name. Otherwise they are dropped, with an error in the log.
+        to the topic with this name. True by default in a new group. Without dead letters they
+        are dropped, with an error in the log.
     since : {"earliest", "latest"}
         Where the group starts in a partition. A new group starts at the earliest job.
     auto_offset_reset : {"earliest", "latest"}

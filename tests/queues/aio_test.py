@@ -11,7 +11,7 @@ from support.clients_world import PATIENCE
 
 
 def queue_of(office, **arguments):
-    return aio.Queue(office.servers, office.topic, group=office.group, **arguments)
+    return aio.Queue(office.servers, office.topic, group=office.group, retry_delay=0, **arguments)
 
 
 async def test_run_awaits_jobs_together_and_cancels_one_that_hangs(office):

@@ -34,6 +34,7 @@ def test_the_exit_status_decides_on_a_job(office):
     office.producer.send(office.topic, b"good", key=b"ann").result()
     office.send("invalid", "fails", "hangs")
     options = ("--tries", "2", "--dead-letters", "--job-timeout", "0.7", "--until-empty", "-j", "2")
+    options += ("--retry-delay", "0")
     done = run(
         office, "work", office.topic, "--group", office.group, *options, "--", "sh", "-c", SCRIPT
     )
@@ -92,6 +93,7 @@ def test_a_command_that_cannot_start_stops_the_worker(
     own_office, tmp_path, content, message, tries
 ):
     own_office.send("first", "second")
+    own_office.queue().close()  # Without a delay.
     (program := tmp_path / "send").write_bytes(content)
     program.chmod(0o755)
     words = ("work", own_office.topic, "-g", own_office.group, "--until-empty", "--", str(program))

@@ -68,7 +68,9 @@ def run(kind, office, function, concurrency=4, **arguments):
         return await asyncio.to_thread(function, job)
 
     async def main():
-        queue = aio.Queue(office.servers, office.topic, group=office.group, **arguments)
+        queue = aio.Queue(
+            office.servers, office.topic, group=office.group, retry_delay=0, **arguments
+        )
         async with queue:
             await queue.run(awaited, concurrency=concurrency, until_empty=True)
 
@@ -101,21 +103,54 @@ def test_a_job_that_kills_its_worker_is_the_only_dead_letter(own_office, kind):
 
 
 @both_runners
-def test_a_last_try_waits_for_the_running_jobs_without_timing_out(own_office, kind):
-    own_office.send("slow", "fails", "fails")
+def test_a_suspects_last_try_waits_for_the_running_jobs_without_timing_out(own_office, kind):
+    own_office.send("slow", "suspect", "suspect")
+    with own_office.queue(tries=2) as crashing:
+        holder = own_office.queue()
+        (slow,) = take(holder)
+        take(crashing, 2)
+    slow.release()
+    assert holder.flush()
     running, company = set(), []
 
     def work(job):
         running.add(job)
-        threading.Event().wait(0.3 if job.value == b"slow" or job.delivery_count == 2 else 0)
-        if job.delivery_count == 2:
+        threading.Event().wait(0.3)
+        if job.value == b"suspect":
             company.append(len(running))
         running.remove(job)
-        if tried([job]) == [("fails", 1)]:
+
+    run(kind, own_office, work, job_timeout=0.55)
+    assert company == [1, 1]
+
+
+@both_runners
+def test_the_last_try_of_a_job_that_only_fails_holds_up_no_other(office, kind):
+    office.send("long", "fails")
+    short_has_run, overtaken = threading.Event(), []
+
+    def work(job):
+        if job.value == b"long":
+            overtaken.append(short_has_run.wait(PATIENCE))
+        elif job.value == b"short":
+            short_has_run.set()
+        else:
+            if job.delivery_count == 2:
+                office.send("short")
             job.release()
 
-    run(kind, own_office, work, tries=2, job_timeout=0.55)
-    assert company == [1, 1]
+    run(kind, office, work, tries=2)
+    assert overtaken == [True]
+
+
+def test_last_tries_run_together_after_another_worker_has_released_them(own_office):
+    own_office.send(*"abcd")
+    with own_office.queue(tries=2) as other:
+        for job in take(other, 4):
+            job.release()
+    together, met = threading.Barrier(4, timeout=PATIENCE), []
+    run("threads", own_office, lambda job: met.append(together.wait()))
+    assert len(met) == 4
 
 
 async def coroutine(job):
@@ -169,6 +204,7 @@ def test_stopping_ends_the_wait_for_the_registry(own_office, caplog):
     assert not queue.is_stopped
     queue.stop()
     assert (running.result(PATIENCE), queue.is_stopped) == ([], True)
+    assert drain(own_office.queue()) == [("tea", 1)]
 
 
 @both_runners

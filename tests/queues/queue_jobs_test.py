@@ -29,7 +29,7 @@ def test_a_job_has_the_fields_of_its_record(office):
 
 def test_only_released_jobs_come_again(office, caplog):
     office.send("accepted", "released", "rejected")
-    queue = office.queue()
+    queue = office.queue(dead_letters=False)
     accepted, released, rejected = take(queue, 3)
     accepted.accept()
     released.release()

@@ -1,11 +1,13 @@
 """The arguments of a queue, and the settings that they give its group."""
 
+import threading
+
 import pytest
 
 import pabal
 from pabal import errors
 from queues.queue_setup import Office, drain, take
-from support.clients_world import eventually
+from support.clients_world import PATIENCE, eventually
 
 
 def test_a_new_group_gets_its_settings(office):
@@ -45,6 +47,37 @@ def test_adding_a_setting_to_an_existing_group_is_logged(office, caplog):
     assert "tries=7 sets share.delivery.count.limit=7 for all workers" in caplog.text
 
 
+def test_a_running_worker_follows_new_tries_and_dead_letters(own_office):
+    own_office.send("tea")
+    queue = own_office.queue(tries=2, dead_letters=False)
+    take(queue)[0].release()
+    (job,) = take(queue)
+    own_office.admin.alter_configs("group", own_office.group, {"share.delivery.count.limit": 3})
+    own_office.queue(dead_letters=True)
+    job.release()
+    take(queue)[0].release("for the third time")
+    assert own_office.reasons(1) == {"tea": "for the third time"}
+
+
+def test_a_job_with_one_try_is_not_repeated(own_office):
+    own_office.send(*"abcd")
+    together = threading.Barrier(4, timeout=PATIENCE)
+
+    def work(job):
+        together.wait()
+        job.release(f"try {job.delivery_count}")
+
+    own_office.queue(tries=1).run(work, concurrency=4, until_empty=True)
+    assert own_office.reasons(4) == dict.fromkeys("abcd", "try 1")
+
+
+@pytest.mark.parametrize(("first", "second"), [(1, 3), (3, 1)])
+def test_one_try_conflicts_with_several(own_office, first, second):
+    own_office.queue(tries=first)
+    with pytest.raises(errors.InvalidConfigError, match=f"tries={second} conflicts .*retries"):
+        own_office.queue(tries=second)
+
+
 def test_limits_of_the_brokers_are_reported(office):
     with pytest.raises(errors.InvalidConfigError, match=r"tries=11.*10"):
         office.queue(tries=11)
@@ -64,11 +97,18 @@ def test_a_topic_that_the_brokers_would_not_write_to_is_refused(office):
 
 
 @pytest.mark.reference
-def test_apache_kafka_has_no_retry_delay(kafka_broker):
+def test_apache_kafka_has_no_retry_delay(kafka_broker, caplog):
     with Office(kafka_broker.bootstrap_servers) as office:
         with pytest.raises(errors.UnsupportedVersionError, match="retry_delay=2 needs the group"):
             office.queue(retry_delay=2, dead_letters=True)
         assert office.settings() == {}
+        office.send("tea")
+        (job,) = take(office.queue(retry_delay=None))
+        assert "retries failed jobs at once, without a delay" in caplog.text
+        with pytest.raises(errors.UnsupportedVersionError, match="delay"):
+            job.release(delay=5)
+        job.reject("no address")
+        assert office.reasons(1) == {"tea": "no address"}
 
 
 @pytest.mark.parametrize(

@@ -16,6 +16,7 @@ class Office(ExitStack):
 
     def __init__(self, servers):
         super().__init__()
+        self._first_arguments = {"retry_delay": 0}
         self.servers = servers
         self.group = fresh("senders")
         self.topic = fresh("mails")
@@ -29,6 +30,9 @@ class Office(ExitStack):
         self.producer.send_many(self.topic, [value.encode() for value in values]).result()
 
     def queue(self, **arguments):
+        """A worker. Jobs are retried at once, unless the first worker names a delay."""
+        arguments = self._first_arguments | arguments
+        self._first_arguments = {}
         return self.enter_context(
             pabal.Queue(self.servers, self.topic, group=self.group, **arguments)
         )
@@ -37,6 +41,7 @@ class Office(ExitStack):
         """Those that were set for the group."""
         entries = self.admin.describe_configs("group", self.group)
         entries.pop(QUICK_ASSIGNMENT, None)
+        entries.pop("pabal.queue.defaults", None)
         return {name: entry.value for name, entry in entries.items() if entry.source == "group"}
 
     def letters(self, count):

@@ -36,6 +36,23 @@ def test_a_delayed_job_is_not_an_empty_queue(cluster, own_office):
     assert running.result(PATIENCE) == [("tea", 2)]
 
 
+def test_one_job_gets_a_delay_of_its_own(cluster, own_office):
+    own_office.send("later", "at once")
+    queue = own_office.queue(retry_delay=600)
+    later, at_once = take(queue, 2)
+    with pytest.raises(ValueError, match="delay must be 0, or between 1 ms and 24 days"):
+        later.release(delay=10**9)
+    later.release(delay=7200)
+    at_once.release(delay=0)
+    (job,) = take(queue)
+    assert job.value == b"at once"
+    job.accept()
+    cluster.clock.advance(hours=1)
+    assert queue.poll(0.02) == []
+    cluster.clock.advance(hours=1)
+    assert drain(queue) == [("later", 2)]
+
+
 def test_short_jumps_leave_a_running_job_its_lock(cluster, own_office):
     own_office.send("long")
     queue = own_office.queue()

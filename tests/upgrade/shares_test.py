@@ -29,7 +29,7 @@ def write(directory):
         decisions = ["accept", "release", "accept", "reject", "accept"]
         with cluster.producer() as producer:
             producer.send_many("mails", [*decisions, "hold"]).result()
-        queue = cluster.queue("mails", group="senders", tries=2)
+        queue = cluster.queue("mails", group="senders", tries=2, retry_delay=0, dead_letters=False)
         for job, decision in zip(queue.poll(PATIENCE), decisions, strict=False):
             getattr(job, decision)()
             assert queue.flush()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import signal
 import sys
-from argparse import Namespace
+from argparse import BooleanOptionalAction, Namespace
 from contextlib import closing
 
 from pabal import _requests
@@ -21,7 +21,7 @@ from pabal.command.connection import (
     user_errors,
 )
 from pabal.command.job_commands import JobCommands, check_program
-from pabal.command.parser import CommandParser, seconds, whole
+from pabal.command.parser import CommandParser, seconds, seconds_or_zero, whole
 from pabal.command.terminal import print_json
 from pabal.errors import InvalidConfigError, PabalError
 from pabal.internal_topics.clients import Clients
@@ -55,10 +55,10 @@ def add_options(parser: CommandParser) -> None:
         "--tries", type=whole(1, 2**15 - 1), metavar="COUNT", help="default: the group's, or 5"
     )
     for name, text in (
-        ("--retry-delay", "how long a failed job waits for its next try"),
+        ("--retry-delay", "how long a failed job waits; new groups: 1 s, doubling up to 60"),
         ("--max-retry-delay", "double the delay with each try, up to this"),
     ):
-        work.add_argument(name, type=seconds, metavar="DURATION", help=text)
+        work.add_argument(name, type=seconds_or_zero, metavar="DURATION", help=text)
     work.add_argument(
         "--job-timeout",
         type=seconds,
@@ -68,9 +68,8 @@ def add_options(parser: CommandParser) -> None:
     )
     work.add_argument(
         "--dead-letters",
-        action="store_true",
-        default=None,
-        help="keep the jobs that fail for good in the topic dlq.GROUP",
+        action=BooleanOptionalAction,
+        help="keep the jobs that fail for good in the topic dlq.GROUP; new groups do",
     )
     work.add_argument(
         "--until-empty", action="store_true", help="stop when the group has finished every job"

@@ -9,7 +9,7 @@ from pabal._base.real_time import backoff, monotonic
 from pabal.admin import client_of
 from pabal.internal_topics.clients import Clients
 from pabal.queues.client import QueueClient
-from pabal.queues.group_settings import START
+from pabal.queues.setting_names import START
 
 _FIRST_WAIT = 0.005
 _LONGEST_WAIT = 0.5

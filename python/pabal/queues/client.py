@@ -7,7 +7,6 @@ import logging
 import math
 import threading
 import time
-from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing, suppress
 from functools import partial
@@ -24,9 +23,10 @@ from pabal._client.client_config import QUEUE, bootstrap_text, resolve
 from pabal._client.client_security import ClientSecurity
 from pabal.internal_topics.clients import Clients
 from pabal.queues import group_settings, redriving
-from pabal.queues.dead_letters import DeadLetters
 from pabal.queues.held_jobs import HeldJobs
 from pabal.queues.job import Job
+from pabal.queues.rules import Rules
+from pabal.queues.setting_names import DEAD_LETTER_TOPIC
 from pabal.serializers import (
     Deserializer,
     Format,
@@ -87,7 +87,7 @@ class QueueClient:
             *(group, tries, retry_delay, max_retry_delay, dead_letters),
             *(either(since=since, auto_offset_reset=auto_offset_reset), isolation_level),
         )
-        if dead_letters and self._wishes[group_settings.DEAD_LETTER_TOPIC].value in self.topics:
+        if dead_letters and self._wishes[DEAD_LETTER_TOPIC].value in self.topics:
             raise ValueError("dead_letters must not be one of the queue's own topics")
         limit = math.inf if job_timeout is None else seconds(job_timeout, "job_timeout")
         if limit == 0:
@@ -112,11 +112,12 @@ class QueueClient:
             "max_poll_interval_ms": min(limit, _LONGEST_ABSENCE) * 1000,
         }
         self._core = _core.ShareConsumer(self.bootstrap, options)
-        self.jobs = HeldJobs(self._core, limit)
+        self.jobs = HeldJobs(
+            self._core, Rules(partial(self._clients, self._call_seconds), group), limit
+        )
         self.group_settings: Mapping[str, str] | None = None  # None before `start`.
         self.is_stopped = False
         self._closed = False
-        self._ahead: deque[Job] = deque()  # Jobs of a poll that could not return them.
         self._refused_count = 0
         self._quiet_until = 0.0
         self._starting = threading.Lock()
@@ -129,12 +130,8 @@ class QueueClient:
                 return
             self.check_open()
             with closing(self.connect()) as clients:
-                values = group_settings.agree(clients, self.group, self._wishes)
-            if tries := values.get(group_settings.TRIES):
-                self.jobs.tries = int(tries)
-            if topic := values.get(group_settings.DEAD_LETTER_TOPIC):
-                copies = values[group_settings.COPIES].lower() == "true"
-                self.jobs.dead_letters = DeadLetters(self.connect, self.group, topic, copies)
+                values = group_settings.agree(clients, self.group, self.topics, self._wishes)
+            self.jobs.rules.follow(values)
             self.group_settings = values
 
     def connect(self, timeout: float | None = None) -> Clients:
@@ -166,18 +163,24 @@ class QueueClient:
         """Return at most one job for a loop, which waits for the registry."""
         return [job for job in self.take(timeout, 1, goes_on) if self.prepare(job, goes_on)]
 
-    def take(self, timeout: float, max_records: int, goes_on: Callable[[], bool]) -> list[Job]:
+    def take(
+        self, timeout: float, max_records: int, goes_on: Callable[[], bool], is_run: bool = False
+    ) -> list[Job]:
         """Return the next jobs. The wait ends early if the queue stops, or ``goes_on`` says so."""
         most = whole(max_records, "max_records", 1, INT32)
+        deadline = monotonic() + timeout
 
         def is_wanted() -> bool:
             return not self.is_stopped and goes_on()
 
         if not is_wanted():
             return []
-        jobs = self._take_ahead(most) or self.jobs.add(
-            self._core.poll(max(timeout, _SHORTEST_POLL), most, is_wanted)
-        )
+        jobs = self.jobs.take_kept(most)
+        while not jobs:  # A delivery is no new job if this worker has begun it already.
+            deliveries = self._core.poll(max(time_until(deadline), _SHORTEST_POLL), most, is_wanted)
+            jobs = self.jobs.add(deliveries, is_run)
+            if not (deliveries and time_until(deadline) and is_wanted()):
+                break
         self._log_warnings()
         if not jobs and is_wanted():
             self._core.outages.check_addresses(self._call_seconds)
@@ -216,16 +219,10 @@ class QueueClient:
         return False
 
     def hand_back(self, jobs: Sequence[Job]) -> None:
-        """Keep jobs that no caller has seen for the next poll, at most for ``job_timeout``."""
-        self._ahead.extendleft(filter(self.jobs.restart, reversed(jobs)))
-
-    def _take_ahead(self, most: int) -> list[Job]:
-        jobs: list[Job] = []
-        with suppress(IndexError):  # Another thread may take the last one.
-            while self._ahead and len(jobs) < most:
-                if self.jobs.is_open(job := self._ahead.popleft()):
-                    jobs.append(job)
-        return jobs
+        """Keep jobs that no caller has seen for the next poll, or give them back after a stop."""
+        self.jobs.keep(jobs)
+        if self.is_stopped:
+            self.jobs.give_back_kept()
 
     def _deserialize(self, job: Job) -> None:
         key, value, _ = job._as_sent

@@ -7,10 +7,12 @@ from collections.abc import Callable, Sequence
 from contextlib import ExitStack, closing, suppress
 
 from pabal import errors
+from pabal._base.arguments import topic_name
 from pabal._core import DeliveryFuture
 from pabal.internal_topics import creation
 from pabal.internal_topics.clients import MAX_RECORD_BYTES, Clients
 from pabal.producer import Producer
+from pabal.queues.features import check_share_version
 from pabal.queues.job import Job
 
 HEADER_PREFIX = "__dlq.errors."
@@ -21,11 +23,29 @@ _LONGEST_REASON = 4_000  # Characters.
 _BLOCK_MS = 5_000  # Well within a lock, so that the job can still be rejected afterwards.
 
 
+def topic_of(group: str) -> str:
+    """Return the name that the topic for a group's dead letters has by default."""
+    try:
+        return topic_name(f"dlq.{group}")
+    except errors.InvalidTopicError as error:
+        raise ValueError(f'{error}; name a topic, as in dead_letters="dlq.jobs"') from None
+
+
+def check_brokers(clients: Clients) -> None:
+    """Raise an error if the brokers have no dead letters."""
+    check_share_version(clients, "dead letters", 2, "4.4")
+
+
+def create_topic(clients: Clients, name: str) -> None:
+    """Create a topic to which the brokers may write dead letters."""
+    creation.create(clients, name, 1, {_ENABLED: True, "max.message.bytes": MAX_RECORD_BYTES})
+
+
 def prepare_topic(clients: Clients, name: str) -> None:
     """Create a topic for dead letters, or let the brokers write them to an existing one."""
     _check_prefix(clients, name)
     if not clients.has_topic(name):
-        creation.create(clients, name, 1, {_ENABLED: True, "max.message.bytes": MAX_RECORD_BYTES})
+        create_topic(clients, name)
     if name in clients.created_topics:
         return
     creation.describe(clients, name)

@@ -1,35 +1,42 @@
 """The settings that all workers of a share group have in common, which the brokers keep.
 
 A queue adds the ones that the group lacks. It never changes one that was set, because two versions
-of a program would then overrule each other at each start.
+of a program would then overrule each other at each start. The exceptions are the defaults that it
+gives a new group, which nobody has chosen.
 """
 
 from __future__ import annotations
 
 import logging
 import shlex
-from collections.abc import Mapping
-from contextlib import closing
+from collections.abc import Collection, Mapping
+from contextlib import closing, suppress
 from typing import NamedTuple
 
 from pabal import errors
 from pabal._base.arguments import INT32, address_text, text, topic_name, whole
-from pabal._base.duration import Duration, seconds
+from pabal._base.duration import Duration
 from pabal._base.real_time import retry
 from pabal._client.client_config import CONSUMER, bootstrap_protocol, checked_value
 from pabal.descriptions import ConfigEntry
 from pabal.internal_topics.clients import Clients
-from pabal.queues import dead_letters
-
-TRIES = "share.delivery.count.limit"
-START = "share.auto.offset.reset"
-DEAD_LETTER_TOPIC = "errors.deadletterqueue.topic.name"
-COPIES = "errors.deadletterqueue.copy.record.enable"
-_BACKOFF = "share.release.backoff."
-_RENEWALS = "share.renew.acknowledge.enable"
+from pabal.queues import dead_letters, defaults
+from pabal.queues.deleted_jobs import warn_of_deleted_jobs
+from pabal.queues.features import check_share_version
+from pabal.queues.job import delay_milliseconds
+from pabal.queues.setting_names import (
+    BACKOFF,
+    COPIES,
+    DEAD_LETTER_TOPIC,
+    DEFAULTS,
+    DELAY,
+    RENEWALS,
+    RETRIES,
+    START,
+    TRIES,
+)
 
 _OFF = ("", "none")  # Values that ask for nothing, and that brokers without the setting fulfil.
-_DEAD_LETTER_VERSION = 2
 _BROKER_SECONDS = 5.0  # For one broker, which may have died since it was listed.
 
 _log = logging.getLogger("pabal")
@@ -54,7 +61,9 @@ def wishes_of(
     """Check the arguments of a queue, and return the settings that they stand for."""
     wishes = _delay_wishes(retry_delay, max_retry_delay) | _letter_wishes(group, dead_letters)
     if tries is not None:
-        wishes[TRIES] = Wish(str(whole(tries, "tries", 1, INT32)), f"tries={tries}")
+        count = whole(tries, "tries", 1, INT32)
+        name, value = (RETRIES, "false") if count == 1 else (TRIES, str(count))
+        wishes[name] = Wish(value, f"tries={tries}")
     if auto_offset_reset is not None:
         if text(auto_offset_reset, "auto_offset_reset") not in ("earliest", "latest"):
             raise ValueError(
@@ -68,27 +77,20 @@ def wishes_of(
 
 
 def _delay_wishes(first: Duration | None, longest: Duration | None) -> dict[str, Wish]:
-    first_ms = None if first is None else _milliseconds(first, "retry_delay")
+    first_ms = None if first is None else delay_milliseconds(first, "retry_delay")
     if not first_ms:
         if longest is not None:
             raise ValueError("max_retry_delay needs a retry_delay of more than 0")
-        return {} if first_ms is None else {f"{_BACKOFF}mode": Wish("none", "retry_delay=0")}
+        return {} if first_ms is None else {DELAY: Wish("none", "retry_delay=0")}
     argument = f"retry_delay={first_ms / 1000:g}"
     values: dict[str, object] = {"mode": "fixed", "ms": first_ms}
     if longest is not None:
-        longest_ms = _milliseconds(longest, "max_retry_delay")
+        longest_ms = delay_milliseconds(longest, "max_retry_delay")
         if longest_ms < first_ms:
             raise ValueError(f"max_retry_delay must be at least retry_delay, {first_ms / 1000:g} s")
         argument += f" with max_retry_delay={longest_ms / 1000:g}"
         values |= {"mode": "exponential", "max.ms": longest_ms}
-    return {_BACKOFF + name: Wish(str(value), argument) for name, value in values.items()}
-
-
-def _milliseconds(duration: Duration, name: str) -> int:
-    exact = seconds(duration, name) * 1000
-    if exact > INT32 or 0 < exact < 1:
-        raise ValueError(f"{name} must be 0, or between 1 ms and 24 days, not {exact / 1000:g} s")
-    return round(exact)
+    return {BACKOFF + name: Wish(str(value), argument) for name, value in values.items()}
 
 
 def _letter_wishes(group: str, given: bool | str | None) -> dict[str, Wish]:
@@ -96,16 +98,15 @@ def _letter_wishes(group: str, given: bool | str | None) -> dict[str, Wish]:
     if given is None or given is False:
         return {} if given is None else {DEAD_LETTER_TOPIC: Wish("", argument)}
     if given is True:
-        try:
-            given = topic_name(f"dlq.{group}")
-        except errors.InvalidTopicError as error:
-            raise ValueError(f'{error}; name a topic, as in dead_letters="dlq.jobs"') from None
+        given = dead_letters.topic_of(group)
     if not isinstance(given, str):
         raise TypeError(f"dead_letters must be True, False or a topic, not {type(given).__name__}")
     return {DEAD_LETTER_TOPIC: Wish(topic_name(given), argument), COPIES: Wish("true", argument)}
 
 
-def agree(clients: Clients, group: str, wishes: Mapping[str, Wish]) -> dict[str, str]:
+def agree(
+    clients: Clients, group: str, topics: Collection[str], wishes: Mapping[str, Wish]
+) -> dict[str, str]:
     """Give the group the wanted settings, and return all its settings, if the user may see them.
 
     Raises
@@ -123,42 +124,55 @@ def agree(clients: Clients, group: str, wishes: Mapping[str, Wish]) -> dict[str,
         if wishes:
             raise
         _log.warning(
-            "%s: a new group skips the jobs before its first worker, and dead letters lack their "
-            "reasons",
+            "%s: a new group skips the jobs before its first worker, retries without a delay and "
+            "drops the jobs that keep failing, and dead letters lack their reasons",
             error,
         )
         return {}
     values = {name: entry.value or "" for name, entry in entries.items()}
+    _check_tries(group, wishes, entries)
     missing = _missing(group, wishes, entries)
     if is_new and START not in wishes and not _is_set(entries[START]):
         missing[START] = Wish("earliest", "a new queue")
     if topic := wishes.get(DEAD_LETTER_TOPIC, Wish("", "")).value:
-        _prepare_dead_letters(clients, topic, is_in_use=DEAD_LETTER_TOPIC not in missing)
+        _prepare_dead_letters(clients, topic, is_in_use=topic == values[DEAD_LETTER_TOPIC])
+    elif DEAD_LETTER_TOPIC not in wishes and (topic := values.get(DEAD_LETTER_TOPIC, "")):
+        _restore_dead_letters(clients, topic)
     changes = {name: wish for name, wish in missing.items() if wish.value != values[name]}
+    if (by_default := defaults.names_in(entries)) & missing.keys():
+        kept = {name: values[name] for name in by_default - missing.keys()}
+        missing[DEFAULTS] = Wish(defaults.listing(kept), "")
     if missing and _alter(clients, group, missing, is_needed=bool(changes.keys() & wishes.keys())):
         values |= {name: wish.value for name, wish in missing.items()}
         for name, wish in () if is_new else changes.items():
             _log.warning(
                 "%s sets %s=%s for all workers of %s", wish.argument, name, wish.value, group
             )
+    given = defaults.give(clients, group, topics, wishes) if is_new else {}
+    values |= given
     if is_new or changes:
-        _await_brokers(clients, group, {name: values[name] for name in (START, *changes)})
-    if values.get(_RENEWALS) == "false":
-        _log.warning("group %s has %s=false, so a long job runs again elsewhere", group, _RENEWALS)
+        _await_brokers(
+            clients,
+            group,
+            {name: values[name] for name in (START, *changes, *given) if name != DEFAULTS},
+        )
+    if not is_new and RETRIES not in entries:  # Brokers with that setting tell the workers.
+        warn_of_deleted_jobs(clients, group)
+    if values.get(RENEWALS) == "false":
+        _log.warning("group %s has %s=false, so a long job runs again elsewhere", group, RENEWALS)
     return values
 
 
+def has_retries(values: Mapping[str, str]) -> bool:
+    """Return whether a group with these settings has more than one try."""
+    return values.get(RETRIES, "").lower() != "false"
+
+
 def _check_version(clients: Clients, wishes: Mapping[str, Wish]) -> None:
-    version = clients.admin.describe_features().finalized.get("share.version", 0)
-    letters = wishes.get(DEAD_LETTER_TOPIC)
-    needs_letters = letters is not None and letters.value != ""
-    needed = _DEAD_LETTER_VERSION if needs_letters else 1
-    if version < needed:
-        what, release = ("dead letters", "4.4") if needs_letters else ("queues", "4.2")
-        raise errors.UnsupportedVersionError(
-            f"{what} need share.version {needed} (Apache Kafka {release}), but the cluster has "
-            f"{version}: upgrade the brokers, then run pabal feature upgrade share.version={needed}"
-        )
+    if wishes.get(DEAD_LETTER_TOPIC, Wish("", "")).value:
+        dead_letters.check_brokers(clients)
+    else:
+        check_share_version(clients, "queues", 1, "4.2")
 
 
 def _is_new(clients: Clients, group: str) -> bool:
@@ -177,14 +191,31 @@ def _is_set(entry: ConfigEntry) -> bool:
     return entry.source == "group"
 
 
+def _check_tries(
+    group: str, wishes: Mapping[str, Wish], entries: Mapping[str, ConfigEntry]
+) -> None:
+    """Two settings stand for the tries, so an argument may also conflict with the other one."""
+    if RETRIES not in entries:
+        return
+    is_single = not has_retries({RETRIES: entries[RETRIES].value or ""})
+    if is_single and (wish := wishes.get(TRIES)):
+        change = f"{RETRIES}=true", f"{TRIES}={wish.value}"
+        raise _conflict(group, RETRIES, "false", wish, *change)
+    if not is_single and (wish := wishes.get(RETRIES)) and _is_set(entries[TRIES]):
+        raise _conflict(group, TRIES, entries[TRIES].value, wish, f"{RETRIES}=false")
+
+
 def _missing(
     group: str, wishes: Mapping[str, Wish], entries: Mapping[str, ConfigEntry]
 ) -> dict[str, Wish]:
-    """The wishes for settings that the group does not have yet."""
+    """The wishes for settings that the group does not have yet, or has only by default."""
     missing = {}
+    by_default = defaults.names_in(entries)
     for name, wish in wishes.items():
         entry = entries.get(name)
-        if entry is not None and _is_set(entry):
+        if name in by_default:
+            missing[name] = wish
+        elif entry is not None and _is_set(entry):
             if (entry.value or "").lower() != wish.value.lower():
                 raise _conflict(group, name, entry.value, wish)
         elif wish.value not in _OFF:
@@ -197,8 +228,11 @@ def _missing(
     return missing
 
 
-def _conflict(group: str, name: str, value: str | None, wish: Wish) -> errors.InvalidConfigError:
-    command = shlex.join(["pabal", "config", "set", "group", group, f"{name}={wish.value}"])
+def _conflict(
+    group: str, name: str, value: str | None, wish: Wish, *change: str
+) -> errors.InvalidConfigError:
+    change = change or (f"{name}={wish.value}",)
+    command = shlex.join(["pabal", "config", "set", "group", group, *change])
     return errors.InvalidConfigError(
         f"{wish.argument} conflicts with {name}={value} of group {group}: leave the argument out, "
         f"or change the setting for all workers with {command}"
@@ -213,10 +247,18 @@ def _prepare_dead_letters(clients: Clients, topic: str, is_in_use: bool) -> None
             raise
 
 
+def _restore_dead_letters(clients: Clients, topic: str) -> None:
+    """The topic may have been deleted, or the group may have come over a link without it."""
+    with suppress(errors.KafkaError):  # A letter that cannot be written is logged.
+        if not clients.has_topic(topic):
+            dead_letters.create_topic(clients, topic)
+
+
 def _alter(clients: Clients, group: str, wishes: Mapping[str, Wish], is_needed: bool) -> bool:
     """Returns False if the user may not set them, and no argument depends on it."""
+    values = {name: None if one.value in _OFF else one.value for name, one in wishes.items()}
     try:
-        clients.admin.alter_configs("group", group, {name: wishes[name].value for name in wishes})
+        clients.admin.alter_configs("group", group, values)
     except errors.GroupAuthorizationFailedError as error:
         if is_needed:
             raise
@@ -224,7 +266,9 @@ def _alter(clients: Clients, group: str, wishes: Mapping[str, Wish], is_needed: 
             _log.warning("%s: the group skips the jobs before its first worker", error)
         return False
     except (errors.InvalidConfigError, errors.InvalidRequestError) as error:
-        given = ", ".join(dict.fromkeys(wishes[name].argument for name in wishes if name != START))
+        given = ", ".join(
+            dict.fromkeys(wishes[name].argument for name in wishes if name not in (START, DEFAULTS))
+        )
         raise errors.InvalidConfigError(f"the brokers refuse {given}: {error}") from None
     return True
 
@@ -246,7 +290,7 @@ def _await_brokers(clients: Clients, group: str, values: Mapping[str, str]) -> N
             for name, value in values.items():
                 if entries[name].value == value:
                     continue
-                if _is_set(entries[name]):
+                if _is_set(entries[name]) and name not in defaults.names_in(entries):
                     raise _conflict(
                         group, name, entries[name].value, Wish(value, f"{name}={value}")
                     )

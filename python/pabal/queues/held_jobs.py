@@ -1,7 +1,7 @@
 """The jobs that a queue has handed out, and what becomes of each.
 
-A thread takes back the jobs that exceed their time and writes the dead letters, because the
-worker's own thread may hang in a job, or run an event loop. It ends when there are no jobs.
+A thread takes back the jobs that exceed their time and gives up those without a try left, because
+the worker's own thread may hang in a job, or run an event loop. It ends when there are no jobs.
 """
 
 from __future__ import annotations
@@ -9,16 +9,19 @@ from __future__ import annotations
 import logging
 import math
 import threading
+from collections import OrderedDict
+from collections.abc import Sequence
 from itertools import takewhile
 
 from pabal import _core
 from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic
-from pabal.queues.dead_letters import DeadLetters
-from pabal.queues.job import Job, Outcome
+from pabal.queues.job import Decision, Identity, Job
+from pabal.queues.redeliveries import Redeliveries
+from pabal.queues.rules import Rules
 
-_ACKNOWLEDGEMENTS = {"accepted": 1, "released": 2, "rejected": 3}  # As in the protocol.
 _LONGEST_PAUSE = 1.0
+_RULES_SECONDS = 30.0  # For which a busy worker relies on its copy of the group's settings.
 
 _log = logging.getLogger("pabal")
 
@@ -28,37 +31,71 @@ class HeldJobs:
 
     Attributes
     ----------
-    tries : int or None
-        The group's limit; None if the user may not read it.
-    dead_letters : DeadLetters or None
-        None if the group has none.
+    rules : Rules
+        The group's tries and dead letters.
     job_timeout : float
         In seconds.
     """
 
-    def __init__(self, core: _core.ShareConsumer, job_timeout: float) -> None:
-        self.tries: int | None = None
-        self.dead_letters: DeadLetters | None = None
-        self._core = core
+    def __init__(self, core: _core.ShareConsumer, rules: Rules, job_timeout: float) -> None:
+        self.rules = rules
         self.job_timeout = job_timeout
+        self._core = core
         self._changed = threading.Condition()
+        self._redeliveries = Redeliveries(core)
+        self._locked: dict[Identity, Job] = {}  # Until the core has the decision.
         self._open: dict[Job, None] = {}
         self._timed: dict[Job, None] = {}  # Those that are not paused, by their deadlines.
-        self._letters: list[tuple[Job, str]] = []  # Jobs and reasons that are not written yet.
-        self._written_count = 0
+        self._kept: OrderedDict[Job, None] = OrderedDict()  # Those that no caller has seen.
+        self._failed: list[tuple[Job, Decision]] = []  # They are about to be given up.
+        self._given_up_count = 0
         self._is_watched = False
 
-    def add(self, deliveries: list[tuple[_core.Record, int, _core.Receipt]]) -> list[Job]:
-        """Return jobs for what the core has polled. Their time begins now."""
+    def add(
+        self, deliveries: list[tuple[_core.Record, int, _core.Receipt]], is_run: bool
+    ) -> list[Job]:
+        """Return jobs for what the core has polled. Their time begins now.
+
+        A try that this worker has begun is not returned again: it goes on under the new lock. In a
+        run, that also holds for a later try, which would otherwise run beside the earlier one.
+        """
+        jobs = []
         with self._changed:
-            jobs = [Job(*delivery, self) for delivery in deliveries]
-            for job in jobs:
-                self._open[job] = None
-                self.restart(job)
+            for delivery in deliveries:
+                job = Job(*delivery, self)
+                begun = self._locked.get(job._identity)
+                if begun is not None and (is_run or begun.delivery_count == job.delivery_count):
+                    begun._receipt, begun.delivery_count = job._receipt, job.delivery_count
+                elif (decision := self._redeliveries.lost_decision(job)) is not None:
+                    self._redeliveries.send(job, decision)
+                else:
+                    job._is_suspect = self._redeliveries.is_suspect(job)
+                    self._locked[job._identity] = job
+                    self._open[job] = None
+                    self.restart(job)
+                    jobs.append(job)
             if jobs and not self._is_watched:
                 threading.Thread(target=self._watch, name="pabal-jobs", daemon=True).start()
                 self._is_watched = True
-            return jobs
+        return jobs
+
+    def keep(self, jobs: Sequence[Job]) -> None:
+        """Keep jobs that no caller has seen for `take_kept`, at most for ``job_timeout``."""
+        with self._changed:
+            for job in filter(self.restart, reversed(jobs)):
+                self._kept[job] = None
+                self._kept.move_to_end(job, last=False)
+
+    def take_kept(self, most: int) -> list[Job]:
+        """Return the first of those jobs."""
+        with self._changed:
+            return [self._kept.popitem(last=False)[0] for _ in range(min(most, len(self._kept)))]
+
+    def give_back_kept(self) -> None:
+        """Leave those jobs to other workers, which costs them no try."""
+        with self._changed:
+            for job in list(self._kept):
+                self._give_back(job)
 
     def restart(self, job: Job) -> bool:
         """Let a job's time begin anew, and return whether it is still open."""
@@ -76,24 +113,20 @@ class HeldJobs:
                 self._timed.pop(job, None)
             return is_open
 
-    def tries_after(self, job: Job) -> float:
-        """Return how many tries the job has after this one; infinity if that is unknown."""
-        return math.inf if self.tries is None else max(0, self.tries - job.delivery_count)
-
     def is_open(self, job: Job) -> bool:
         """Return whether the job is neither decided nor taken back."""
         return job in self._open
 
-    def decide(self, job: Job, outcome: Outcome, reason: str) -> None:
+    def decide(self, job: Job, decision: Decision) -> None:
         """Carry out the caller's decision."""
         with self._changed:
             if job._outcome is not None:
                 raise RuntimeError(f"{job._name()} is {job._outcome} already")
-            job._outcome = outcome
+            job._outcome = decision.outcome
             if job._lapse is None:
-                self._end(job, outcome, reason)
+                self._end(job, decision)
             else:
-                _log.warning("%s could not be %s: %s", job._name(), outcome, job._lapse)
+                _log.warning("%s could not be %s: %s", job._name(), decision.outcome, job._lapse)
 
     def fail(self, job: Job, reason: str, error: BaseException | None = None) -> None:
         """Log that the work on a job has failed, and release it unless it is decided."""
@@ -109,7 +142,9 @@ class HeldJobs:
     def take_back(self, job: Job, reason: str) -> None:
         """Release a job if it is still undecided. A later decision only gets a warning."""
         with self._changed:
-            if job in self._open:
+            if job in self._kept:
+                self._give_back(job)
+            elif job in self._open:
                 job._lapse = reason
                 self._end_try(job, reason)
 
@@ -124,13 +159,14 @@ class HeldJobs:
     def await_letters(self, timeout: float) -> bool:
         """Wait until the present dead letters are written, and return whether that was in time."""
         with self._changed:
-            count = self._written_count + len(self._letters)
+            count = self._given_up_count + len(self._failed)
             limit = min(timeout, threading.TIMEOUT_MAX)
-            return self._changed.wait_for(lambda: self._written_count >= count, limit)
+            return self._changed.wait_for(lambda: self._given_up_count >= count, limit)
 
     def close(self, timeout: float) -> None:
         """Forget the undecided jobs, which the brokers release, and finish the dead letters."""
         with self._changed:
+            self.give_back_kept()
             if self._open:
                 jobs = counted(len(self._open), "undecided job")
                 _log.warning("closing the queue releases %s", jobs)
@@ -140,55 +176,87 @@ class HeldJobs:
             self._timed.clear()
             self._changed.notify_all()
             if not self.await_letters(timeout):
-                letters = counted(len(self._letters), "dead letter")
+                letters = counted(len(self._failed), "dead letter")
                 _log.warning("the queue was closed before it could write %s", letters)
-        if self.dead_letters is not None:
-            self.dead_letters.close()
+        self.rules.close()
+
+    def _give_back(self, job: Job) -> None:
+        for jobs in (self._kept, self._open, self._timed):
+            jobs.pop(job, None)
+        self._unlock(job)
+        self._core.give_back(job._receipt)
 
     def _end_try(self, job: Job, reason: str, error: BaseException | None = None) -> None:
-        limit = "" if self.tries is None else f" of {self.tries}"
+        limit = "" if self.rules.tries is None else f" of {self.rules.tries}"
         _log.warning(
             "%s failed on try %d%s: %s",
             *(job._name(), job.delivery_count, limit, reason),
             exc_info=error,
         )
-        self._end(job, "released", reason)
+        self._end(job, Decision("released", reason))
 
-    def _end(self, job: Job, outcome: Outcome, reason: str) -> None:
+    def _end(self, job: Job, decision: Decision) -> None:
         del self._open[job]
         self._timed.pop(job, None)
-        if outcome == "rejected" or (outcome == "released" and not self.tries_after(job)):
-            if self.dead_letters is not None:
-                self._letters.append((job, reason))
-                self._changed.notify_all()
-                return
-            if self.tries is not None:
-                _log.error(
-                    "%s is dropped, as its group has no dead letters: %s", job._name(), reason
-                )
-        self._core.decide(job._receipt, _ACKNOWLEDGEMENTS[outcome])
+        if self.rules.tries is not None and self._is_final_failure(job, decision):
+            self._failed.append((job, decision))
+            self._changed.notify_all()
+        else:
+            self._send(job, decision)
+
+    def _is_final_failure(self, job: Job, decision: Decision) -> bool:
+        if decision.outcome == "released":
+            return not self.rules.tries_after(job)
+        return decision.outcome == "rejected"
+
+    def _send(self, job: Job, decision: Decision) -> None:
+        with self._changed:
+            self._unlock(job)
+            self._redeliveries.send(job, decision)
+
+    def _unlock(self, job: Job) -> None:
+        if self._locked.get(job._identity) is job:  # Otherwise a later try has the lock.
+            del self._locked[job._identity]
 
     def _watch(self) -> None:
         while True:
             with self._changed:
-                if not self._letters:
+                if not self._failed:
                     first = next(iter(self._timed), None)
                     left = self.job_timeout if first is None else first.time_left()
                     self._changed.wait(min(left, _LONGEST_PAUSE))
                 for job in list(takewhile(lambda job: not job.time_left(), self._timed)):
                     self.check_time(job)
-                letters = list(self._letters)
-                if not letters and not self._open:
+                failed = list(self._failed)
+                if not failed and not self._open:
                     self._is_watched = False
                     return
-            if letters:
-                self._write(letters)
+            self.rules.refresh(0 if failed else _RULES_SECONDS)
+            if failed:
+                self._give_up(failed)
+                with self._changed:
+                    del self._failed[: len(failed)]
+                    self._given_up_count += len(failed)
+                    self._changed.notify_all()
 
-    def _write(self, letters: list[tuple[Job, str]]) -> None:
+    def _give_up(self, failed: list[tuple[Job, Decision]]) -> None:
         """The protocol carries no reason, so the queue writes the letters and accepts the jobs."""
-        assert self.dead_letters is not None
-        topic = self.dead_letters.topic
-        for (job, reason), error in zip(letters, self.dead_letters.write(letters), strict=True):
+        dead_letters, letters = self.rules.dead_letters, []
+        for job, decision in failed:
+            if not self._is_final_failure(job, decision):  # The group has got more tries.
+                self._send(job, decision)
+            elif dead_letters is not None:
+                letters.append((job, decision.reason))
+            else:
+                _log.error(
+                    "%s is dropped, as its group has no dead letters: %s",
+                    *(job._name(), decision.reason),
+                )
+                self._send(job, decision)
+        if dead_letters is None or not letters:
+            return
+        topic = dead_letters.topic
+        for (job, reason), error in zip(letters, dead_letters.write(letters), strict=True):
             if error is None:
                 _log.error("%s is now a dead letter in %s: %s", job._name(), topic, reason)
             else:
@@ -196,9 +264,4 @@ class HeldJobs:
                     "cannot write %s to %s (%s), so the brokers will, without its reason: %s",
                     *(job._name(), topic, error, reason),
                 )
-            outcome = "accepted" if error is None else "rejected"
-            self._core.decide(job._receipt, _ACKNOWLEDGEMENTS[outcome])
-        with self._changed:
-            del self._letters[: len(letters)]
-            self._written_count += len(letters)
-            self._changed.notify_all()
+            self._send(job, Decision("accepted" if error is None else "rejected"))

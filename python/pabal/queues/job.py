@@ -5,10 +5,12 @@ from __future__ import annotations
 import math
 import traceback
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Literal, Protocol
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol
 
-from pabal._base.arguments import Connected, text
+from pabal._base.arguments import INT32, Connected, text
+from pabal._base.duration import Duration, seconds
 from pabal._base.real_time import time_until
+from pabal.errors import UnsupportedVersionError
 
 if TYPE_CHECKING:
     from typing_extensions import Self
@@ -16,12 +18,37 @@ if TYPE_CHECKING:
     from pabal._core import Receipt, Record
 
 Outcome = Literal["accepted", "released", "rejected"]
+# A record's topic, partition and offset, and a hash that tells it from one that replaced it there.
+Identity = tuple[str, int, int, int]
+
+_CODES = {"accepted": 1, "released": 2, "rejected": 3}
+
+
+class Decision(NamedTuple):
+    """The end of a try. ``delay_ms`` replaces the group's delay for a released job."""
+
+    outcome: Outcome
+    reason: str = ""
+    delay_ms: int | None = None
+
+    @property
+    def code(self) -> int:
+        """The acknowledgement in the protocol."""
+        return _CODES[self.outcome]
+
+
+def delay_milliseconds(duration: Duration, name: str) -> int:
+    """Check a delay, and return it in the unit of the brokers."""
+    exact = seconds(duration, name) * 1000
+    if exact > INT32 or 0 < exact < 1:
+        raise ValueError(f"{name} must be 0, or between 1 ms and 24 days, not {exact / 1000:g} s")
+    return round(exact)
 
 
 class Holder(Protocol):
     """What a job needs of its queue."""
 
-    def decide(self, job: Job, outcome: Outcome, reason: str) -> None: ...
+    def decide(self, job: Job, decision: Decision) -> None: ...
     def fail(self, job: Job, reason: str, error: BaseException | None = None) -> None: ...
 
 
@@ -65,6 +92,9 @@ class Job(Connected):
         self.headers: list[tuple[str, bytes | None]] = record.headers
         self.delivery_count = delivery_count
         self._as_sent = (self.key, self.value, tuple(self.headers))
+        content = hash((self.timestamp, self.leader_epoch, self.key, self.value))
+        self._identity: Identity = (self.topic, self.partition, self.offset, content)
+        self._is_suspect = False  # Whether the previous try may have killed its worker.
         self._receipt = receipt
         self._holder = holder
         self._deadline = math.inf  # When `job_timeout` ends, by `monotonic`.
@@ -79,15 +109,43 @@ class Job(Connected):
         RuntimeError
             If it is decided already. The same holds for `release` and `reject`.
         """
-        self._holder.decide(self, "accepted", "")
+        self._holder.decide(self, Decision("accepted"))
 
-    def release(self, reason: str = "released by the worker") -> None:
-        """Give the job back for another try. After its last try it becomes a dead letter."""
-        self._holder.decide(self, "released", text(reason, "reason"))
+    def release(
+        self, reason: str = "released by the worker", *, delay: Duration | None = None
+    ) -> None:
+        """Give the job back for another try. After its last try it becomes a dead letter.
+
+        Parameters
+        ----------
+        reason : str
+            For the dead letter.
+        delay : timedelta or float, optional
+            How many seconds this job waits for that try, instead of the group's ``retry_delay``.
+
+        Raises
+        ------
+        pabal.errors.UnsupportedVersionError
+            If the brokers have no delays, as Apache Kafka 4.4. The job stays undecided.
+
+        Examples
+        --------
+        >>> _ = producer.send("mails", b"to ann").result()
+        >>> with cluster.queue("mails", group="senders") as queue:
+        ...     queue.poll(timeout=10)[0].release("too many requests", delay=3600)
+        ...     queue.poll(timeout=0.1)
+        []
+        """
+        delay_ms = None if delay is None else delay_milliseconds(delay, "delay")
+        if delay_ms and self._receipt.was_abandoned is None:  # Brokers have both or neither.
+            raise UnsupportedVersionError(
+                "these brokers cannot delay one job: leave delay out, or use brokers of pabal"
+            )
+        self._holder.decide(self, Decision("released", text(reason, "reason"), delay_ms))
 
     def reject(self, reason: str = "rejected by the worker") -> None:
         """Give the job up without another try. It becomes a dead letter with this reason."""
-        self._holder.decide(self, "rejected", text(reason, "reason"))
+        self._holder.decide(self, Decision("rejected", text(reason, "reason")))
 
     def fail(self, reason: str) -> None:
         """Log a warning and release the job, as an exception in ``with job:`` does.

@@ -31,6 +31,9 @@ class Queue(Connected):
     accepts it or it has used up its tries. There may be more workers than partitions. Several
     threads may use one queue.
 
+    In a new group, a failed job waits 1, 2, 4 and 8 seconds for its next tries, and then goes to
+    the topic ``dlq.GROUP``. The queue warns if the brokers or its rights do not allow that.
+
     Parameters
     ----------
     bootstrap_servers : str, list of str or Cluster
@@ -115,7 +118,7 @@ class Queue(Connected):
         --------
         >>> producer.send_many("mails", [b"to ann", b"to bob"]).result()
         2
-        >>> with cluster.queue("mails", group="senders") as queue:
+        >>> with cluster.queue("mails", group="senders", retry_delay=0) as queue:
         ...     first, second = queue.poll(timeout=10)
         ...     first.accept()
         ...     second.release()
@@ -139,8 +142,8 @@ class Queue(Connected):
             Returning accepts the job, and an exception releases it, unless it has decided itself.
             A thread that exceeds ``job_timeout`` cannot be ended, but no longer counts.
         concurrency : int
-            How many jobs run at a time. The queue takes no more than that. A job on its last try
-            runs alone.
+            How many jobs run at a time. The queue takes no more than that. A last try runs alone
+            if the one before may have killed its worker.
         until_empty : bool
             Whether to return when the group has finished every job, including those that other
             workers hold and those that wait for their ``retry_delay``.
@@ -170,7 +173,7 @@ class Queue(Connected):
         """Wait for the brokers' answers to all decisions, and return whether they all took effect.
 
         The result covers the decisions since the last flush. One fails if the job's lock has ended,
-        as after a change of leader. That is also logged, and the job may run again.
+        as after a change of leader. That is also logged, and another worker may run the job again.
 
         Raises
         ------
@@ -195,7 +198,7 @@ class Queue(Connected):
         Examples
         --------
         >>> _ = producer.send("mails", b"to ann").result()
-        >>> with cluster.queue("mails", group="senders", dead_letters=True) as queue:
+        >>> with cluster.queue("mails", group="senders") as queue:
         ...     queue.poll(timeout=10)[0].reject("no such address")
         ...     queue.redrive(), queue.redrive()
         (1, 0)

@@ -15,7 +15,7 @@ from pabal.consumer import Consumer, read_batches
 from pabal.internal_topics.clients import Clients
 from pabal.producer import Producer
 from pabal.queues.dead_letters import HEADER_PREFIX
-from pabal.queues.group_settings import DEAD_LETTER_TOPIC
+from pabal.queues.setting_names import DEAD_LETTER_TOPIC
 from pabal.records import Record
 
 # The reasons in the letters that brokers write. Those of Apache Kafka lack the jobs' headers.

@@ -1,7 +1,8 @@
 """How many jobs a run takes, and when each begins.
 
-A job that kills its worker costs every job that the worker holds a try. So a last try runs alone,
-and jobs are taken one by one while the next might be on its last.
+A job that kills its worker costs every job that the worker holds a try. Each of them is a suspect
+afterwards. So a suspect's last try runs alone, and jobs are taken one by one while the next might
+be such a try. A job that has only failed is no suspect, and holds up no other.
 """
 
 from __future__ import annotations
@@ -41,11 +42,11 @@ class Schedule:
         """Take the result of a poll, and return the jobs that begin at once."""
         # The jobs of a dead worker come back together, so the first one speaks for the others.
         self._is_wary = not jobs or any(
-            job.delivery_count > 1 and self._jobs.tries_after(job) <= 1 for job in jobs
+            job._is_suspect and self._jobs.rules.tries_after(job) <= 1 for job in jobs
         )
         begun = []
         for job in jobs:
-            if self._jobs.tries_after(job):
+            if not job._is_suspect or self._jobs.rules.tries_after(job):
                 begun.append(job)
             else:
                 self._jobs.pause(job)

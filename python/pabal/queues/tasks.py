@@ -42,7 +42,7 @@ async def run_in_tasks(
 
         def take(count: int, is_awaited: Callable[[], bool]) -> list[Job]:
             timeout = backlog.wait() if until_empty else POLL_SECONDS
-            return queue.take(timeout, count, lambda: is_awaited() and tasks.goes_on())
+            return queue.take(timeout, count, lambda: is_awaited() and tasks.goes_on(), is_run=True)
 
         try:
             try:

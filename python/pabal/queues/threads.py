@@ -65,7 +65,8 @@ def run_in_threads(
             while goes_on():
                 if not (count := threads.await_room()):
                     continue
-                jobs = queue.take(backlog.wait() if until_empty else POLL_SECONDS, count, goes_on)
+                timeout = backlog.wait() if until_empty else POLL_SECONDS
+                jobs = queue.take(timeout, count, goes_on, is_run=True)
                 threads.add(jobs)
                 is_idle = not jobs and threads.is_idle()
                 if until_empty and is_idle and goes_on() and backlog.is_empty():
