@@ -22,6 +22,7 @@ TABLES_WITH_OPTIONS = {
     "console": "console",
     "links": "links",
     "queues": "queues",
+    "failing_jobs": "failing_jobs",
     "search": "search",
     "tables": "tables",
     "streams": "streams.rows",
@@ -76,7 +77,7 @@ def parse_arguments() -> argparse.Namespace:
         type=int,
         metavar="N",
         help="offsets in offsets, partitions in large_image, or each input of summary, streams, "
-        "links, queues, search and tables",
+        "links, queues, failing_jobs, search and tables",
     )
     add = parser.add_argument_group("options of streams --cell keys").add_argument
     add("--jobs", nargs="+", choices=JOBS, default=JOBS, help="the jobs of pabal (default all)")

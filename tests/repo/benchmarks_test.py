@@ -138,6 +138,10 @@ def test_the_jobs_of_queues_are_acknowledged_handed_over_and_shared() -> None:
     run_benchmarks("queues", "--no-kafka", "--short", "--records", "1000", "--seconds", "0.002")
 
 
+def test_the_good_jobs_of_a_queue_are_measured_beside_failing_ones() -> None:
+    run_benchmarks("failing_jobs", "--runs", "1", "--records", "1000")
+
+
 def test_the_soak_marks_figures_that_rise_or_are_behind_kafka(tmp_path: Path) -> None:
     def intervals(*tails: float) -> list[dict[str, float]]:
         same = dict.fromkeys(("memory", "disk", "p50", "p99", "server_cores", "requests"), 1.0)
