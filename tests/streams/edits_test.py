@@ -1,7 +1,6 @@
 """An edited program gives the edited query's result, or says what its result covers."""
 
 import json
-import logging
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from uuid import uuid4
@@ -72,6 +71,14 @@ def test_a_new_filter_applies_to_all_rows_and_only_once(report, caplog):
         third.wait_until_caught_up(PATIENCE)
     assert len(report.cluster.topic(report.out)) == written
     assert not caplog.records
+
+
+def test_another_source_replaces_the_rows_of_an_output(report):
+    report.version().run(until="end")
+    report.sales = report.cluster.create_topic(f"{report.id}.newer", partitions=2, compact=True)
+    report.sales.write([vars(Sale("c", True, 1))], keys=["1"])
+    report.version().run(until="end")
+    assert report.sums() == {"c": 1}
 
 
 def test_an_edited_function_is_noticed(report):
@@ -257,6 +264,16 @@ def test_a_stream_does_not_count_the_rows_that_a_repair_sends_again(table, caplo
     table.send(("resent", "true"), id=1, zip=10115, price="10.00")
     program = table.cluster.streams(f"{table.name}.sums")
     program.stream(table.name).select("id").to(f"{table.name}.out")
-    with caplog.at_level(logging.WARNING):
-        program.run(until="end")
+    program.run(until="end")
     assert table.cluster.topic(f"{table.name}.out").read().values == [{"id": 1}]
+    assert "1 row is ignored" in caplog.text
+
+
+def test_a_table_keeps_the_values_that_compaction_may_have_removed(table, caplog):
+    table.send(("unchanged", '["price"]'), id=1, zip=10117)
+    table.program().run(until="end")
+    table.types["note"] = "text"
+    table.send(id=2, zip=1, price="1.00", note="new")
+    table.program().run(until="end")
+    assert table.total() == 11
+    assert "compaction may have removed values" in caplog.text

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <functional>
 
 #include "base/crc32c.h"
 #include "base/plural.h"
@@ -143,13 +144,24 @@ private:
     // A stream would take them for new events. A value that passes on whole keeps its header.
     Frame without_resent(Frame rows) {
         if (source_.is_table || source_.format != columns::Format::json) return rows;
-        const std::size_t before = rows.row_count;
         const columns::ColumnPtr headers = rows.columns[meta::headers];
-        rows = filtered(std::move(rows), [&](std::uint32_t row) {
-            return headers->texts[row].empty() || !is_resent(headers->texts[row]);
-        });
-        count(Drop::ignored, before - rows.row_count);
-        return rows;
+        const auto is_repeat = [&](std::uint32_t row) {
+            return !headers->texts[row].empty() && is_resent(headers->texts[row]);
+        };
+        std::uint32_t first = 0;
+        while (first < rows.row_count && !is_repeat(first)) ++first;
+        if (first == rows.row_count) return rows;
+        const columns::Rows kept = rows_where(rows.row_count, std::not_fn(is_repeat));
+        report({.step = node_.step.label,
+                .topic = source_.topic,
+                .partition = static_cast<std::int32_t>(numbers_in(rows, meta::partition)[first]),
+                .offset = numbers_in(rows, meta::offset)[first],
+                .message = "a repair has sent the row again, so it is no new event; if compaction "
+                           "removed its first record before the program read that, the results "
+                           "lack it, which reading the topic as a table avoids",
+                .reason = Drop::ignored,
+                .count = rows.row_count - kept.size()});
+        return take(rows, kept);
     }
 
     bool needs_translation(const Frame& rows, std::uint32_t row) {

@@ -12,7 +12,10 @@ __all__ = ["refuse_recounting", "row_key"]
 
 _MAKE_NEW_ROWS = ("source", "process", "with_key")
 # These give the same result however often they see a row, or they ask for one of its versions.
-_IGNORE_REPEATS = ("min", "max", "first", "last", "any", "all", "top_k", "bottom_k")
+_IGNORE_REPEATS = (
+    *("min", "max", "first", "last", "any", "all", "top_k", "bottom_k"),
+    *("unique", "n_unique", "approx_n_unique"),
+)
 
 
 class _Identity(NamedTuple):

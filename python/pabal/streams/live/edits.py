@@ -5,8 +5,11 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from datetime import timedelta
 
 from pabal import _core
+from pabal.errors import TopicAuthorizationFailedError
+from pabal.rows import changes
 from pabal.streams.live.clients import Clients
 from pabal.streams.live.program_topic import ProgramTopic, Version
 
@@ -34,7 +37,7 @@ class Branch:
             indexes = {node.topic for node in nodes if node.kind in kinds}
             return sorted(topics[index].name for index in indexes if index is not None)
 
-        self.stores = [store.name for store in own]
+        self.stores = {store.name: store.definition for store in own}
         self.sources = topics_of("source")
         self.outputs = topics_of("sink")
         self.repartitions = topics_of("receive")
@@ -56,12 +59,21 @@ class Branch:
                 return f"{node.label} would see all rows again"
         if len(self.changelogs) < len(self.stores):
             return "a table has everywhere=True"
-        for topic in self.sources:
-            if any(clients.admin.list_offsets(topic, "earliest").values()):
-                policy = clients.admin.describe_configs("topic", topic)["cleanup.policy"]
-                if policy.value != "compact":
-                    return f"retention has deleted records of {topic}"
-        return None
+        return next(filter(None, (_loss_in(clients, topic) for topic in self.sources)), None)
+
+    def changed_results(self, listing: ProgramTopic) -> list[str]:
+        """Return the labels of the results that differ from those of the version that ran last."""
+        earlier, stores = listing.version, {one.name: one.definition for one in listing.stores}
+        if earlier is None:  # Its release has listed only the stores.
+            is_same = all(stores.get(name, own) == own for name, own in self.stores.items())
+            return [] if is_same else list(self.results.values())
+        if not (
+            {*self.sources} & {*earlier.sources}
+            or self.stores.keys() & stores.keys()
+            or listing.outputs.keys() & self.outputs
+        ):
+            return []  # It starts from the beginning anyway.
+        return [label for digest, label in self.results.items() if digest not in earlier.results]
 
 
 class Edit:
@@ -81,11 +93,8 @@ class Edit:
         self.branches = [Branch(defined, nodes) for nodes in _connected(defined.plan)]
         self.recomputed: list[Branch] = []
         self.warnings: list[str] = []
-        earlier = listing.version
         for branch in self.branches:
-            if earlier is None or set(branch.sources).isdisjoint(earlier.sources):
-                continue
-            changed = [branch.results[one] for one in branch.results if one not in earlier.results]
+            changed = branch.changed_results(listing)
             if not changed or not all(map(clients.has_topic, branch.sources)):
                 continue
             if (obstacle := branch.obstacle(clients)) is None:
@@ -109,6 +118,30 @@ class Edit:
     def stores(self) -> set[str]:
         """The stores that start over."""
         return {name for branch in self.recomputed for name in branch.stores}
+
+
+def _loss_in(clients: Clients, topic: str) -> str | None:
+    """Return what a topic has lost of the table that a program has built from it."""
+    starts = clients.admin.list_offsets(topic, "earliest")
+    try:
+        config = clients.admin.describe_configs("topic", topic)
+    except TopicAuthorizationFailedError:
+        config = {}
+    settings = {name: entry.value for name, entry in config.items()}
+    if any(starts.values()) and settings.get("cleanup.policy") != "compact":
+        return f"retention has deleted records of {topic}"
+    # An update that leaves out large columns needs the record before it, which compaction removes.
+    lag = timedelta(milliseconds=int(settings.get("min.compaction.lag.ms") or 0))
+    ends, young = clients.admin.list_offsets(topic), clients.admin.list_offsets(topic, lag)
+    old = {at: range((ends[at] if young[at] is None else young[at]) or 0) for at in ends}
+    with clients.consumer() as consumer:
+        for record in consumer.read(old, timeout=clients.timeout):
+            headers = dict(record.headers)
+            if changes.OPERATION not in headers:
+                break
+            if changes.UNCHANGED in headers and "compact" in (settings.get("cleanup.policy") or ""):
+                return f"compaction may have removed values that updates in {topic} leave out"
+    return None
 
 
 def _is_stored_result(node: _core.PlanNode) -> bool:

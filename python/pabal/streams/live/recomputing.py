@@ -65,7 +65,7 @@ class Recomputation:
 
     def carry_out(self, stop_earlier: Callable[[], None], run_to_end: RunToEnd) -> None:
         """Compute the changed branches again, unless other instances are running."""
-        if not self._is_due():
+        if not self._is_due() and not self._live_claims():
             return
         # Nothing is deleted for a program that cannot start.
         require_compatible(
@@ -91,9 +91,8 @@ class Recomputation:
     def first_outputs(self) -> dict[str, Output]:
         """Return the outputs of tables that the program has not listed yet, before it writes."""
         listed = self._listing.outputs
-        has_run = bool(self._listing.stores) and self._listing.version is None
         return {
-            topic: Output(has_run or not any(self._ends(topic)))
+            topic: Output(not any(self._ends(topic)))
             for branch in self._edit.branches
             for topic in branch.outputs
             if topic not in listed and branch.is_of_tables
@@ -126,14 +125,16 @@ class Recomputation:
             for _ in attempts(math.inf, 0.05, _LOOK_SECONDS):
                 self._renew_claim()
                 self._look()
-                claims = self._listing.claims.items()
-                alive = (name for name, at in claims if since_1970() < at + _CLAIM_SECONDS)
-                if next(alive, None) == self._claim:
+                if self._live_claims()[:1] == [self._claim]:
                     break
             yield
         finally:
             with contextlib.suppress(errors.PabalError, TimeoutError):
                 self._listing.set_claim(self._claim, None)
+
+    def _live_claims(self) -> list[str]:
+        claims = self._listing.claims.items()
+        return [name for name, at in claims if since_1970() < at + _CLAIM_SECONDS]
 
     def _renew_claim(self) -> None:
         if monotonic() >= self._claimed_at + _CLAIM_SECONDS / 4:
@@ -172,26 +173,37 @@ class Recomputation:
 
     def _delete_stale_rows(self) -> None:
         for topic, output in self._unswept().items():
-            rows = stale_rows(self._clients, topic, output.stale_before, self._renew_claim)
-            amount = counted(len(rows), "row", commas=True)
-            if rows and output.is_own and not self._is_shared(topic):
-                write_deletions(self._clients, rows)
-                _log.info("%s has deleted %s from %s", self._id, amount, topic)
-            elif rows:
-                _log.warning(
-                    "%s has %s that %s does not compute, such as the key %r; they stay, because "
-                    "the topic has other writers",
-                    *(topic, amount, self._id, rows[0].key),
-                )
+            try:
+                self._sweep(topic, output)
+            except errors.TopicAuthorizationFailedError:
+                message = "%s may not read %s, so rows that it no longer computes stay there"
+                _log.warning(message, self._id, topic)
             self._listing.set_version(None, {topic: Output(output.is_own)})
+
+    def _sweep(self, topic: str, output: Output) -> None:
+        rows = stale_rows(self._clients, topic, output.stale_before, self._renew_claim)
+        amount = counted(len(rows), "row", commas=True)
+        if rows and output.is_own and not self._is_shared(topic):
+            write_deletions(self._clients, rows, self._renew_claim)
+            _log.info("%s has deleted %s from %s", self._id, amount, topic)
+        elif rows:
+            _log.warning(
+                "%s has %s that %s does not compute, such as the key %r; they stay, because "
+                "another writer may have written them",
+                *(topic, amount, self._id, rows[0].key),
+            )
 
     def _is_shared(self, topic: str) -> bool:
         existing = {*self._clients.admin.list_topics()}
         others = {name.removesuffix("-program") for name in existing if name.endswith("-program")}
         for other in others - {self._id}:
-            with contextlib.suppress(errors.PabalError):  # It may be any topic.
+            try:
                 if topic in ProgramTopic(self._clients, other, existing).outputs:
                     return True
+            except errors.TopicAuthorizationFailedError:
+                return True
+            except errors.PabalError:
+                continue  # Any topic may have such a name.
         return False
 
     def _ends(self, topic: str) -> list[int]:

@@ -12,6 +12,8 @@ from pabal.streams.live.clients import Clients
 
 __all__ = ["stale_rows", "write_deletions"]
 
+_CHUNK_ROWS = 10_000
+
 
 def stale_rows(
     clients: Clients, topic: str, before: Sequence[int], keep_alive: Callable[[], None]
@@ -39,18 +41,22 @@ def stale_rows(
     return list(stale.values())
 
 
-def write_deletions(clients: Clients, rows: Sequence[Record]) -> None:
+def write_deletions(
+    clients: Clients, rows: Sequence[Record], keep_alive: Callable[[], None]
+) -> None:
     """Write a tombstone for each row, with the headers by which sinks read its key."""
     with clients.producer() as producer:
-        sent = [
-            producer.send(
-                row.topic,
-                None,
-                key=row.key,
-                partition=row.partition,
-                headers=[one for one in row.headers if one[0] in (COLUMNS, KEY_COLUMNS)],
-            )
-            for row in rows
-        ]
-        for delivery in sent:
-            delivery.result(clients.timeout)
+        for first in range(0, len(rows), _CHUNK_ROWS):
+            keep_alive()
+            sent = [
+                producer.send(
+                    row.topic,
+                    None,
+                    key=row.key,
+                    partition=row.partition,
+                    headers=[one for one in row.headers if one[0] in (COLUMNS, KEY_COLUMNS)],
+                )
+                for row in rows[first : first + _CHUNK_ROWS]
+            ]
+            for delivery in sent:
+                delivery.result(clients.timeout)
