@@ -491,10 +491,17 @@ void Consumer::take_partition(Node* node, wire::FetchResponse::PartitionData& da
         auto lock = records_->lock();
         if (target.partition->version != target.version) return;
         target.partition->fetch_epoch = no_leader_epoch;
+        const bool may_reset = options_.reset_to != Assigned::no_reset;
+        if (!may_reset) {
+            records_->seek(lock, target.partition.get(), -1, options_.reset_to);
+            target.partition->is_reported = true;
+        }
         lock.unlock();
         const std::string what = text(target.name) + " now has other records before offset " +
                                  std::to_string(target.offset) + " than the consumer has read";
-        return records_->fail({log_truncation, what});
+        if (may_reset) return records_->fail({log_truncation, what});
+        return records_->fail({ErrorCode::offset_out_of_range,
+                               what + ", and auto_offset_reset is none: seek to an offset"});
     }
     if (data.preferred_read_replica != no_broker) {
         node->session[target.name].offset = -1;

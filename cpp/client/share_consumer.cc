@@ -210,6 +210,9 @@ Instant ShareConsumer::poll_deadline() {
 
 // After a change of the leader, the new lock replaces the old one.
 void ShareConsumer::delivered(const Receipt& receipt) {
+    // The response of a former leader may arrive after that of the new one.
+    const auto known = brokers_.partition(*receipt.topic, receipt.partition.partition);
+    if (!known || known->leader != receipt.broker) return;
     for (auto& [broker, session] : sessions_) {
         if (broker != receipt.broker) session.held().forget(receipt.partition, receipt.offset);
     }

@@ -438,7 +438,10 @@ io::Task<void> Node::Parts::stop() {
     log.info("stopping", {{"connections", first->connections->count()}});
     first->connections->stop_clients();
     // Otherwise the closed connections would cost the records that members hold a try.
-    first->siblings.notify_each([](BrokerShard* each) { each->shares->partitions.stop(); });
+    first->siblings.notify_each([](BrokerShard* each) {
+        each->shares->context.background.stop();  // So that no waiting fetch opens them again.
+        each->shares->partitions.stop();
+    });
     if (metrics_endpoint) co_await metrics_endpoint->stop();
     // Ends the waits of group members, fetches and acknowledgements, so that their responses can be
     // sent.

@@ -235,10 +235,11 @@ Rope SharePartition::records_for(const share::Claim& claim,
     const auto append_whole = [&] {
         for (const FileRange& range : std::exchange(whole, {})) records.append(range);
     };
+    // A link may cut a copy within one leader epoch, which the slicer's cache would miss.
+    const bool slices = claim.is_extended && !partition_->config()->link.is_copy();
     for (const log::ListedBatch& batch : batches) {
         std::optional<Bytes> slice;
-        if (claim.is_extended)
-            slice = slicer_->slice(key_.partition, leader_epoch_, batch, claim.acquired);
+        if (slices) slice = slicer_->slice(key_.partition, leader_epoch_, batch, claim.acquired);
         if (slice) {
             append_whole();
             records.append(std::move(*slice));
