@@ -2,31 +2,55 @@
 
 #include <algorithm>
 #include <iterator>
+#include <optional>
 
 namespace pabal::share {
+namespace {
+
+// Returns the one batch that stands for two neighbours, if there is one.
+std::optional<StateBatch> joined(const StateBatch& lower, const StateBatch& upper, bool is_exact) {
+    if (lower.last + 1 != upper.first) return std::nullopt;
+    StateBatch both = lower;
+    both.last = upper.last;
+    if (lower.state == upper.state && lower.delivery_count == upper.delivery_count &&
+        lower.retry_at == upper.retry_at)
+        return both;
+    if (is_exact || !is_finished(lower.state) || !is_finished(upper.state)) return std::nullopt;
+    // A late write of an earlier state must still lose against each of the two.
+    both.state = std::max(lower.state, upper.state);
+    both.delivery_count = std::max(lower.delivery_count, upper.delivery_count);
+    return both;
+}
+
+}  // namespace
 
 void StateBatches::add(const StateBatch& batch) {
-    const Offset first = std::max(batch.first, no_start_offset);
-    if (batch.last < first) return;
-    const bool joins_finished = size() > max_exact_count;
-    std::vector<StateBatch> touched;
-    auto next = batches_.lower_bound(first - 1);
-    for (; next != batches_.end() && next->second.first - 1 <= batch.last;
-         next = batches_.erase(next))
-        touched.push_back(next->second);
+    if (batch.last < batch.first) return;
+    const bool is_exact = size() <= max_exact_count;
+    std::vector<StateBatch> overlapped;
+    auto next = batches_.lower_bound(batch.first);
+    for (; next != batches_.end() && next->second.first <= batch.last; next = batches_.erase(next))
+        overlapped.push_back(next->second);
 
-    for (StateBatch each : merge(touched, {&batch, 1}, no_start_offset)) {
-        if (joins_finished && next != batches_.begin()) {
-            const StateBatch& lower = std::prev(next)->second;
-            if (is_finished(lower.state) && is_finished(each.state) &&
-                lower.last + 1 == each.first) {
-                // A late write of an earlier state must still lose against each of the two.
-                each = {lower.first, each.last, std::max(lower.state, each.state),
-                        std::max(lower.delivery_count, each.delivery_count)};
-                batches_.erase(std::prev(next));
+    const auto append = [&](StateBatch each) {
+        if (next != batches_.begin()) {
+            const auto lower = std::prev(next);
+            if (const auto both = joined(lower->second, each, is_exact)) {
+                each = *both;
+                batches_.erase(lower);
             }
         }
         batches_.emplace_hint(next, each.last, each);
+    };
+    if (overlapped.empty()) {
+        append(batch);
+    } else {
+        for (const StateBatch& each : merge(overlapped, {&batch, 1}, no_start_offset)) append(each);
+    }
+    if (next == batches_.end() || next == batches_.begin()) return;
+    if (const auto both = joined(std::prev(next)->second, next->second, is_exact)) {
+        next->second = *both;
+        batches_.erase(std::prev(next));
     }
 }
 

@@ -15,6 +15,13 @@ constexpr Duration copy_retry_delay = Duration::seconds(5);
 // If a rebuilt copy cannot be read either, the store itself is broken.
 constexpr int max_read_failure_count = 2;
 
+// Each round rewrites the whole state of a share group, however little has changed. So a long round
+// is followed by a pause, in addition to the usual delay, of about twenty times its length.
+Duration pause_after(Duration round) {
+    constexpr Duration longest = Duration::seconds(10);
+    return std::min(Duration::nanoseconds(20 * round.to_nanoseconds()) - copy_delay, longest);
+}
+
 Error copy_error(std::string reason) {
     return Error{ErrorCode::kafka_storage_error, std::move(reason)};
 }
@@ -117,9 +124,19 @@ void StateCopy::schedule() {
 }
 
 io::Task<void> StateCopy::run(std::shared_ptr<StateCopy> self) {
+    io::Clock& clock = self->context_->ports->clock;
+    const Instant began = clock.now();
     co_await self->catch_up();
-    self->scheduled_ = false;
-    self->schedule();
+    const auto resume = [copy = self.get()] {
+        copy->scheduled_ = false;
+        copy->schedule();
+    };
+    const Duration pause = pause_after(clock.now() - began);
+    if (self->context_->is_pruned && !self->closed_ && pause > Duration()) {
+        self->timer_ = clock.at(clock.now() + pause, resume);
+    } else {
+        resume();
+    }
 }
 
 io::Task<bool> StateCopy::catch_up(Urgency urgency) {

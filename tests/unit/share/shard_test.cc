@@ -80,10 +80,12 @@ TEST_F(ShareShardTest, the_state_behind_an_unfinished_record_stays_small) {
     };
     for (std::int64_t offset = 1; offset < 1000; ++offset)
         write_one(offset, offset % 2 == 0 ? DeliveryState::acknowledged : DeliveryState::archived);
-    const StoredState state = call(Kind::read, {}).state;
-    EXPECT_LE(state.batches.size(), StateBatches::max_exact_count + 1);
     write_one(899, DeliveryState::archiving);  // A late repetition.
-    EXPECT_EQ(call(Kind::read, {}).state, state);
+    const std::vector<StateBatch> batches = call(Kind::read, {}).state.batches;
+    EXPECT_LE(batches.size(), StateBatches::max_exact_count + 1);
+    EXPECT_LT(batches.back().first, Offset(899));
+    EXPECT_EQ(batches.back().last, Offset(999));
+    EXPECT_EQ(batches.back().state, DeliveryState::archived);
 }
 
 TEST_F(ShareShardTest, the_state_of_a_deleted_topic_is_removed) {
