@@ -1,0 +1,120 @@
+"""The operator, who disturbs the clusters and moves the shop between them."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Sequence
+from tempfile import mkdtemp
+
+import pabal
+from links.shop.part import Losses, Part, require, require_none
+from links.shop.sites import PATIENCE, Sites, revive
+
+
+def _is_ahead(difference: str) -> bool:
+    """Returns whether a group has read further at the old source, which the way back keeps."""
+    found = re.search(r"has offset (\d+) in .* here and (\d+) at the source", difference)
+    return found is not None and int(found[1]) > int(found[2])
+
+
+class Operator:
+    def __init__(self, sites: Sites, parts: Sequence[Part]) -> None:
+        self._sites = sites
+        self._parts = parts
+        self._is_planned = True  # Whether the last move was.
+        self.reports: list[str] = []
+
+    def kill_at_home(self, number: int) -> None:
+        self._kill(self._sites.home, number)
+
+    def kill_elsewhere(self, number: int) -> None:
+        self._kill(self._sites.other, number)
+
+    def _kill(self, cluster: pabal.Cluster, number: int) -> None:
+        """Kills a broker. If the shop can work without it, it stays down for now."""
+        revive(cluster)
+        cluster.brokers[number % len(cluster.brokers)].kill()
+        if len(cluster.brokers) == 1 and cluster is self._sites.home:
+            revive(cluster)
+
+    def black_out(self) -> None:
+        for broker in self._sites.home.brokers:
+            broker.kill()
+
+    def cut(self) -> None:
+        revive(self._sites.other)
+        self._sites.link.cut()
+
+    def heal(self) -> None:
+        self._sites.link.heal()
+
+    def _revive_all(self) -> None:
+        revive(self._sites.home)
+        revive(self._sites.other)
+
+    def sync(self) -> None:
+        self._revive_all()
+        self._sites.link.alter(acls=True, timeout=PATIENCE)  # Otherwise only a move copies them.
+        self._sites.sync()
+        differences = self._sites.link.verify(timeout=PATIENCE).differences
+        wrong = [one for one in differences if not _is_ahead(one)]
+        require_none(wrong, "the link is in sync, but the clusters differ")
+        for part in self._parts:
+            part.synced()
+
+    def promote(self) -> None:
+        self._revive_all()
+        for part in self._parts:
+            part.before_promotion()
+        report = self._sites.despite_stops(lambda: self._sites.link.promote(timeout=PATIENCE))
+        self.reports.append(str(report))
+        require(str(report.missing) == "none" and not report.aborted, "a promotion reports a loss")
+        for part in self._parts:
+            part.synced()
+        self._sites.swap()
+        self._is_planned = True
+        for part in self._parts:
+            part.promoted(report)
+
+    def fail_over(self) -> None:
+        revive(self._sites.other)
+        report = self._sites.link.fail_over(timeout=PATIENCE)
+        self.reports.append(str(report))
+        self._sites.swap()
+        self._is_planned = False
+        for part in self._parts:
+            part.failed_over(report)
+
+    def reverse(self) -> None:
+        self.heal()
+        self._revive_all()
+        with self._sites.other.admin() as admin:  # A killed broker may remember former members.
+            self._sites.other.wait_until(
+                lambda: all(group.state == "Empty" for group in admin.list_groups()),
+                what="groups without members",
+                timeout=PATIENCE,
+            )
+        folder = mkdtemp(dir=self._sites.folder)
+        self._sites.link = self._sites.link.reverse(save_to=folder, timeout=PATIENCE)
+        lost = self._sites.link.lost
+        self.reports.append(str(lost))
+        require(not (lost and self._is_planned), "a promotion has lost records")
+        lines = [line for path in lost.files for line in path.read_text("utf-8").splitlines()]
+        require(len(lines) == len(lost), "the files do not have all lost records")
+        losses = Losses([json.loads(line) for line in lines], lost.notes)
+        for part in self._parts:
+            part.reversed(losses)
+        self.sync()
+
+    def drill(self) -> None:
+        """Fails over while the shop stays at home, works on the copy, and undoes that."""
+        self.reports.append(str(self._sites.link.fail_over(timeout=PATIENCE)))
+        for part in self._parts:
+            part.rehearse(self._sites.other)
+        self._sites.link.resume(truncate=True, timeout=PATIENCE)
+        self.sync()
+
+    def audit(self) -> None:
+        for part in self._parts:
+            part.audit()

@@ -1,0 +1,21 @@
+"""One seed of the shop. ``python -m links.shop`` runs more, also on three brokers."""
+
+from __future__ import annotations
+
+import pytest
+
+from links.shop.script import STRAY_WORK, UPKEEP, WORK, Script, Setup, script_of
+from links.shop.trial import run
+from support.seed import SEED
+
+
+@pytest.mark.slow
+def test_a_planned_move_loses_nothing_and_a_fail_over_reports_all_differences() -> None:
+    fault = run(script_of(SEED, Setup()))
+    assert fault is None, f"seed {SEED}: {fault}"
+
+
+def test_a_script_has_every_action_and_can_be_read_back() -> None:
+    script = script_of(1, Setup())
+    assert Script.parse(str(script)) == script
+    assert all(action.removesuffix("{}") in str(script) for action in WORK + STRAY_WORK + UPKEEP)

@@ -1,0 +1,55 @@
+"""The staff: users who are added, and ACLs that are granted and revoked, all at home only."""
+
+from __future__ import annotations
+
+import itertools
+
+import pabal
+from links.shop.part import Part, names, require_none
+from links.shop.sites import PASSWORD, Sites
+from pabal.acls import Acl
+from pabal.links import FailOver
+
+
+class Staff(Part):
+    """ACLs move with the shop. Users cannot, so each report has to name those that are missing."""
+
+    def __init__(self, sites: Sites) -> None:
+        self._sites = sites
+        self._numbers = itertools.count()
+        self._acls: set[Acl] = set()
+        self._recent: set[Acl] = set()
+        self._hired: set[str] = set()  # The users that only one cluster has.
+        self._known: set[str] = set()  # Those of them that the link has had time to see.
+
+    def hire(self, cluster: pabal.Cluster) -> None:
+        user = f"clerk{next(self._numbers)}"
+        cluster.add_user(user, PASSWORD)
+        self._hired.add(user)
+
+    def change(self, cluster: pabal.Cluster, number: int) -> None:
+        """Grants one of three rights, or revokes it."""
+        acl = Acl("auditor", "read", "topic", ["orders", "payments", "stock"][number % 3])
+        if acl in self._acls:
+            cluster.revoke([acl])
+        else:
+            cluster.allow("auditor", "read", topic=acl.name)
+        self._acls ^= {acl}
+        self._recent.add(acl)
+
+    def synced(self) -> None:
+        self._recent.clear()
+        self._known = set(self._hired)
+
+    def _moved(self, report: FailOver) -> None:
+        home = self._sites.home
+        with home.admin() as admin:
+            found = {one for one in admin.describe_acls() if one.principal == "User:auditor"}
+        require_none(map(str, (found ^ self._acls) - self._recent), "these ACLs have not moved")
+        unnamed = [user for user in self._known if not names(report, user)]
+        require_none(unnamed, "the report does not name the missing users")
+        for user in self._hired:
+            home.add_user(user, PASSWORD)
+        self._acls, self._hired, self._known = found, set(), set()
+
+    promoted = failed_over = _moved
