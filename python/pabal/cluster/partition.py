@@ -20,6 +20,7 @@ __all__ = ["Partition"]
 
 
 class _Topic(Protocol):
+    def _rows(self, options: ReadOptions) -> Iterator[Row]: ...
     def read(self, where: Filter, **options: Unpack[ReadOptions]) -> Rows: ...
     def head(self, n: int, where: Filter, **options: Unpack[ReadOptions]) -> Rows: ...
     def tail(self, n: int, where: Filter, **options: Unpack[ReadOptions]) -> Rows: ...
@@ -81,7 +82,7 @@ class Partition(PartitionState):
         return {**options, "partition": self.index}
 
     def __iter__(self) -> Iterator[Row]:
-        return iter(self.read())
+        return self._topic._rows({"partition": self.index})
 
     def __contains__(self, row: object) -> bool:
         from pabal.tables.row import has_row

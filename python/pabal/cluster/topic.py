@@ -505,7 +505,10 @@ class Topic(TopicHandle):
 
     def __iter__(self) -> Iterator[Row]:
         """Yield the records of `read` one by one, without keeping them in memory."""
-        scan = self._scan(None, {})
+        return self._rows({})
+
+    def _rows(self, options: ReadOptions) -> Iterator[Row]:
+        scan = self._scan(None, options)
         scan.shows_progress = False  # The loop may print.
         return scan.rows()
 
