@@ -55,7 +55,8 @@ def decode(
         if change.operation is None or change.envelope:
             if change.row and _PLACEHOLDER.search(value or b""):
                 _drop_placeholders(change, change.row)
-        if changes.ROW_KEY in named:
+        # A table's key identifies its rows, so its header ROW_KEY can only be that of its input.
+        if changes.ROW_KEY in named and changes.KEY_COLUMNS not in named:
             names = changes.names_in(named, changes.ROW_KEY)
             change.row_key = names if set(names) <= set(change.row or ()) else None
         if key is not None and not (lazy_key and change.row is not None):

@@ -51,6 +51,20 @@ def test_random_changes_leave_the_table_equal_to_a_model(
     assert "_unchanged" not in caplog.text
 
 
+def test_the_header_row_key_takes_the_place_of_the_key(target: Target) -> None:
+    def row(number: int, cups: int, names: str, **headers: object) -> ConnectRecord:
+        return record({"id": number, "cups": cups}, "shop", row_key=names, **headers)
+
+    task = target.task(mode="upsert")
+    task.write(row(1, 1, '["id"]'), row(2, 1, '["id"]'), row(3, 1, "[]"), row(3, 1, "[]"))
+    retraction = record(None, "shop", row_key='["id"]')
+    task.write(retraction)
+    of_table = [row(4, cups, "[]", key_columns=["shop"]) for cups in (1, 2)]
+    task.write(row(1, 2, '["id"]'), retraction, row(5, 1, "oops"), *of_table)
+    rows = [(one["id"], one["cups"]) for one in target.rows()]
+    assert (rows, list(task.rejected)) == ([(1, 2), (2, 1), (3, 1), (3, 1), (4, 2)], [4, 6, 7])
+
+
 def test_a_merge_adds_and_widens_columns(target: Target) -> None:
     task, odd = target.task(mode="upsert"), dict.fromkeys([*ODD, "Upper"], "x")
     task.write(keyed(1, cups=1), keyed(2, cups=2), {"id": 3, "cups": 3})

@@ -1,7 +1,8 @@
 """Reduces the changes of a batch to what a lake's table needs to hold the current rows.
 
 The column ``_key`` identifies a row. As it has the whole key of the record, a composite key, a key
-with a null and a table that gets another key need no special care. This module needs pyarrow.
+with a null and a table that gets another key need no special care. Where the header ``row_key``
+names columns, it has their values instead. This module needs pyarrow.
 """
 
 from __future__ import annotations
@@ -9,19 +10,22 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 
-from pabal.connect.api import ConfigError
+from pabal.connect.api import ConfigError, RecordOrPlace
 from pabal.connect.sinks.arrow_rows import in_groups, pc, with_schema
 from pabal.connect.sinks.arrow_types import pa
 from pabal.connect.sinks.targets import without_metadata_names
+from pabal.rows.changes import KEY_COLUMNS, ROW_KEY
+from pabal.rows.decoding import decode
 from pabal.rows.json_values import from_json, to_json
 
-__all__ = ["Merge", "plan_merge"]
+__all__ = ["Merge", "plan_merge", "with_row_keys"]
 
 # Yields the rows of a table in Arrow batches: with some columns, or with all.
 Scan = Callable[[Sequence[str] | None], Iterator[Any]]
 
 _IDENTIFYING = ["_key", "_partition", "_timestamp", "_op"]
 _GROUP_BYTES = 16 << 20
+_CHUNK_RECORDS = 16_384  # The most that are Python objects at a time.
 
 
 class Merge(NamedTuple):
@@ -29,6 +33,41 @@ class Merge(NamedTuple):
 
     rows: Any  # The newest change of each key, and the rows without a key.
     replaced_keys: Any  # Those of their keys that the table has. Each delete has one of them.
+
+
+def with_row_keys(records: Any, reject: Callable[[RecordOrPlace, str], None]) -> Any:
+    """Return records whose keys identify their rows, and reject those that can have none."""
+    names = pc.struct_field(pc.list_flatten(records["headers"]), "key")
+    if not pc.any(pc.equal(names, ROW_KEY)).as_py():
+        return records
+    keys: list[bytes | None] = []
+    is_kept = [True] * len(records)
+    for batch in records.to_batches(_CHUNK_RECORDS):
+        for one in batch.drop_columns(["timestamp"]).to_pylist():
+            try:
+                keys.append(_row_key(one))
+            except ValueError as error:
+                reject((one["topic"], one["partition"], one["offset"]), str(error))
+                is_kept[len(keys)] = False
+                keys.append(None)
+    column = pa.array(keys, records["key"].type)
+    return records.set_column(records.schema.get_field_index("key"), "key", column).filter(is_kept)
+
+
+def _row_key(record: dict[str, Any]) -> bytes | None:
+    key: bytes | None = record["key"]
+    headers = {header["key"]: header["value"] for header in record["headers"]}
+    if ROW_KEY not in headers or KEY_COLUMNS in headers:
+        return key
+    change = decode(key, record["value"], headers.items(), lazy_key=True)
+    if (row := change.row) is None:
+        raise ValueError(
+            "the key of the tombstone does not tell which row to delete; for sessions, use "
+            "emit='final'"
+        )
+    if (names := change.row_key) is None:
+        return key
+    return to_json({name: row[name] for name in names}).encode() if names else None
 
 
 def plan_merge(changes: Any, scan: Scan) -> Merge:

@@ -36,8 +36,8 @@ class LakeSink(Sink, ABC):
     Parameters
     ----------
     mode : {"append", "upsert"}
-        "append" adds a row for each record. "upsert" keeps the current row of each record key, and
-        lets tombstones delete rows.
+        "append" adds a row for each record. "upsert" keeps the current row of each record key, or
+        of the columns in the header ``row_key``, and lets tombstones delete rows.
     types : mapping
         The types of columns that the sink creates, e.g. ``{"price": "decimal(8,2)"}``.
     batch_records, batch_bytes, batch_seconds
@@ -153,8 +153,13 @@ class LakeSink(Sink, ABC):
 
     def _write(self, name: str, records: Any) -> None:
         from pabal.connect.sinks.arrow_rows import RowReader, by_partition, next_offset
+        from pabal.connect.sinks.current_rows import with_row_keys
 
         offsets = {partition: next_offset(run) for partition, run in by_partition(records)}
+        if self.mode == "upsert":
+            records = with_row_keys(records, self.context.reject)
+        if not len(records):
+            return
         reason = "the table disappears after it was created"
         for _ in range(_ATTEMPTS):
             table = self.load(name)
