@@ -192,6 +192,22 @@ def test_groups_with_nulls_equal_a_model(target: SqlTarget, names: list[str]) ->
     assert task.rejected == {}
 
 
+@pytest.mark.parametrize("kind", ["sqlite"])
+@pytest.mark.parametrize(
+    ("row_key", "remedy"), [("[]", "drop it"), ('["id","start"]', "change it to (id, start)")]
+)
+def test_a_primary_key_that_merges_the_rows_of_a_stream_is_reported(
+    target: SqlTarget, caplog: pytest.LogCaptureFixture, row_key: str, remedy: str
+) -> None:
+    target.execute("create table orders (id int primary key, start int)")
+    row = record({"id": 1, "start": 0}, {"id": 1}, row_key=row_key)
+    target.task(key=["id"]).write(row)
+    target.task().write(row.replace(headers={"row_key": '["id"]'}))
+    assert caplog.text == ""
+    target.task().write(row)
+    assert f"equal in its primary key (id); {remedy}" in caplog.text
+
+
 @every_database
 def test_a_null_gets_no_number_from_a_users_primary_key(target: SqlTarget) -> None:
     target.execute("create table orders (shop integer primary key, n int)")

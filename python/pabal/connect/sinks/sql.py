@@ -242,6 +242,8 @@ class SqlSink(Sink, ABC):
         if change.row is None and not (self.deletes and (change.before or change.key is not None)):
             return
         key = self._key_of(change, place, self._primary_key(change, table))
+        if table and key and change.row_key is not None:
+            self._check_row_key(table, key, change.row_key)
         types = change.types
         if change.key_type and len(key) == 1:
             types = {**dict.fromkeys(key, change.key_type), **types}
@@ -258,6 +260,18 @@ class SqlSink(Sink, ABC):
             yield Edit(self._selected(change.before), (), types, is_delete=True)
         if change.row is not None:
             yield Edit(self._selected(change.row), (), types, False, is_plain, unchanged)
+
+    def _check_row_key(self, table: Table, key: Row, row_key: Sequence[str]) -> None:
+        """Warn if the table's own key may be equal in rows that their program tells apart."""
+        is_chosen = self.key or self.key_from != "auto" or self.mode != "upsert"
+        if is_chosen or (row_key and key.keys() >= set(row_key)):
+            return
+        remedy = f"change it to ({', '.join(row_key)})" if row_key else "drop it"
+        self.context._warn(
+            f"different rows replace each other in table {table} if they are equal in its primary "
+            f"key ({', '.join(key)}); {remedy}, or name its columns in the setting key to accept "
+            "that"
+        )
 
     def _primary_key(self, change: Change, table: Table | None) -> tuple[str, ...]:
         """Return the table's key, unless rows that differ at their source could be equal in it."""
