@@ -88,6 +88,37 @@ def test_a_delete_cascades_to_a_table_that_no_sink_writes(
     assert "changes of table orders cascade to items" in caplog.text
 
 
+@servers
+def test_a_delete_cascades_to_a_table_that_a_program_feeds(
+    target: SqlTarget, caplog: pytest.LogCaptureFixture
+) -> None:
+    orders, _ = create_family(target, "on delete cascade")
+    reference = "foreign key (shop) references orders (id) on delete cascade"
+    target.execute(f"create table totals (shop int primary key, n int, {reference})")
+    orders.sink.context.topic_ids["totals"] = "id"
+    orders.write(change({"id": 1, "code": 1}), change({"id": 1}, "delete"))
+    assert caplog.text == ""  # The table might be a copy that has no rows yet.
+    target.task(TopicPartition("totals", 0)).write(group({"shop": 0}, 1))
+    orders.write(change({"id": 0}, "delete"))
+    assert target.read("totals") == []
+    assert "changes of table orders cascade to items" in caplog.text
+
+
+@pytest.mark.parametrize("kind", ["mysql"])
+def test_a_delete_cascades_to_another_database(
+    target: ServerTarget, caplog: pytest.LogCaptureFixture
+) -> None:
+    create_family(target, "on delete cascade")
+    notes = f"{target.server.create_database()}.notes"
+    reference = f"foreign key (id) references {target.database}.orders (id) on delete cascade"
+    target.execute(f"create table {notes} (id int, {reference})")
+    target.execute(f"insert into {notes} values (0)")
+    target.task().write(change({"id": 0}, "delete"))
+    assert target.execute(f"select * from {notes}") == []
+    assert f"drop the foreign key of table {notes}" in caplog.text
+    target.execute(f"drop table {notes}")
+
+
 @only_postgres
 def test_a_trigger_of_the_target_is_not_turned_off(
     target: SqlTarget, caplog: pytest.LogCaptureFixture

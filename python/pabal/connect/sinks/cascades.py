@@ -52,7 +52,7 @@ class Cascades:
             self._is_copy(_spellings(key), pending) for key in cascading
         )
         remedy = "remove ON DELETE and ON UPDATE from the foreign key"
-        if is_copy and all(map(self._is_written, keys)):
+        if is_copy and all(self._can_do_without(key, pending) for key in keys):
             if not (obstacle := self._database.obstacle_to_suspension(table)):
                 return True
             remedy = f"{obstacle}, or {remedy}"
@@ -82,6 +82,15 @@ class Cascades:
             keys = self._database.foreign_keys(table)
             self._keys[table.name] = monotonic() + _CACHE_SECONDS, keys
         return keys
+
+    def _can_do_without(self, key: ForeignKey, pending: Collection[Stored]) -> bool:
+        """Return whether the other table of a foreign key is a copy, or may still become one."""
+        if self._is_copy(names := _spellings(key), pending):
+            return True
+        if not key.is_incoming or any(map(self._stored, names)) or not self._is_written(key):
+            return False
+        child = self._database.describe(key.other)  # Without rows, it cannot keep orphans.
+        return child is not None and self._database.is_empty(child)
 
     def _is_written(self, key: ForeignKey) -> bool:
         """Return whether a sink writes the other table of a foreign key."""

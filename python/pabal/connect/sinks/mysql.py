@@ -58,12 +58,16 @@ SELECT DISTINCT index_name FROM information_schema.statistics {_OF_TABLE} AND NO
 _NULLABLE_KEY = f"""
 SELECT column_name FROM information_schema.statistics {_OF_TABLE} AND index_name = '{NULLABLE_KEY}'
 """
-# Only within a database: a search in all of them would open every table of a MariaDB server.
+# Only those of one database: a search in all of them opens every table of a MariaDB server.
 _FOREIGN_KEYS = """
-SELECT constraint_schema, constraint_schema = database(), table_name, referenced_table_name,
+SELECT database(), constraint_schema, table_name, unique_constraint_schema, referenced_table_name,
        delete_rule, update_rule
 FROM information_schema.referential_constraints
 WHERE constraint_schema = coalesce(%s, database()) AND %s IN (table_name, referenced_table_name)
+"""
+_BETWEEN_DATABASES = """
+SELECT database(), constraint_schema, table_name, unique_constraint_schema, referenced_table_name
+FROM information_schema.referential_constraints WHERE constraint_schema <> unique_constraint_schema
 """
 _INDEXABLE = {"longtext": "varchar", "longblob": "varbinary"}
 _KINDS = {
@@ -168,12 +172,24 @@ class _Mysql(Database):
 
     def foreign_keys(self, table: Table) -> list[ForeignKey]:
         own, keys = table.name[-1].lower(), []
-        for schema, is_default, child, parent, *rules in self._look_up(_FOREIGN_KEYS, table.name):
-            is_incoming = parent.lower() == own
-            other = schema, child if is_incoming else parent
-            cascades = not {"RESTRICT", "NO ACTION"}.issuperset(rules)
-            keys.append(ForeignKey(other, bool(is_default), is_incoming, cascades))
+        for default, *names, on_delete, on_update in self._look_up(_FOREIGN_KEYS, table.name):
+            child, parent = tuple(names[:2]), tuple(names[2:])
+            is_incoming = (parent[0].lower(), parent[1].lower()) == (child[0].lower(), own)
+            if is_incoming or child[1].lower() == own:
+                other = child if is_incoming else parent
+                cascades = not {"RESTRICT", "NO ACTION"} >= {on_delete, on_update}
+                keys.append(ForeignKey(other, other[0] == default, is_incoming, cascades))
         return keys
+
+    def obstacle_to_suspension(self, table: Table) -> str | None:
+        for default, schema, child, *parent in self._keys_between_databases:
+            if ".".join(parent).lower() == ".".join([str(default), *table.name][-2:]).lower():
+                return f"drop the foreign key of table {schema}.{child} and restart the sink"
+        return None
+
+    @cached_property
+    def _keys_between_databases(self) -> Rows:
+        return list(self.execute(_BETWEEN_DATABASES))
 
     def enforce_foreign_keys(self, *, is_on: bool) -> None:
         if self.connection.open:  # Otherwise this would hide the error that has closed it.
