@@ -11,6 +11,7 @@ import pytest
 from connect.sinks.targets import SQL, Row, ServerTarget, SqlTarget, Task, record
 from pabal import Cluster
 from pabal.connect import Worker
+from pabal.connect.tasks.blocked_topics import Blocked
 from pabal.connect.transforms import ConnectRecord
 from pabal.records import TopicPartition
 
@@ -267,6 +268,18 @@ def test_a_copy_that_is_dropped_or_emptied_is_filled_again(
         send(number)
         worker.wait_until_caught_up()  # Another task may have caught up before it was rewound.
         assert target.ids() == list(range(number + 1))
+
+
+@pytest.mark.parametrize("kind", ["sqlite"])
+def test_a_table_that_is_absent_during_a_migration_keeps_its_offsets(target: SqlTarget) -> None:
+    target.execute("create table orders (id int primary key)")
+    task = target.task(create_tables=False)
+    task.write(change({"id": 1}))
+    target.execute("alter table orders rename to old")
+    with pytest.raises(Blocked, match="table orders does not exist"):
+        task.write(change({"id": 2}))
+    target.execute("alter table old rename to orders")
+    assert target.task().offset == 1
 
 
 @every_database

@@ -100,6 +100,7 @@ class SqlSink(Sink, ABC):
             table_of=lambda topic: self._table_of(topic, self._database),
             prepare=self._prepared,
             follows_keys=self.key_from in ("auto", "key") and self.deletes and not self.key,
+            may_create=self.create_tables,
             may_alter=self.alter_tables and self.create_tables,
         )
 

@@ -45,6 +45,7 @@ class SqlWriter:
     table_of: Callable[[str], Name]
     prepare: Callable[[Name, Table | None, Sequence[Message]], tuple[Table | None, list[Edit]]]
     follows_keys: bool  # Rows are found, and deleted, by the key of their records.
+    may_create: bool
     may_alter: bool
 
     def __post_init__(self) -> None:
@@ -126,7 +127,12 @@ class SqlWriter:
             is_ours = is_alone and self._is_copy(message) and (table is None or table.is_ours)
             # A table that loses its rows while it is filled must not hold up the sink for ever.
             progress = sum(one.next_offset for _, _, one in offsets)
-            if is_ours and progress > self._refilled.get(name, 0):
+            if table is None and not self.may_create:  # A migration may bring it back.
+                self.context._warn(
+                    f"table {text} has disappeared; if it comes back without its earlier rows, "
+                    f"reset the sink's offsets for topic {topic}"
+                )
+            elif is_ours and progress > self._refilled.get(name, 0):
                 self._refilled[name] = progress
                 self._refill(text, what)
             else:
