@@ -171,6 +171,21 @@ def test_a_sink_without_its_group_stops(seoul, tokyo, archive):
     assert archive.numbers() == [0, 1, 2]
 
 
+def test_a_sink_without_its_group_warns_of_a_move_before_the_log(seoul, tokyo, archive, caplog):
+    link = tokyo.link(seoul, topics="orders")
+    order(seoul, [0])
+    link.promote()
+    order(tokyo, [1, 2, 3])
+    archive.copy(tokyo)
+    with tokyo.admin() as admin:
+        admin.delete_records({("orders", 0): 2})
+        admin.delete_group("connect-archive")
+    order(tokyo, [4])
+    archive.copy(tokyo)
+    assert archive.numbers() == [*range(5)]
+    assert "if the topic has failed over at offset 2 or before" in caplog.text
+
+
 def test_a_running_sink_and_consumer_follow_the_way_back(seoul, tokyo, archive, caplog):
     link = tokyo.link(seoul, topics="orders")
     with seoul.worker() as worker, seoul.consumer("orders") as consumer:

@@ -88,7 +88,7 @@ class Starts:
             if self._is_of_older_topic(at, stored[at], ends[at], is_same):
                 del stored[at]
             else:
-                stored[at] = self._after_fail_overs(at, stored[at], committed.get(at))
+                stored[at] = self._after_fail_overs(at, stored[at], starts[at], committed.get(at))
         known = {**known, **stored, **chosen}
         self._adopted = self._adopted - set(partitions) | known.keys() - stored.keys()
         for at in partitions:
@@ -153,7 +153,7 @@ class Starts:
         return True
 
     def _after_fail_overs(
-        self, at: TopicPartition, offset: int, committed: OffsetAndMetadata | None
+        self, at: TopicPartition, offset: int, start: int, committed: OffsetAndMetadata | None
     ) -> int:
         """Return the target's offset, or the earlier one from which the log has other records.
 
@@ -167,8 +167,16 @@ class Starts:
         seen = int(word) if is_own and word else 0
         found = epochs.fail_overs(client_of(self._admin), {at: known})[at]
         cuts = [one.offset for one in found if one.epoch >= seen + epochs.LEAP]
-        cut = min(cuts, default=None)
         standing = f"the target stands at offset {offset} of {name}"
+        # Any move before the log start offset, and any high leader epoch, looks like a cut there.
+        if committed is None and cuts and cuts[0] <= start:
+            del cuts[0]
+            if start < offset <= min(cuts, default=offset):
+                self._task.warn(
+                    f"{standing}, but the sink's group has no offset; if the topic has failed over "
+                    f"at offset {start} or before since the sink last ran, reset the sink's offsets"
+                )
+        cut = min(cuts, default=None)
         way_out = "set the sink's offsets, or use a new target"
         if cut is None and committed and not is_own:
             reason = f"{standing}, but its group was set back to {known}, as when a log is cut"
