@@ -58,6 +58,7 @@ class Change:
     had_schema: bool = False  # The value was in JsonConverter's envelope.
     has_named_key: bool = False  # The header KEY_COLUMNS has named the columns of the key.
     row_key: Sequence[str] | None = None  # See the header ROW_KEY.
+    is_bare_tombstone: bool = False  # A delete whose record names no operation.
 
     def key_fields(self) -> Row:
         """Return the fields of the key; none if it is a single value."""

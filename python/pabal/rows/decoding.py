@@ -64,6 +64,7 @@ def decode(
     except (LookupError, TypeError, AttributeError, ArithmeticError, RecursionError) as error:
         raise ValueError(f"the record does not match its schema: {error!r}") from None
     if change.row is None:
+        change.is_bare_tombstone = change.operation is None
         change.operation = "delete"
     return change
 

@@ -177,10 +177,20 @@ def test_keys_that_a_collation_merges_do_not_replace_each_other(target: SqlTarge
     task.write(change({"name": "Ab3", "id": 3}, key="name"))
     if target.kind != "duckdb":  # Its indexes ignore collations, so it has both rows.
         assert "unless it has a binary collation" in task.rejected.pop(2)
-    task.write(change({"name": "Ab3"}, "delete", key="name"))
+    task.write(change({"name": "Ab3"}, "delete", key="name"), record(None, {"name": "Ab3"}))
     assert (target.rows(), task.rejected) == ([{"name": "aB3", "id": 2}], {})
     task.write(change({"name": "aB3"}, "delete", "name"), change({"name": "AB3"}, key="name"))
     assert [row["name"] for row in target.read()] == ["AB3"]
+
+
+@pytest.mark.parametrize("kind", ["postgres", "mysql", "sqlite"])
+def test_the_collation_decides_for_plain_records(target: SqlTarget) -> None:
+    task = create_ignoring_case(target, "primary key")
+    task.write({"name": "Bob@x", "id": 1})
+    task.write(*({"name": name, "id": n} for n, name in enumerate(["bob@x", "BOB@x", "bob@x"])))
+    assert target.ids() == [2]
+    task.write(record(None, "boB@x"), {"name": "Ann@x", "id": 3}, record(None, {"name": "ann@x"}))
+    assert (target.ids(), task.rejected) == ([], {})
 
 
 @every_database

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import unicodedata
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import groupby
@@ -28,6 +29,7 @@ class Edit:
     is_delete: bool = False
     is_plain: bool = False  # Not a change record, which would have its documents within strings.
     unchanged: Sequence[str] = ()  # The columns that an update has left out.
+    is_exact: bool = True  # Otherwise the table's collation decides which keys are equal.
 
     @property
     def null_key_columns(self) -> tuple[str, ...]:
@@ -69,19 +71,48 @@ def apply(
     The statements run in another order, so a constraint may fail that single edits would meet.
     ``incomplete`` has the keys of rows that were created by an update with unchanged columns.
     """
-    for key, group in groupby(edits, lambda edit: edit.key):
+    for (key, is_exact), group in groupby(edits, lambda edit: (edit.key, edit.is_exact)):
         if not key:
             _apply_without_key(database, table, list(group))
-            continue
-        by_nulls: dict[tuple[str, ...], list[Edit]] = {}
-        for edit in group:
-            by_nulls.setdefault(edit.null_key_columns, []).append(edit)
-        for nulls, run in by_nulls.items():
-            part = replace(table, null_key_columns=nulls)
-            if mode == "insert":
-                _apply_in_order(database, part, run)
-            else:
-                _apply_net_effect(database, part, run, mode, incomplete)
+        elif is_exact or not table.loose_among(key):
+            _apply_with_key(database, table, group, mode, incomplete)
+        else:
+            for run in _runs_of_one_spelling(group):
+                _apply_with_key(database, replace(table, loose=()), run, mode, incomplete)
+
+
+def _runs_of_one_spelling(edits: Iterable[Edit]) -> Iterator[list[Edit]]:
+    """Split edits where a key returns with other case, accents or spaces, to keep their order."""
+    run: list[Edit] = []
+    spellings: dict[Identity, list[str]] = {}
+    for edit in edits:
+        texts = [to_text(edit.row[column]) for column in edit.key]
+        if spellings.setdefault(folded := tuple(map(_folded, texts)), texts) != texts:
+            yield run
+            run, spellings = [], {folded: texts}
+        run.append(edit)
+    yield run
+
+
+def _folded(text: str) -> str:
+    if not text.isascii():
+        letters = unicodedata.normalize("NFKD", text)
+        text = "".join(one for one in letters if not unicodedata.combining(one))
+    return text.casefold().rstrip(" ")
+
+
+def _apply_with_key(
+    database: Database, table: Table, edits: Iterable[Edit], mode: str, incomplete: set[Identity]
+) -> None:
+    by_nulls: dict[tuple[str, ...], list[Edit]] = {}
+    for edit in edits:
+        by_nulls.setdefault(edit.null_key_columns, []).append(edit)
+    for nulls, run in by_nulls.items():
+        part = replace(table, null_key_columns=nulls)
+        if mode == "insert":
+            _apply_in_order(database, part, run)
+        else:
+            _apply_net_effect(database, part, run, mode, incomplete)
 
 
 def _apply_net_effect(

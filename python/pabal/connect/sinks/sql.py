@@ -93,6 +93,7 @@ class SqlSink(Sink, ABC):
     def open(self) -> None:
         self._database = self.connect()
         self._shared = SharedTargets(self.table)
+        self._of_tables: dict[str, bool] = {}  # Whether a topic's last row was one of a table.
         self._writer = SqlWriter(
             self._database,
             self.context,
@@ -253,7 +254,8 @@ class SqlSink(Sink, ABC):
             unchanged = [one for one in unchanged if one in self.columns]
         if key:
             row = key if change.row is None else self._selected(change.row) | key
-            yield Edit(row, tuple(key), types, change.row is None, is_plain, unchanged)
+            is_exact = self._has_exact_key(change, place[0])
+            yield Edit(row, tuple(key), types, change.row is None, is_plain, unchanged, is_exact)
             return
         if self.mode == "update" or change.row is None and not change.before:
             raise ValueError("the record has no key to find its row by: name its columns in key")
@@ -261,6 +263,15 @@ class SqlSink(Sink, ABC):
             yield Edit(self._selected(change.before), (), types, is_delete=True)
         if change.row is not None:
             yield Edit(self._selected(change.row), (), types, False, is_plain, unchanged)
+
+    def _has_exact_key(self, change: Change, topic: str) -> bool:
+        """Return whether a change is one of a table, in which other spellings are other rows."""
+        is_named = change.has_named_key or change.row_key is not None
+        is_exact = is_named or not (change.operation is None or change.is_bare_tombstone)
+        if change.row is not None or change.envelope:
+            self._of_tables[topic] = is_exact
+        # Debezium's tombstones look like plain ones, and transforms give plain ones an operation.
+        return is_named or self._of_tables.get(topic, is_exact)
 
     def _check_row_key(self, table: Table, key: Row, row_key: Sequence[str]) -> None:
         """Warn if the table's own key may be equal in rows that their program tells apart."""
