@@ -184,6 +184,16 @@ def test_the_dry_run_names_what_a_program_would_lack(seoul, tokyo, topics, said)
         assert problem.startswith(said)
 
 
+def test_a_program_that_already_runs_on_the_copy_is_not_named(seoul, tokyo, link):
+    order(seoul, 1, 2)
+    link.wait_until_in_sync()
+    run(tokyo)
+    for report in (link.promote(dry_run=True), link.fail_over()):
+        assert (report.programs, about_shop(report.problems)) == ((), [])
+    order(tokyo, 3)
+    assert (run(tokyo), payouts(tokyo)) == (3, [1, 2, 3])
+
+
 def test_a_program_without_a_commit_log_is_named(seoul, link):
     for topic, key in (("shop-program", b"instance/here"), ("loyalty-program", b"ann")):
         seoul.create_topic(topic)

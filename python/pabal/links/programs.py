@@ -25,7 +25,7 @@ _LOOKUP_SECONDS = 2.0
 
 
 def programs_of(switch: Switch) -> tuple[str, ...]:
-    """Return the programs that own or read some of the topics, as far as they can be found."""
+    """Return the source's programs that own or read some of the topics, as far as found."""
     topics, groups = switch.topics, set[str]()
     found = {topic.removesuffix(SUFFIX) for topic in topics if _is_of_program(switch, topic)}
     # A link may copy a program's input, and leave its own topics behind.
@@ -41,6 +41,10 @@ def programs_of(switch: Switch) -> tuple[str, ...]:
                 for at, one in offsets.items()
                 if at.topic in topics and _CHECKPOINT.search(one.metadata)
             )
+    # A program that was started here has topics of its own, which no switch touches.
+    with suppress(PabalError, TimeoutError):
+        local = switch.here.admin.within(_LOOKUP_SECONDS).topic_ids().keys() - switch.found.topics
+        found = {one for one in found if one + SUFFIX not in local}
     for topic in topics:
         if topic.endswith(("-changelog", "-repartition")):
             owners = [one for one in groups | found if topic.startswith(f"{one}-")]
