@@ -3,6 +3,7 @@
 import pytest
 
 import pabal
+from pabal.acls import Acl
 from pabal.links import LinkError
 
 
@@ -48,8 +49,49 @@ def test_grants_and_revocations_move_there_and_back(seoul, tokyo):
     assert acls(tokyo) == acls(seoul) | own
 
     tokyo.revoke(shop)
-    link.reverse().promote()
+    back = link.reverse()
+    back.promote()
     assert acls(seoul) == acls(tokyo) == own
+
+    seoul.allow("shop", "write", topic="orders")
+    back.reverse().promote()
+    assert acls(tokyo) == {*own, *shop}
+
+
+def test_what_this_cluster_has_granted_or_deleted_itself_stays_so(seoul, tokyo):
+    twin = tokyo.allow("analyst", "read", topic="other")
+    seoul.allow("analyst", "read", topic="other")
+    shop = seoul.allow("shop", "write", topic="orders")
+    link = tokyo.link(seoul, acls=True)
+    seoul.revoke(twin)
+    tokyo.revoke(shop)
+    link.alter(acls=True)
+    report = str(link.promote())
+    assert acls(tokyo) == set(twin)
+    assert "1 ACL here, but not at the source (allow User:analyst" in report
+    assert "1 ACL deleted here, and not copied again (allow User:shop" in report
+
+    seoul.revoke(shop)
+    link.alter(acls=True)
+    seoul.allow("shop", "write", topic="orders")
+    link.alter(acls=True)
+    assert acls(tokyo) == {*twin, *shop}
+
+
+def test_a_topic_moves_with_its_own_acls_only(seoul, tokyo):
+    seoul.create_topic("payments")
+    former = seoul.allow("former", "read", topic="payments")
+    link = tokyo.link(seoul, acls=True)
+    seoul.revoke(former)
+    seoul.allow("bank", "write", topic="payments")
+    wide = seoul.allow("shop", "read", topic="or", prefixed=True)
+    limit, other = (Acl("shop", "read", "topic", one, permission="deny") for one in ("ore", "pay"))
+    with seoul.admin() as admin:
+        admin.create_acls([limit, other])
+    link.promote("orders")
+    assert acls(tokyo) == {*former, *wide, limit}
+    link.promote()
+    assert acls(tokyo) == acls(seoul)
 
 
 def test_a_fail_over_goes_by_the_last_reading_and_says_so(seoul, tokyo):

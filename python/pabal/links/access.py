@@ -15,7 +15,7 @@ from pabal._base.plurals import counted
 from pabal.acls import UNKNOWN, Acl
 from pabal.descriptions import Quota
 from pabal.links import memos
-from pabal.links.inventory import Access
+from pabal.links.inventory import Access, read_access
 from pabal.links.session import Changes, LinkError, Session, listed, named
 from pabal.links.switch import Note, Problem, Remark
 
@@ -29,13 +29,17 @@ _ACLS_IN_REQUEST = 5000  # The controller takes twice as many.
 
 @dataclass
 class AccessComparison:
-    """The access rules of both clusters, for a link with these settings, topics and groups."""
+    """The access rules of both clusters, for a link with these settings, topics and groups.
+
+    Unless ``is_all``, the topics are only some of the link's, and only their ACLs are to change.
+    """
 
     source: Access
     here: Access
     settings: Changes
     topics: Collection[str]
     groups: Collection[str]
+    is_all: bool
 
     @property
     def follows(self) -> bool:
@@ -44,16 +48,38 @@ class AccessComparison:
 
     @cached_property
     def granted(self) -> list[Acl]:
-        """The source's ACLs that are missing here."""
-        if self.source.acls is None or self.here.acls is None:
-            return []
-        return sorted(self.source.acls - self.here.acls)
+        """The source's ACLs that are missing here, and were never copied."""
+        return self._chosen([one for one in self._only_there if not self._is_copied(one)], "allow")
 
     @cached_property
     def revoked(self) -> list[Acl]:
         """The ACLs that came from the source, which no longer has them."""
-        copied = memos.recall(self.settings, memos.ACLS)
-        return [one for one in self._only_here if memos.digest(one) in copied]
+        return self._chosen([*filter(self._is_copied, self._only_here)], "deny")
+
+    def _chosen(self, changes: list[Acl], widening: str) -> list[Acl]:
+        """The changes for the topics. One that widens rights brings along those that limit it."""
+        if self.is_all:
+            return changes
+        wide = [one for one in changes if one.permission == widening and self._concerns(one)]
+        return [
+            one
+            for one in changes
+            if self._concerns(one)
+            or (one.permission != widening and any(_overlap(one, other) for other in wide))
+        ]
+
+    def _is_copied(self, acl: Acl) -> bool:
+        return memos.digest(acl) in self._copied
+
+    @cached_property
+    def _copied(self) -> set[str]:
+        return memos.recall(self.settings, memos.ACLS)
+
+    @cached_property
+    def _only_there(self) -> list[Acl]:
+        if self.source.acls is None or self.here.acls is None:
+            return []
+        return sorted(self.source.acls - self.here.acls)
 
     @cached_property
     def _only_here(self) -> list[Acl]:
@@ -86,12 +112,14 @@ class AccessComparison:
                 f"{_acls('revoked at the source, but still in force here', self.revoked)}; alter "
                 "the link with acls to delete them"
             )
-        own = {*self._only_here} - {*self.revoked}
-        if grants := sorted(
-            one for one in own if one.permission == "allow" and self._concerns(one)
-        ):
+        if deleted := [*filter(self._is_copied, self._only_there)]:
+            yield Note(_acls("deleted here, and not copied again", deleted))
+        own = [one for one in self._only_here if not self._is_copied(one)]
+        if not self.follows:
+            own = [one for one in own if one.permission == "allow" and self._concerns(one)]
+        if own:
             # Once ACLs are copied, the memo tells this cluster's own from the revoked ones.
-            yield (Note if self.follows else kind)(_acls("here, but not at the source", grants))
+            yield (Note if self.follows else kind)(_acls("here, but not at the source", own))
 
     def _of_users(self, kind: type[Remark]) -> Iterator[Remark]:
         missing = self.source.users - self.here.users - {self.settings.get("sasl.username") or ""}
@@ -141,6 +169,22 @@ class AccessComparison:
         return self._covers(acl) or (is_further and acl.principal in self._principals)
 
 
+def _overlap(first: Acl, second: Acl) -> bool:
+    """Whether two ACLs may apply to the same user and resource."""
+
+    def includes(wide: Acl, narrow: Acl) -> bool:
+        if wide.pattern == "prefixed":
+            return narrow.name.startswith(wide.name)
+        return wide.name in {"*", narrow.name}
+
+    principals = {first.principal, second.principal}
+    return (
+        first.resource_type == second.resource_type
+        and (len(principals) == 1 or "User:*" in principals)
+        and (includes(first, second) or includes(second, first))
+    )
+
+
 def _acls(what: str, acls: Iterable[Acl]) -> str:
     texts = [str(one) for one in acls]
     return f"{counted(len(texts), 'ACL')} {what} ({listed(texts)})"
@@ -164,20 +208,17 @@ def copy_acls(
     foreign = [one for one in comparison.granted if UNKNOWN in (one.operation, one.resource_type)]
     granted, revoked = sorted({*comparison.granted} - {*foreign}), comparison.revoked
     if not dry_run:
-        # Rights on the cluster that were here before stay, or the operator could be locked out.
-        shared = [one for one in comparison.source.acls or () if one.resource_type != "cluster"]
-        memos.update(session, link, memos.ACLS, add=[*granted, *shared])
         # In between, nothing is allowed that neither the old rules nor the new ones allow.
-        for change, acls, permission in (
-            (_requests.security.create_acls, granted, "deny"),
-            (_requests.security.delete_acls, revoked, "allow"),
-            (_requests.security.create_acls, granted, "allow"),
-            (_requests.security.delete_acls, revoked, "deny"),
-        ):
-            own = [one for one in acls if one.permission == permission]
-            for first in range(0, len(own), _ACLS_IN_REQUEST):
-                change(session.admin, own[first : first + _ACLS_IN_REQUEST])
-        memos.update(session, link, memos.ACLS, remove=revoked)
+        for created, deleted in (("deny", "allow"), ("allow", "deny")):
+            for acls in _requests_of(granted, created):
+                _requests.security.create_acls(session.admin, acls)
+                # Not earlier, or an ACL that was refused would count as deleted here.
+                memos.update(session, link, memos.ACLS, add=acls)
+            for acls in _requests_of(revoked, deleted):
+                _requests.security.delete_acls(session.admin, acls)
+        # What neither cluster has any more is copied if the source grants it anew.
+        known = {*(comparison.source.acls or ()), *(comparison.here.acls or ())}
+        memos.retain(session, link, memos.ACLS, known - {*revoked})
     tense = "would be " if dry_run else ""
     if granted:
         yield Note(_acls(f"{tense}copied", granted))
@@ -187,10 +228,20 @@ def copy_acls(
         yield Problem(_acls("cannot be copied, because pabal lacks their operation", foreign))
 
 
-def inherited(settings: Changes, back: Changes) -> dict[str, str | None]:
-    """The changes that let the link ``back`` treat ACLs as the link with ``settings`` does."""
+def _requests_of(acls: Iterable[Acl], permission: str) -> Iterator[list[Acl]]:
+    own = [one for one in acls if one.permission == permission]
+    for first in range(0, len(own), _ACLS_IN_REQUEST):
+        yield own[first : first + _ACLS_IN_REQUEST]
+
+
+def inherited(settings: Changes, old: Session, back: Changes) -> dict[str, str | None]:
+    """The changes that let the link ``back`` of ``old`` treat ACLs as the one with ``settings``."""
     if FOLLOWS_ACLS not in settings:
         return {}
-    copied = memos.recall(settings, memos.ACLS) | memos.recall(back, memos.ACLS)
+    earlier = memos.recall(back, memos.ACLS)
+    # What the old source revoked while it was the source does not count as deleted in a copy.
+    if earlier and (present := read_access(old.admin).acls) is not None:
+        earlier &= {*map(memos.digest, present)}
+    copied = memos.recall(settings, memos.ACLS) | earlier
     choice = back.get(FOLLOWS_ACLS, settings[FOLLOWS_ACLS])
     return {FOLLOWS_ACLS: choice, **memos.storing(back, memos.ACLS, copied)}

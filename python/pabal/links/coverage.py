@@ -72,7 +72,8 @@ class Coverage:
         has_rules = source.acls is not None or source.users or source.quotas
         here = read_access(self.client) if has_rules else Access()
         topics = {*self._expected, *self._contested}
-        return AccessComparison(source, here, self.settings, topics, {*self._groups})
+        is_all = self.chosen is None
+        return AccessComparison(source, here, self.settings, topics, {*self._groups}, is_all)
 
     def remarks(self) -> list[Remark]:
         """What the status says. Each `Problem` is left behind."""

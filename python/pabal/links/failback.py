@@ -238,7 +238,7 @@ class WayBack:
         known = self.old.link(link)
         if stale := [key for topic in self._kept if (key := f"deleted.{topic}") in known]:
             self.old.alter_link(link, dict.fromkeys(stale))
-        acls = inherited(self._settings, known)
+        acls = inherited(self._settings, self.old, known)
         self.old.alter_link(link, {"cluster.id": self.home.cluster_id, "paused": None, **acls})
         memos.update(self.home, self.link, memos.PROMOTED, remove=self.topics)
         turn = {"pabal.link": link, STATE: "copying"}

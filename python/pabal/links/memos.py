@@ -10,9 +10,9 @@ from hashlib import blake2b
 
 from pabal.links.session import Changes, Session
 
-__all__ = ["ACLS", "PROMOTED", "digest", "recall", "storing", "update"]
+__all__ = ["ACLS", "PROMOTED", "digest", "recall", "retain", "storing", "update"]
 
-ACLS = "memo.copied.acls."  # The ACLs that are here because the source had them.
+ACLS = "memo.copied.acls."  # The ACLs that the link has created, or inherited by a reversal.
 PROMOTED = "memo.promoted."  # The topics that were promoted without a seal at the source.
 
 _PER_SETTING = 1800  # A setting has at most 32 KiB.
@@ -62,4 +62,12 @@ def update(
     settings = session.link(link)
     before = recall(settings, memo)
     if (after := (before | {*map(digest, add)}) - {*map(digest, remove)}) != before:
+        session.alter_link(link, storing(settings, memo, after))
+
+
+def retain(session: Session, link: str, memo: str, members: Iterable[object]) -> None:
+    """Remove all other members from a set."""
+    settings = session.link(link)
+    before = recall(settings, memo)
+    if (after := before & {*map(digest, members)}) != before:
         session.alter_link(link, storing(settings, memo, after))
