@@ -85,8 +85,10 @@ def test_groups_that_are_not_copied(run, seoul, tokyo):
 
     link.alter(groups="billing")
     assert_complete(run, tokyo, link)
-    for words in ("fail-over source --dry-run", "promote source --dry-run", "promote source"):
-        assert "problem: the offsets of group shipping are not copied" in run(tokyo, words, 1)
+    problem = "problem: the offsets of group shipping are not copied"
+    for words in ("fail-over source --dry-run", "promote source --dry-run"):
+        assert problem in run(tokyo, words, 1)
+    assert problem in run(tokyo, "promote source")
     assert committed(tokyo, "billing") == 0
 
 
@@ -96,6 +98,7 @@ def test_a_group_that_has_moved_ahead_of_its_topics_is_not_left_behind(run, seou
     link.wait_until_in_sync()
     commit(tokyo, "billing", 3)
     assert_complete(run, tokyo, link)
+    assert "group billing: it is ahead here" in run(tokyo, "promote source --dry-run")
     assert "group billing: it is ahead here" in run(tokyo, "promote source")
 
 

@@ -29,11 +29,26 @@ def test_a_drill_is_not_in_sync_until_it_is_undone(run, seoul, tokyo, link):
     assert "copies nothing" in run(tokyo, "wait source", 1)
     assert ": failed-over" in run(tokyo, "describe source", 1)
 
-    assert run(tokyo, "resume source --truncate") == "1 record lost\n  orders-0: 1\n"
+    assert run(tokyo, "resume source --truncate --discard") == "1 record lost\n  orders-0: 1\n"
     run(tokyo, "wait source")
     assert values(tokyo) == ["1", "2"]
     with pytest.raises(PolicyViolationError):
         send(tokyo, "late")
+
+
+def test_what_was_written_since_a_fail_over_is_not_removed_unasked(run, tokyo, link, tmp_path):
+    link.fail_over()
+    with tokyo.producer(transactional_id="till") as producer, producer.transaction():
+        producer.send("orders", b"open", partition=1).result()
+        with pytest.raises(LinkError, match="would remove 1 record that only this cluster has"):
+            link.resume(truncate=True)
+    send(tokyo, "a", "b")
+    for words in ("resume source --truncate", "resume source --truncate --skip --topics orders"):
+        assert "3 records that only this cluster has: 2 in orders-0, 1 in" in run(tokyo, words, 1)
+    assert "without truncate" in run(tokyo, "resume source --discard", 1)
+    assert "either" in run(tokyo, f"resume source --truncate --discard --save-to {tmp_path}", 1)
+    send(tokyo, "c")
+    assert saved(link.resume(truncate=True, save_to=tmp_path)) == ["a", "b", "c", "open"]
 
 
 def test_every_replica_and_group_forgets_the_drills(seoul, tmp_path):
@@ -80,7 +95,7 @@ def test_only_topics_that_a_cut_cannot_restore_are_copied_anew(seoul):
         with tokyo.admin() as own:
             own.alter_configs("topic", "retyped", COMPACTED)
             own.delete_records({("trimmed", 0): 1})
-        lost = link.resume(truncate=True)
+        lost = link.resume(truncate=True, discard=True)
         anew = ["orders", "retyped", "trimmed", "widened"]
         assert lost.notes == tuple(f"topic {name} is copied anew" for name in anew)
         assert link.verify().differences == ()
@@ -106,7 +121,7 @@ def test_a_refused_undoing_leaves_the_topics_writable(seoul, tokyo, link):
         link.resume("orders", truncate=True)
     send(tokyo, "still writable")
 
-    assert len(link.resume("orders", truncate=True, skip=True)) == 1
+    assert len(link.resume("orders", truncate=True, skip=True, discard=True)) == 1
     link.wait_until_in_sync()
     assert values(tokyo) == ["c"]
     send(tokyo, "yen", topic="payments")

@@ -18,7 +18,7 @@ from pabal.command.parser import CommandParser, byte_rate, did_you_mean
 from pabal.command.terminal import print_json, print_table
 from pabal.display import printable
 from pabal.errors import PabalError
-from pabal.links import Link
+from pabal.links import FailOver, Link
 
 __all__ = ["add_options"]
 
@@ -86,6 +86,7 @@ def add_options(parser: CommandParser) -> None:
     add_flag("promote", "--writers-stopped", "nothing writes to the source; needed for Kafka")
     add_flag("promote fail-over reverse", "--dry-run", "only report what would be missing")
     add("resume reverse", "--save-to", metavar="FOLDER", help="save the records that are cut off")
+    add_flag("resume", "--discard", "let --truncate remove what was written since a fail-over")
     add_flag("reverse", "--discard", "remove the records that only the old source has")
     add("reverse", "--as", dest="new_name", metavar="LINK", help="name of the old source's link")
 
@@ -126,6 +127,11 @@ def _show(options: Namespace, report: object) -> int:
         return print_json(_document(report))
     print(report)
     return 0
+
+
+def _show_switch(options: Namespace, report: FailOver) -> int:
+    # Once the writes have moved, a script must go on to move the clients.
+    return _show(options, report) or int(report.is_dry_run and not report.is_complete)
 
 
 def _done(options: Namespace, state: str) -> int:
@@ -231,6 +237,7 @@ def _resume(options: Namespace) -> int:
             truncate=options.truncate,
             skip=options.skip,
             save_to=options.save_to,
+            discard=options.discard,
             timeout=options.timeout,
         )
     if options.truncate:
@@ -248,14 +255,13 @@ def _promote(options: Namespace) -> int:
             dry_run=options.dry_run,
             timeout=options.timeout,
         )
-    return _show(options, report) or int(not report.is_complete)
+    return _show_switch(options, report)
 
 
 def _fail_over(options: Namespace) -> int:
     with _named(options) as link:
         report = link.fail_over(options.topics, dry_run=options.dry_run, timeout=options.timeout)
-    # A fail-over is expected to lose something, and a script must go on to move the clients.
-    return _show(options, report) or int(options.dry_run and not report.is_complete)
+    return _show_switch(options, report)
 
 
 def _reverse(options: Namespace) -> int:

@@ -27,9 +27,11 @@ from pabal.links.reports import LostRecords
 from pabal.links.resumption import Allowed, check_all_run, check_no_own_retention, end_stops
 from pabal.links.session import LinkError, Session, listed
 from pabal.links.switching import abort_transactions, await_transactions, sealed
-from pabal.links.truncation import Cut, lost_by, rewinds, save, settle
+from pabal.links.truncation import Cut, lost_by, refuse_loss, rewinds, save, settle
 
 __all__ = ["undo_fail_over"]
+
+_LOSS = "undoing the fail-over would remove {} that only this cluster has"
 
 
 def undo_fail_over(
@@ -40,12 +42,15 @@ def undo_fail_over(
     *,
     is_all: bool,
     skip: bool,
+    may_lose: bool,
 ) -> LostRecords:
     """Cut off what was written here since the fail-over, and copy on from there."""
     inventory = read_inventory(session.admin, link, session.left)
     if not inventory.is_fresh:
         raise LinkError("the source does not answer, so the fail-over is not undone")
     _check_sources(session, link, topics, inventory, is_all=is_all)
+    if not may_lose:  # Before the seal, which would interrupt the producers.
+        refuse_loss(_written_here(session, survey(session), topics, None), _LOSS)
     there = inventory.moved
     with sealed(session, topics) as at_seal:
         again = _outdated(session, at_seal, topics, there)
@@ -58,13 +63,14 @@ def undo_fail_over(
         if again:
             check_all_run(session)
         rewinds(session, _cuts(at_seal, topics), again)  # Refuses while groups read the topics.
-        abort_transactions(session, at_seal, topics)
+        if may_lose:
+            abort_transactions(session, at_seal, topics)
         found = await_transactions(session, topics)
         cuts = _cuts(found, topics)
         back = rewinds(session, cuts, again)
-        lost = save(
-            {one: lost_by(session, one, cut, cut.end) for one, cut in cuts.items()}, save_to
-        )
+        lost = _written_here(session, found, topics, save_to)
+        if not may_lose:
+            refuse_loss(lost, _LOSS)
         rewound = _reset_groups(session, link, topics, inventory, back)
         session.alter_topics({topic: {STATE: "paused"} for topic in topics}, found.sizes)
     memos.update(session, link, memos.PROMOTED, remove=topics)
@@ -124,6 +130,17 @@ def _cuts(found: Survey, topics: Collection[str]) -> dict[TopicPartition, Cut]:
         if entry
     }
     return {one: cut for one, cut in cuts.items() if cut.start < cut.end}
+
+
+def _written_here(
+    session: Session, found: Survey, topics: Collection[str], save_to: str | os.PathLike[str] | None
+) -> LostRecords:
+    """Count or save the records since the fail-over, including those of open transactions."""
+    records = {
+        one: lost_by(session, one, cut, found.partitions[one]["stable"])
+        for one, cut in _cuts(found, topics).items()
+    }
+    return save(records, save_to)
 
 
 def _outdated(

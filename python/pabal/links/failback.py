@@ -28,10 +28,12 @@ from pabal.links.reports import LostRecords
 from pabal.links.resumption import Allowed, check_all_run, copy_again, end_stops
 from pabal.links.session import LinkError, Session, listed
 from pabal.links.switching import abort_transactions, await_transactions, sealed
-from pabal.links.truncation import Cut, lost_by, read, rewinds, save, settle
+from pabal.links.truncation import Cut, lost_by, read, refuse_loss, rewinds, save, settle
 from pabal.records import Record
 
 __all__ = ["WayBack"]
+
+_LOSS = "the old source has {} that this cluster lacks"
 
 
 @dataclass
@@ -151,15 +153,14 @@ class WayBack:
         home: dict[str, str],
         save_to: str | os.PathLike[str] | None,
         *,
-        discard: bool,
+        may_lose: bool,
     ) -> tuple[str, LostRecords]:
         """Turn the topics, and return the old source's link, which gets the settings ``home``."""
         if not self._is_pabal:
             raise LinkError("the old source is not a pabal cluster, so it cannot become a copy")
-        may_lose = discard or save_to is not None
         self._check_epochs()
         if not may_lose:
-            _refuse_loss(save(self.lost_records(), None))
+            refuse_loss(save(self.lost_records(), None), _LOSS)
         with ExitStack() as stack:
             name = self._link_back(name, home, stack)
             found = stack.enter_context(sealed(self.old, self._kept))
@@ -177,7 +178,7 @@ class WayBack:
                 save(self._all_lost(cuts), save_to), rewound=tuple(back), notes=self.notes()
             )
             if not may_lose:
-                _refuse_loss(lost)
+                refuse_loss(lost, _LOSS)
         # From here on the old source stays sealed or becomes a copy, whatever happens.
         for group, offsets in back.items():
             _requests.group_offsets.write(self.old.admin, group, offsets)
@@ -282,12 +283,3 @@ class WayBack:
         patterns["exclude"] = self._settings.get("exclude")
         stack.enter_context(new_link(self.old, name, {**home, **patterns}))
         return name
-
-
-def _refuse_loss(lost: LostRecords) -> None:
-    if lost:
-        places = [f"{count:,} in {name_of(one)}" for one, count in lost.counts.items()]
-        raise LinkError(
-            f"the old source has records that this cluster lacks: {listed(places, ', ')}; give a "
-            "folder to save them to, or discard them"
-        )

@@ -259,6 +259,7 @@ class Link(Connected):
         truncate: bool = False,
         skip: bool = False,
         save_to: Folder = None,
+        discard: bool = False,
         timeout: Duration = _TIMEOUT,
     ) -> LostRecords:
         """Go on copying, and return what was cut off for that.
@@ -270,19 +271,25 @@ class Link(Connected):
         truncate : bool
             Cut off the records that the source no longer has. A compacted topic that has such
             records, or may have missed deletions, is copied again. This also ends a drill: topics
-            that have failed over lose all that was written to them here, and become copies again.
-            They must be named, unless the whole link has failed over.
+            that have failed over become copies again. They must be named, unless the whole link has
+            failed over. If they were written to here, that needs ``save_to`` or ``discard``.
         skip : bool
             Go on although the source has deleted records or tombstones that the copy lacks.
         save_to : path, optional
             A folder for the records that ``truncate`` cuts off.
+        discard : bool
+            Let ``truncate`` remove what was written here since a fail-over, without saving it.
 
         Raises
         ------
         LinkError
-            If a partition is known to have stopped, and needs one of the two.
+            If a partition is known to have stopped, and needs ``truncate`` or ``skip``; or if
+            undoing a fail-over would lose records without ``save_to`` or ``discard``.
         """
         truncate, skip = flag(truncate, "truncate"), flag(skip, "skip")
+        may_lose = _may_lose(save_to, discard=discard)
+        if discard and not truncate:
+            raise TypeError("discard has no effect without truncate")
         with self._session(timeout) as session:
             settings = session.link(self.name)
             given, before = [] if topics is None else _names(topics), survey(session)
@@ -294,7 +301,13 @@ class Link(Connected):
             lost = LostRecords()
             if drilled:
                 lost = undo_fail_over(
-                    session, self.name, drilled, save_to, is_all=topics is None, skip=skip
+                    session,
+                    self.name,
+                    drilled,
+                    save_to,
+                    is_all=topics is None,
+                    skip=skip,
+                    may_lose=may_lose,
                 )
             elif topics is None and moved:
                 lost = LostRecords(notes=(f"{named('topic', moved)}: failed over, and not copied",))
@@ -495,12 +508,11 @@ class Link(Connected):
             If records would be lost without ``save_to`` or ``discard``, or groups with members
             still read them. Nothing has changed then.
         """
-        if flag(discard, "discard") and save_to is not None:
-            raise TypeError("give either save_to or discard")
+        may_lose = _may_lose(save_to, discard=discard)
         chosen = None if name is None else link_name(name)
         home = source_settings(self._home.link_settings())
         with self._way_back(topics, source_config, timeout) as way:
-            found, lost = way.take(chosen, home, save_to, discard=discard)
+            found, lost = way.take(chosen, home, save_to, may_lose=may_lose)
             back = Link(found, self._source_site(way.home, source_config), self._home)
         back.lost = lost
         return back
@@ -628,6 +640,13 @@ class Link(Connected):
             return self.status(timeout=_PATIENCE)._repr_html_()
         except (PabalError, RuntimeError):
             return None
+
+
+def _may_lose(save_to: Folder, *, discard: bool) -> bool:
+    """Whether the caller has said what becomes of records that only one cluster has."""
+    if flag(discard, "discard") and save_to is not None:
+        raise TypeError("give either save_to or discard")
+    return discard or save_to is not None
 
 
 def _names(topics: TopicName | Iterable[TopicName]) -> list[str]:

@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from pabal import _requests
 from pabal._base.durability import sync_file, sync_folder
+from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic
 from pabal.descriptions import TopicPartition
 from pabal.errors import GroupIdNotFoundError
@@ -21,7 +22,7 @@ from pabal.links.reports import LostRecords
 from pabal.links.session import LinkError, Session, listed
 from pabal.records import Record, json_of_record
 
-__all__ = ["Cut", "lost_by", "read", "rewinds", "save", "settle"]
+__all__ = ["Cut", "lost_by", "read", "refuse_loss", "rewinds", "save", "settle"]
 
 _CONSENT = "pabal.link.consent"
 _MOST_CONSENTS = 600  # For one topic at a time, because a setting has at most 32 KiB.
@@ -75,6 +76,17 @@ def save(
             counts[partition], file = _write(Path(folder), first, lost)
             files.append(file)
     return LostRecords(counts, tuple(files))
+
+
+def refuse_loss(lost: LostRecords, cause: str) -> None:
+    """Raise an error if there are records to lose. ``cause`` has ``{}`` for their number."""
+    if lost:
+        records = counted(len(lost), "record", commas=True)
+        places = [f"{count:,} in {name_of(one)}" for one, count in lost.counts.items()]
+        raise LinkError(
+            f"{cause.format(records)}: {listed(places, ', ')}; give a folder to save them to, or "
+            "discard them"
+        )
 
 
 def _write(folder: Path, first: Record, others: Iterable[Record]) -> tuple[int, Path]:
