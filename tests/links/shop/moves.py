@@ -112,7 +112,7 @@ class Operator:
         self.reports.append(str(self._sites.link.fail_over(timeout=PATIENCE)))
         for part in self._parts:
             part.rehearse(self._sites.other)
-        self._sites.link.resume(truncate=True, timeout=PATIENCE)
+        self._sites.link.resume(truncate=True, discard=True, timeout=PATIENCE)
         self.sync()
 
     def audit(self) -> None:

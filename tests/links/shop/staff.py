@@ -19,6 +19,7 @@ class Staff(Part):
         self._numbers = itertools.count()
         self._acls: set[Acl] = set()
         self._recent: set[Acl] = set()
+        self._disputed: set[Acl] = set()  # A fail-over lost a change, which the old home keeps.
         self._hired: set[str] = set()  # The users that only one cluster has.
         self._known: set[str] = set()  # Those of them that the link has had time to see.
 
@@ -45,11 +46,21 @@ class Staff(Part):
         home = self._sites.home
         with home.admin() as admin:
             found = {one for one in admin.describe_acls() if one.principal == "User:auditor"}
-        require_none(map(str, (found ^ self._acls) - self._recent), "these ACLs have not moved")
+        differing = found ^ self._acls
+        require_none(
+            map(str, differing - self._recent - self._disputed), "these ACLs have not moved"
+        )
+        self._disputed |= differing
         unnamed = [user for user in self._known if not names(report, user)]
         require_none(unnamed, "the report does not name the missing users")
         for user in self._hired:
             home.add_user(user, PASSWORD)
         self._acls, self._hired, self._known = found, set(), set()
 
-    promoted = failed_over = _moved
+    def promoted(self, report: FailOver) -> None:
+        before = self._acls
+        self._moved(report)
+        unnamed = [one for one in map(str, before ^ self._acls) if one not in str(report)]
+        require_none(unnamed, "the report does not name the ACLs that differ")
+
+    failed_over = _moved
