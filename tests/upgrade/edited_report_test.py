@@ -36,6 +36,8 @@ def write(directory):
     ):
         cluster.create_topic("lines", compact=True).write(["hot tea", "tea jam"], keys=["a", "b"])
         count_words(cluster)
+    for reserve in directory.rglob(".reserve"):  # Large, and made anew at a start.
+        reserve.unlink()
     pack(directory, FOLDER, NAME)
 
 
