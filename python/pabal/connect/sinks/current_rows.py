@@ -116,7 +116,7 @@ def _succession(
                 "mode upsert needs a key to delete a row: give the source's table a primary key, "
                 "or use mode append"
             )
-        if (old := newest.get(key)) is not None:
+        if key is not None and (old := newest.get(key)) is not None:
             # A key moves to another partition if its type changes, or if partitions are added.
             # In the first case, the source sends the delete before the new row.
             is_older = (times[at], not is_delete[at]) < (times[old], not is_delete[old])

@@ -3,7 +3,7 @@
 The changed branches lose their positions and their state, and the program runs to the end of its
 sources. Then the rows of their outputs that were not written again are deleted. The program's topic
 records each step, so that a start that is killed is finished by the next one. See
-docs/decisions/0060-an-edited-report-starts-over.md.
+docs/decisions/0054-an-edited-report-starts-over.md.
 """
 
 from __future__ import annotations
