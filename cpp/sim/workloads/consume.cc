@@ -12,6 +12,7 @@ namespace pabal::sim {
 namespace {
 
 constexpr int first_with_epoch = 9;
+constexpr int first_with_resets = 11;
 
 struct Consumer : PlainSeat {
     using PlainSeat::PlainSeat;
@@ -91,7 +92,7 @@ private:
             co_return;
         }
         if (asked < load.steady_since[static_cast<std::size_t>(partition.cluster)]) co_return;
-        self->see(*consumer, partition, request, got);
+        self->see(*consumer, partition, request, got, version);
     }
 
     static io::Task<void> find_start(Consume* self, Consumer* consumer, Partition partition) {
@@ -119,7 +120,7 @@ private:
     }
 
     void see(Consumer& consumer, const Partition& partition, const wire::FetchRequest& request,
-             const wire::FetchResponse::PartitionData& got) {
+             const wire::FetchResponse::PartitionData& got, int version) {
         ++progress_;
         const auto& wanted = request.topics[0].partitions[0];
         const Offset from = wanted.fetch_offset;
@@ -142,6 +143,9 @@ private:
             }
             sight.records = std::move(records).value();
         }
+        // Such a fetch passes over the reset records of fail-overs.
+        if (version < first_with_resets && load_.cluster_count() > 1 && !sight.records.empty())
+            sight.asked_from = std::max(from, sight.records.front().offset);
         load_.ledger.each([&](Checker& checker) { checker.saw(sight); });
         if (!sight.records.empty()) {
             consumer.positions[partition] = sight.records.back().offset + 1;
