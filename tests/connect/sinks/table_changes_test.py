@@ -69,7 +69,7 @@ def test_partitions_in_any_order_end_with_the_newest_key(target: SqlTarget, seed
         return any(r.timestamp < timestamp for one, log in others for r in log[one.offset :])
 
     for task in tasks:
-        vars(task.sink.context)["_are_others_behind"] = are_others_behind
+        vars(task.sink.context).update(_are_others_behind=are_others_behind, _has_other_tasks=True)
     for _ in range(500):
         task, log = generator.choice(list(zip(tasks, logs, strict=True)))
         if batch := log[task.offset :][: generator.choice([1, 4, 30])]:
