@@ -15,6 +15,7 @@ Commits write the last two (cpp/application/commit_log.cc), and a start writes t
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
@@ -29,12 +30,13 @@ from pabal.errors import PabalError
 if TYPE_CHECKING:
     from pabal.consumer import Consumer
 
-__all__ = ["SUFFIX", "CommitLog", "first_ends", "partition_of", "topics_entry"]
+__all__ = ["SUFFIX", "CommitLog", "first_ends", "is_program_key", "partition_of", "topics_entry"]
 
 Entry = tuple[str, dict[str, Any]]
 
 SUFFIX = "-program"
 
+_KEY = re.compile(rb"(store|topic|instance|output|claim|read|written)/|topics$|version$")
 # In committed metadata, the ends of changelogs follow this. A fail-over may have cut them.
 _CHANGELOG_ENDS = " changelog:"
 
@@ -42,6 +44,11 @@ _CHANGELOG_ENDS = " changelog:"
 def partition_of(program: str) -> TopicPartition:
     """Return the partition of a program's commit log."""
     return TopicPartition(program + SUFFIX, 1)
+
+
+def is_program_key(key: bytes | None) -> bool:
+    """Return whether a key is one of those in either partition of a program's topic."""
+    return _KEY.match(key or b"") is not None
 
 
 def topics_entry(read: Collection[str], written: Collection[str]) -> Entry:

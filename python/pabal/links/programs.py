@@ -10,7 +10,7 @@ from pabal import _requests
 from pabal.descriptions import TopicPartition
 from pabal.errors import PabalError
 from pabal.links.broker_status import name_of
-from pabal.links.commit_log import SUFFIX, CommitLog, partition_of
+from pabal.links.commit_log import SUFFIX, CommitLog, is_program_key, partition_of
 from pabal.links.session import Session, listed
 from pabal.links.switch import Note, Problem, Remark, Switch
 from pabal.links.truncation import Cut, read
@@ -20,7 +20,6 @@ __all__ = ["check_programs", "move_programs", "programs_of"]
 
 # What a program commits with its offsets. Earlier versions of pabal wrote only the last two.
 _CHECKPOINT = re.compile(r"^pabal\.streams;|^[0-9a-f]{8}:-?\d+:\d+;| changelog:")
-_KEY = re.compile(rb"(store|topic|instance|output|claim|read|written)/|topics$|version$")
 _LOOKUP_SECONDS = 2.0
 
 
@@ -62,7 +61,7 @@ def _is_of_program(switch: Switch, topic: str) -> bool:
             first := next(switch.here.consumer.read(ranges, timeout=_LOOKUP_SECONDS), None)
         ) is None:
             return False
-        return _KEY.match(first.key or b"") is not None
+        return is_program_key(first.key)
     return True
 
 

@@ -12,6 +12,7 @@ from pabal.console.readings import subjects
 from pabal.console.source import TIMEOUT, Source
 from pabal.console.watch import Reading, subject
 from pabal.errors import KafkaError, PabalError
+from pabal.links.commit_log import is_program_key
 from pabal.search import newest
 
 if TYPE_CHECKING:
@@ -20,7 +21,6 @@ if TYPE_CHECKING:
 __all__ = ["Found", "Program", "found_programs", "program"]
 
 _ENDING = "-program"
-_KEYS = (b"store/", b"topic/", b"instance/", b"topics", b"read/", b"written/")
 
 
 class Found(NamedTuple):
@@ -54,7 +54,7 @@ def found_programs(reading: Reading) -> Found:
             try:
                 last = newest(topic=name, count=1, timeout=TIMEOUT, **reading.source.connection)
                 if last:
-                    verdicts[topic.id] = (last[0].key or b"").startswith(_KEYS)
+                    verdicts[topic.id] = is_program_key(last[0].key)
                 elif last.report.problems:
                     unread[name.removesuffix(_ENDING)] = last.report.problems[0]
             except KafkaError as error:
