@@ -314,8 +314,8 @@ def _encode(
             items: Any = (value or ()) if field.array else (value,)
             inner = _runs(field.fields, version) if field.array else ()
             if len(inner) == 1 and (row := inner[0]).form:
-                pack, tags = row.form.pack, b"\0" * flexible
-                parts += [pack(*map(item.get, row.names, row.defaults)) + tags for item in items]
+                pack, end = row.form.pack, b"\0" * flexible  # Each item ends with no tags.
+                parts += [pack(*map(item.get, row.names, row.defaults)) + end for item in items]
                 continue
             for item in items:
                 if field.type == "struct":

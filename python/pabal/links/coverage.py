@@ -189,7 +189,8 @@ class Coverage:
             if there is None or there.state in COPY_STATES:
                 continue
             copied = {
-                one: entry and entry.number("copied.end") for one, entry in self.found.of([topic])
+                one: entry.number("copied.end") if entry else None
+                for one, entry in self.found.of([topic])
             }
             for index, end in there.ends.items():
                 place = TopicPartition(topic, index)

@@ -43,7 +43,7 @@ def _parts(value: object, module: str | None, seen: set[int]) -> list[object]:
     if isinstance(value, MethodType):
         return [value.__func__]
     if isinstance(value, partial):
-        bound = cast("partial[Any]", value)
+        bound = cast("Any", value)
         return [code_text(bound.func), bound.args, *sorted(bound.keywords.items())]
     if not isinstance(value, FunctionType) or value.__module__ != module or id(value) in seen:
         return []

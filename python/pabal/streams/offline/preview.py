@@ -45,7 +45,12 @@ def head(node: Node, n: int, servers: Servers | None) -> Preview:
         raise ValueError(
             "head() needs a cluster: pass servers= to it or to Streams(), or start the program"
         )
-    options = {"topics": [], "topic": _RESULT, "format": node.format, "row_key": None}
+    options: dict[str, Any] = {
+        "topics": [],
+        "topic": _RESULT,
+        "format": node.format,
+        "row_key": None,
+    }
     steps = program._steps.ordered(Step("sink", "head()", (node.step,), options))
     sources = in_memory.sources_of(steps)
 
