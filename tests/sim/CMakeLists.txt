@@ -1,4 +1,4 @@
-# pabal_sim(NAME arguments of pabal-sim). All of these take about a minute of one core.
+# pabal_sim(NAME arguments of pabal-sim).
 function(pabal_sim name)
     add_test(NAME sim_${name} COMMAND pabal-sim --quiet ${ARGN})
     set_tests_properties(sim_${name} PROPERTIES TIMEOUT 600)
@@ -50,8 +50,10 @@ endforeach()
 foreach(scenario full_disk slow_world)
     pabal_sim(${scenario} --scenario ${scenario} --seeds 3 --twice)
 endforeach()
-# Checks that each sabotage of the broker is detected.
+# Checks that each sabotage of the broker is detected. This takes about as long as all other C++
+# tests together, so it starts first.
 pabal_sim(sabotages --sabotages --seeds 60)
+set_tests_properties(sim_sabotages PROPERTIES TIMEOUT 1800 COST 1000)
 
 # One seed of a scenario for each part of the core, for the sanitizers and for qemu, which are slow.
 foreach(scenario kill power_loss compaction leader_change quorum members transactions acls
