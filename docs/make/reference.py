@@ -6,6 +6,7 @@ Each page keeps the text around its two markers.
 from __future__ import annotations
 
 import argparse
+import ast
 import dataclasses
 import functools
 import importlib
@@ -14,15 +15,18 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import griffe
 
 import pabal
-from pabal import config, settings
+from pabal import config, pytest_plugin, settings
 from pabal.command import cli
+from pabal.command.kafka import tool
 from pabal.command.parser import CommandParser
 from pabal.connect import ConnectorOptions, Connectors, Worker
 from pabal.connect.config import catalog
+from pabal.fixtures.options import MARKERS
 from pabal.http import HttpSettings
 from pabal.streams.settings import StreamsSettings
 
@@ -41,8 +45,8 @@ MODULES = [
 
 
 RETURNED = "Returned objects"
-# The methods of connectors return what only the worker uses.
-_OWN_MODULE = re.compile(r"pabal\.(?!connect\.|_)")
+# Apart from reports, the methods of connectors return what only the worker uses.
+_OWN_MODULE = re.compile(r"pabal\.(?!connect\.(?!status|verify\.report)|_)")
 
 
 def public_names(module_name: str) -> dict[str, Any]:
@@ -73,15 +77,58 @@ def api_sections() -> dict[str, dict[str, Any]]:
 
 
 def _returned_classes(value: Any) -> Iterator[type]:
-    """Yield the classes of pabal that a function, or the public members of a class, return."""
-    members = [one for name, one in inspect.getmembers(value) if not name.startswith("_")]
-    for member in members if inspect.isclass(value) else [value]:
-        function = inspect.unwrap(getattr(member, "fget", member))
-        if inspect.isfunction(function):
-            for word in re.findall(r"\w+", str(function.__annotations__.get("return"))):
-                found = function.__globals__.get(word)
-                if inspect.isclass(found) and _OWN_MODULE.match(found.__module__):
+    """Yield the classes of pabal that a function returns, or a public member of a class."""
+    for module, annotation in _result_annotations(value):
+        for word in re.findall(r"\w+", str(annotation)) if module.startswith("pabal") else ():
+            # A name that is imported only for type checkers is not among the module's globals.
+            origin = _imports_of(module).get(word, module)
+            if origin.startswith("pabal"):
+                found = getattr(importlib.import_module(origin), word, None)
+                if inspect.isclass(found) and _is_for_users(found):
                     yield found
+
+
+def _is_for_users(found: type) -> bool:
+    return bool(_OWN_MODULE.match(found.__module__)) and not found.__name__.startswith("_")
+
+
+def _result_annotations(value: Any) -> Iterator[tuple[str, object]]:
+    """Yield the types of results and of fields, each with the module in which it is written."""
+    is_class = inspect.isclass(value)
+    members = [one for name, one in inspect.getmembers(value) if not name.startswith("_")]
+    for member in members if is_class else [value]:
+        function = inspect.unwrap(getattr(member, "fget", getattr(member, "func", member)))
+        if inspect.isfunction(function):
+            yield function.__module__, function.__annotations__.get("return")
+    for base in _own_bases(value) if is_class and not issubclass(value, dict) else ():
+        fields = inspect.get_annotations(base).items()
+        yield from ((base.__module__, one) for name, one in fields if not name.startswith("_"))
+
+
+@functools.cache
+def _imports_of(module: str) -> dict[str, str]:
+    """Return the module from which a module imports each name."""
+    path = Path(inspect.getfile(importlib.import_module(module)))
+    nodes = ast.walk(ast.parse(path.read_bytes())) if path.suffix == ".py" else iter(())
+    imports = [one for one in nodes if isinstance(one, ast.ImportFrom)]
+    return {name.name: one.module or "" for one in imports for name in one.names}
+
+
+def _own_bases(owner: type) -> list[type]:
+    return [base for base in owner.__mro__ if base.__module__.startswith("pabal")]
+
+
+def members_of(owner: type) -> list[str]:
+    """Return the public methods, properties and attributes of a class."""
+    names: set[str] = set()
+    for base in _own_bases(owner):
+        names.update(vars(base))
+        if not issubclass(owner, dict):  # The keys of settings have pages of their own.
+            names.update(inspect.get_annotations(base))
+            names.update(name for entry in _attributes(base.__doc__) for name in entry[0])
+    if issubclass(owner, BaseException) and len(_own_bases(owner)) > 1:
+        names -= {*members_of(_own_bases(owner)[1])}  # Or each of Kafka's errors would repeat them.
+    return sorted(name for name in names if not name.startswith("_"))
 
 
 def _table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
@@ -108,8 +155,12 @@ def _summary(value: object) -> str:
 def _described(owner: type) -> Iterator[tuple[list[str], str, str]]:
     """Yield the names, the text behind the colon and the description of each documented field."""
     # Of attributes, griffe keeps several names in one entry, and the text behind them as it is.
-    text = inspect.cleandoc(owner.__doc__ or "").replace("\nParameters\n", "\nAttributes\n")
-    for section in griffe.Docstring(text).parse("numpy", warnings=False):
+    text = inspect.cleandoc(owner.__doc__ or "")
+    return _attributes(text.replace("\nParameters\n", "\nAttributes\n"))
+
+
+def _attributes(docstring: str | None) -> Iterator[tuple[list[str], str, str]]:
+    for section in griffe.Docstring(docstring or "").parse("numpy", warnings=False):
         if isinstance(section, griffe.DocstringSectionAttributes):
             for entry in section.value:
                 yield entry.name.split(", "), str(entry.annotation or ""), entry.description
@@ -120,11 +171,8 @@ def _api() -> Iterator[str]:
         rows = []
         for name, value in names.items():
             text = _summary(value) if getattr(value, "__module__", "").startswith("pabal") else ""
-            if inspect.isclass(value):
-                own = [base for base in value.__mro__ if base.__module__.startswith("pabal")]
-                members = sorted({one for base in own for one in vars(base) if one[0] != "_"})
-                if members and not issubclass(value, BaseException):
-                    text += f" Members: {_code(members)}."
+            if inspect.isclass(value) and (members := members_of(value)):
+                text += f" Members: {_code(members)}."
             rows.append((f"`{name}`", text))
         yield f"## {title}"
         if title == RETURNED:
@@ -143,6 +191,12 @@ def _broker_settings() -> Iterator[str]:
         cells = (_config_row(row, table) for row in rows.values())
         yield f"## {title}"
         yield _table(("Setting", "Default", "Description"), cells)
+    yield "## Ignored settings"
+    yield "These settings of Kafka are accepted, but have no effect."
+    for title in scopes:
+        scope = title.lower().removesuffix("s")
+        ignored = re.findall(rf"^known {scope} (\S+)", table, re.MULTILINE)
+        yield f"**{title}:** {_code(ignored)}."
 
 
 def _config_row(row: config.Config, table: str) -> tuple[str, str, str]:
@@ -220,19 +274,67 @@ def _default(field: dataclasses.Field[Any]) -> str:
     return "required" if field.default is dataclasses.MISSING else f"`{field.default!r}`"
 
 
+def _pytest_settings() -> Iterator[str]:
+    names = [name for name in pytest_plugin.__all__ if name.startswith("pabal_")]
+    fixtures = [(f"`{name}`", _summary(getattr(pytest_plugin, name))) for name in names]
+    yield "## Fixtures"
+    yield _table(("Fixture", "Description"), fixtures)
+    markers = [(f"`{name}`", _code(keys), text) for name, (keys, text) in MARKERS.items()]
+    yield "## Markers"
+    yield _table(("Marker", "Arguments", "Description"), markers)
+
+    parser = mock.Mock()
+    pytest_plugin.pytest_addoption(parser)
+    options = [
+        (_code([f"{one.args[0]} {one.kwargs.get('metavar', '')}".strip()]), one.kwargs["help"])
+        for one in parser.getgroup().addoption.call_args_list
+    ]
+    yield "## Command-line options"
+    yield _table(("Option", "Description"), options)
+    ini = [
+        (f"`{one.args[0]}`", _property(one.kwargs["default"]), one.args[1])
+        for one in parser.addini.call_args_list
+    ]
+    yield "## Options of the ini file"
+    yield _table(("Option", "Default", "Description"), ini)
+
+
 def _commands() -> Iterator[str]:
     shared = CommandParser()
     shared.add_request_options(lambda _: 0)
     yield "## Shared options"
     yield _table(("Argument", "Description"), _arguments(shared))
     yield from _command(cli._parser(None), _arguments(shared))
+    yield "## Kafka's tools"
+    yield "These tools work like Kafka's, with [a few differences](command-line.md#kafkas-tools)."
+    # kafka-server-start has no parser: it passes its arguments to the server.
+    tools = [name for name in tool._TOOLS if name != "kafka-server-start"]
+    yield _table(("Tool", "Options"), ((f"`pabal {one}`", _tool_options(one)) for one in tools))
+
+
+def _tool_options(name: str) -> str:
+    """Return the options of one of Kafka's tools, which builds its parser only when it runs."""
+    stop = mock.patch.object(tool.ToolParser, "parse_args", autospec=True, side_effect=SystemExit)
+    with stop as parse_args:
+        tool.main(name, [])
+    words: list[object] = []
+    for action in parse_args.call_args.args[0]._actions:
+        if action.dest != "help" and action.help != argparse.SUPPRESS:
+            words += [one for one in action.option_strings if one.startswith("--")]
+            words += () if action.option_strings else action.choices or ()
+    return _code(words)
 
 
 def _command(parser: CommandParser, shared: Sequence[tuple[str, str]]) -> Iterator[str]:
     yield f"{'#' * max(2, len(parser.prog.split()))} {parser.prog}"
     yield _help(parser.description or "")
+    if not parser._commands:
+        options = [one for one in parser._actions if one.option_strings and one.required]
+        words = [_usage(one, one.option_strings[-1:]) for one in options]
+        words += [_usage(one, []) for one in parser._actions if not one.option_strings]
+        yield f"Usage: `{' '.join([parser.prog, *words])}`"
     rows = _arguments(parser)
-    if own := [row for row in rows if row not in shared]:
+    if own := [row for row in rows if row[1] and row not in shared]:
         yield _table(("Argument", "Description"), own)
     if names := [row[0].strip("`").split()[0].rstrip(",") for row in rows if row in shared]:
         yield f"Shared options: {_code(names)}."
@@ -247,14 +349,17 @@ def _arguments(parser: CommandParser) -> list[tuple[str, str]]:
     for action in parser._actions:
         if action is parser._commands or action.dest == "help" or action.help == argparse.SUPPRESS:
             continue
-        value = str(action.metavar or action.dest.upper())
-        forms = {0: "", "?": f"[{value}]", "*": f"[{value} ...]", "+": f"{value} ..."}
-        usage = f"{', '.join(action.option_strings)} {forms.get(action.nargs, value)}".strip()
         text = _help((action.help or "") % vars(action))
         if action.choices:
             text += f" (one of {_code(action.choices)})"
-        rows.append((f"`{usage}`", text))
+        rows.append((f"`{_usage(action, action.option_strings)}`", text))
     return rows
+
+
+def _usage(action: argparse.Action, names: Sequence[str]) -> str:
+    value = str(action.metavar or action.dest.upper())
+    forms = {0: "", "?": f"[{value}]", "*": f"[{value} ...]", "+": f"{value} ..."}
+    return f"{', '.join(names)} {forms.get(action.nargs, value)}".strip()
 
 
 def _help(text: str) -> str:
@@ -278,6 +383,7 @@ PAGES = {
     "client-settings": _client_settings,
     "streams-settings": _streams_settings,
     "connector-settings": _connector_settings,
+    "pytest-settings": _pytest_settings,
     "commands": _commands,
     "metrics": _metrics,
 }

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import html
 import importlib
 import inspect
@@ -59,6 +60,11 @@ def members_of(owner: Any) -> set[str]:
     return {name for name in own if not name.startswith("_")}
 
 
+def fields_of(owner: type) -> list[str]:
+    fields = dataclasses.fields(owner) if dataclasses.is_dataclass(owner) else ()
+    return [field.name for field in fields if not field.name.startswith("_")]
+
+
 def test_the_generated_pages_are_current() -> None:
     reference = script("reference")
     stale = [n for n in reference.PAGES if reference.renewed(n) != read_page(f"reference/{n}")]
@@ -75,6 +81,30 @@ def test_every_public_name_and_member_has_an_entry(pages: dict[str, str], packag
         found = package[name.removeprefix("pabal.")]
         missing += [f"{name}.{one}" for one in members_of(value) - found.all_members.keys()]
     assert missing == []
+
+
+def test_the_index_of_the_api_has_attributes_and_returned_objects() -> None:
+    rows = dict(
+        re.findall(r"^\| `(pabal\.[\w.]+)` \|(.*)", read_page("reference/api"), re.MULTILINE)
+    )
+    missing = [
+        f"{name}.{member}"
+        for name, row in rows.items()
+        if inspect.isclass(value := pkgutil.resolve_name(name))
+        if not issubclass(value, BaseException | dict)
+        for member in members_of(value).union(fields_of(value))
+        if f"`{member}`" not in row
+    ]
+    assert missing == []
+    assert "`delivery_count`" in rows["pabal.Job"]  # Only instances have it.
+    assert any(name.endswith(".AsyncioClients") for name in rows)  # It is imported on first use.
+
+
+def test_the_examples_import_only_modules_of_the_reference() -> None:
+    paths = [*DOCS.glob("guides/*.md"), *DOCS.glob("reference/*.md"), *DOCS.glob("examples/*.py")]
+    text = "".join(path.read_text(encoding="utf-8") for path in paths)
+    imported = set(re.findall(r"^(?:from|import) (pabal[\w.]*)", text, re.MULTILINE))
+    assert set() < imported <= set(script("reference").MODULES)
 
 
 def test_no_docstring_markup_is_left(package: Any) -> None:
@@ -97,12 +127,11 @@ def test_every_setting_has_a_row() -> None:
     assert names.union(ConnectorOptions.__annotations__) <= set(re.findall(r"`(\w+)`", text))
 
 
-def test_every_metric_of_connectors_has_a_row() -> None:
+def test_every_promised_metric_has_a_row_and_its_labels() -> None:
     promised = (ROOT / "tests" / "surface" / "promised.txt").read_text(encoding="utf-8")
-    metric = re.compile(r"\bpabal_connect_(?!detail)\w+")
-    assert (
-        set() < set(metric.findall(promised)) <= set(metric.findall(read_page("reference/metrics")))
-    )
+    metrics = re.findall(r"^metric (?!pabal_connect_detail)(\w+)\{(.*)\}", promised, re.MULTILINE)
+    words = {word for name, labels in metrics for word in (name, *labels.split(",")) if word}
+    assert set() < words <= set(re.findall(r"`(\w+)`", read_page("reference/metrics")))
 
 
 def test_a_sample_of_the_site_is_rendered(pages: dict[str, str], tmp_path: Path) -> None:
