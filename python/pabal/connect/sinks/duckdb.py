@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 from pabal.connect.api import require
+from pabal.connect.drivers.paths import refuse_url
 from pabal.connect.sinks.database import (
     STAGED,
     Cause,
@@ -54,6 +55,10 @@ class DuckdbSink(SqlSink):
     path: str | Path
 
     max_tasks: ClassVar[int | None] = 1
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        refuse_url(self.path)
 
     def is_local(self) -> bool:
         return True

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 from pabal.connect.api import ConfigError
+from pabal.connect.drivers.paths import refuse_url
 from pabal.connect.drivers.sqlite import affinity
 from pabal.connect.sinks.database import Cause, Database, Name, Table
 from pabal.connect.sinks.embedded_databases import EmbeddedDatabase
@@ -49,6 +50,10 @@ class SqliteSink(SqlSink):
     """
 
     path: str | Path
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        refuse_url(self.path)
 
     def is_local(self) -> bool:
         return True

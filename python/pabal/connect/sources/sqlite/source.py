@@ -18,6 +18,7 @@ from typing import Any, ClassVar
 from pabal._base import real_time
 from pabal.connect.api import ConfigError, Offset, SourceBatch, SourceItem, SourceRecord
 from pabal.connect.config.kafka_config import suggestion
+from pabal.connect.drivers.paths import refuse_url
 from pabal.connect.repair.table_topics import ALL_ROWS, Origin, SnapshotRequest, stamped
 from pabal.connect.sources import possible_differences
 from pabal.connect.sources.log_source import RESNAPSHOT
@@ -66,6 +67,7 @@ class SqliteSource(PollingSource[ChangeOffset]):
     _is_of_database: ClassVar[bool] = True
 
     def __post_init__(self) -> None:
+        refuse_url(self.path)
         if isinstance(self.tables, str):
             raise ConfigError(f"tables must be a list: write [{self.tables!r}]")
         self._resources = ExitStack()
