@@ -86,7 +86,9 @@ def test_a_deletion_that_the_copy_has_missed(seoul, link):
     link.pause()
     delete_for_good(seoul, "prices", b"tea")
     link.resume(skip=True)
-    assert link.verify().differences == ("prices-0: 1 key only here, the first at offset 0",)
+    report = link.verify()
+    assert report.differences == ("prices-0: 1 key only here, the first at offset 0",)
+    assert not report
 
 
 def test_topics_that_have_failed_over_are_compared_up_to_there(seoul, tokyo, link):

@@ -11,6 +11,7 @@ from itertools import groupby
 from pathlib import Path
 from typing import NamedTuple
 
+from pabal._base.guesses import guiding
 from pabal._base.plurals import counted
 from pabal.descriptions import TopicPartition
 from pabal.display import html_table, printable, size_text, text_table
@@ -205,6 +206,7 @@ class AbortedTransaction(NamedTuple):
     first_offset: int
 
 
+@guiding(unwrapped=["__init__"])
 @dataclass(frozen=True, repr=False)
 class FailOver(_Shown):
     """What a fail-over or a promotion has left behind, or would.
@@ -255,9 +257,10 @@ class FailOver(_Shown):
         ]
 
 
+@guiding(unwrapped=["__init__"])
 @dataclass(frozen=True, repr=False)
 class Verification:
-    """The result of comparing the two clusters of a link.
+    """The result of comparing the two clusters of a link. It is true only if they agree.
 
     Attributes
     ----------
@@ -282,6 +285,9 @@ class Verification:
     groups: tuple[str, ...]
     differences: tuple[str, ...]
     notes: tuple[str, ...]
+
+    def __bool__(self) -> bool:
+        return not self.differences
 
     def _headline(self) -> str:
         found = counted(len(self.differences), "difference") if self.differences else ""
