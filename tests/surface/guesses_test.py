@@ -7,6 +7,7 @@ import asyncio
 import inspect
 import re
 from collections.abc import Iterator
+from dataclasses import dataclass
 from typing import Any
 from unittest import mock
 
@@ -16,6 +17,8 @@ import pabal
 from pabal._base.guesses import guiding
 from pabal._base.habits import LINES
 from pabal.command.parser import CommandParser
+from pabal.connect import ConfigError
+from pabal.streams import col
 from pabal.tables import Row
 
 GUESSES = {
@@ -79,6 +82,22 @@ GUESSES = {
     "row.cups": "row['cups']",
     "row.get": "row.value.get",
     "pabal.explore.spread([row], 3)": "topic.read().keys",
+    "cluster.capture": "cluster.worker().create(",
+    "cluster.connector": "cluster.worker().create(",
+    "worker.add": "worker.create(",
+    "pabal.Retry": 'delay="30s"',
+    "cluster.queue('orders', group='cooks', max_attempts=1)": "did you mean tries?",
+    "queue.put": ".write(",
+    "queue.dead_letters": "dlq.",
+    "pabal.Link(cluster, cluster)": "tokyo.link(seoul)",
+    "cluster.link(cluster, topic_config={})": "On the copy",
+    "link.rehearse": "link.resume(truncate=True",
+    "link.switchover": "link.promote()",
+    "link.fail_over(dry_run=True).lost": "report.missing",
+    "link.verify().ok": "assert link.verify()",
+    "flow.sink_delta": 'mode="upsert"',
+    "flow.group_by_dynamic": ".window(tumbling(",
+    "program.table('orders', int).write_database": "SqliteSink(",
     # Python would accept these, with a misleading result.
     "topic.retention_ms = 5": 'topic.config["retention.ms"]',
     "group.offset = 0": "group.reset(",
@@ -95,8 +114,12 @@ def names() -> Iterator[dict[str, Any]]:
         cluster.producer() as producer,
         cluster.consumer() as consumer,
         cluster.admin() as admin,
+        cluster.worker() as worker,
+        pabal.Cluster() as tokyo,
     ):
         topic = cluster.create_topic("orders")
+        link = tokyo.link(cluster, topics="orders")
+        link.wait_until_in_sync()
         cluster.group("kitchen").reset(topic, to="earliest")
         yield {
             "pabal": pabal,
@@ -108,6 +131,10 @@ def names() -> Iterator[dict[str, Any]]:
             "row": Row("orders", 0, 0, 0, "ann", {"cups": 2}),
             "group": cluster.group("kitchen"),
             "program": cluster.streams("shop"),
+            "flow": cluster.streams("sums").stream("orders", int),
+            "worker": worker,
+            "queue": cluster.queue(cluster.create_topic("mails"), group="senders"),
+            "link": link,
         }
 
 
@@ -126,6 +153,31 @@ def test_the_hints_leave_right_code_alone(names: dict[str, Any]) -> None:
     assert row in topic
     found = (type(names["group"].lag), topic.name.upper(), len(rows.values), topic.note)
     assert found == (int, "CUPS", 1, "mine")
+
+
+def test_a_table_without_its_connectors_prefix_is_named(names: dict[str, Any]) -> None:
+    names["cluster"].create_topic("shop.public.items")
+    with pytest.raises(ValueError, match=r"no such topic; did you mean shop\.public\.items\?"):
+        names["program"].table("items")
+
+
+def test_untyped_json_is_exploded_after_the_cast_that_the_error_names() -> None:
+    @dataclass
+    class Post:
+        tags: Any
+
+    program = pabal.Streams("blog")
+    posts = program.stream("posts", Post)
+    with pytest.raises(ValueError, match=re.escape("col('tags').cast(list[str])")):
+        posts.explode("tags")
+    posts.with_columns(col("tags").cast(list[str])).explode("tags").to("out")
+    assert program.apply(posts=[Post(["a", "b"])])["out"] == [{"tags": "a"}, {"tags": "b"}]
+
+
+@pytest.mark.parametrize("kind", ["SqliteSource", "SqliteSink", "DuckdbSink"])
+def test_a_url_is_not_taken_for_a_path(kind: str) -> None:
+    with pytest.raises(ConfigError, match=r"not a URL: write '/srv/shop\.db'"):
+        getattr(pabal.connect, kind)("sqlite:////srv/shop.db")
 
 
 def test_too_few_partitions_are_explained_as_a_total(names: dict[str, Any]) -> None:
@@ -160,10 +212,11 @@ def test_the_lines_fit_the_signatures(names: dict[str, Any]) -> None:
                 owner, _, name = ast.unparse(node.func).rpartition(".")
                 if owner in ("", "duckdb"):  # Not a part of pabal's classes.
                     continue
-                found = eval(owner, names)
+                found = eval(owner, {**names, "job": object.__new__(pabal.Job)})
                 # The instance of a producer has a native `send`, without a signature.
-                function = getattr(found if found is pabal else type(found), name)
-                given = node.args if found is pabal else [found, *node.args]
+                is_module = inspect.ismodule(found)
+                function = getattr(found if is_module else type(found), name)
+                given = node.args if is_module else [found, *node.args]
                 inspect.signature(function).bind(*given, **{one.arg: 0 for one in node.keywords})
 
 

@@ -29,9 +29,11 @@ SYNONYMS = {
     "max_records": "num_messages max_messages limit",
     "partitions": "num_partitions n_partitions partition_count",
     "replication_factor": "replicas replication rf",
+    "retry_delay": "backoff retry_backoff countdown delay",
     "servers": "bootstrap_servers cluster",
     "since": "start start_offset offset from_offset from_ after auto_offset_reset",
     "to": "offset position since",
+    "tries": "max_attempts attempts max_retries retries max_tries max_deliveries",
     "until": "end end_offset stop before to",
     "value_deserializer": "deserializer decoder format value_format",
     "value_serializer": "serializer encoder format value_format",
@@ -51,6 +53,18 @@ _ELSEWHERE = 'pabal.Topic("orders", "host:9092") or pabal.Admin("host:9092")'
 _SEND = 'producer.send("orders", b"tea", key="table-7")'
 _DELETE_BEFORE = 'admin.delete_records({("orders", 0): 5})  # Those before offset 5.'
 _CALLBACK = 'producer.send("orders", b"tea").add_done_callback(print)'
+_DELAY = 'job.release("too many requests", delay="30s")'
+_CAPTURE = 'cluster.worker().create("shop", pabal.connect.SqliteSource("shop.db"))'
+_SINK = 'flow.to("out"); worker.create("copy", pabal.connect.{}, topics=["out"])'
+_COPY_RETENTION = 'cluster.topic("orders").config["retention.ms"] = "1h"  # On the copy.'
+_FLOW = {
+    _SINK.format('SqliteSink("reports.db")'): "sink_database write_database to_sql",
+    _SINK.format('DeltaSink("lake", mode="upsert")'): "sink_delta write_delta",
+    _SINK.format('ParquetSink("files")'): "sink_parquet write_parquet",
+    'flow.to("out")': "sink write to_topic output",
+    'flow.group_by("shop")': "groupby group_by_key",
+    "flow.head(5)": "collect show to_polars to_pandas",
+}
 
 # By class or method: the right line, and the attributes or keywords that are guesses at it.
 LINES = {
@@ -63,6 +77,8 @@ LINES = {
         _ELSEWHERE: "Client KafkaClient RemoteCluster open",
         "cluster.registry().url": "Registry SchemaRegistry",
         "from pabal.streams import col": "col",
+        _DELAY: "Retry RetryAfter",
+        _CAPTURE: "capture cdc",
     },
     "pabal.connect": {_ELSEWHERE: "__call__"},
     "Cluster": {
@@ -70,6 +86,8 @@ LINES = {
         'cluster.topic("orders").read()': "consume read records messages",
         'cluster.topic("orders").add_partitions(total=6)': "add_partitions create_partitions",
         "cluster.topics()": "list_topics",
+        _CAPTURE: "capture cdc connect connector connectors create_connector source sink",
+        "cluster.link(source)": "mirror replicate create_link",
         "cluster.groups()": "list_groups consumer_groups list_consumer_groups",
         'cluster.group("kitchen").lag': "lag",
         "cluster.aio.producer()": "async_producer aio_producer aproducer",
@@ -97,6 +115,7 @@ LINES = {
         'cluster.create_topic("orders", partitions=3)': "topics",
         "cluster.registry().url": "registry schema_registry",
     },
+    "Cluster.link": {_COPY_RETENTION: "config topic_config retention"},
     "Cluster.topic": {
         'cluster.create_topic("orders", partitions=3, exist_ok=True)': "partitions create config",
     },
@@ -276,6 +295,31 @@ LINES = {
         "program.run(cluster)": "bootstrap_servers",
         'program.stream("orders")': "topic source dataframe",
     },
+    "Stream": {
+        **_FLOW,
+        'flow.group_by("shop").window(tumbling(minutes=1))': (
+            "window group_by_dynamic rolling resample windowed_by"
+        ),
+    },
+    "Table": {**_FLOW, 'flow.select(total=col("cents").sum())': "agg sum"},
+    "Queue": {
+        'cluster.topic("mails").write([{"to": "ann"}])': "put enqueue send add push submit write",
+        "queue.run(function, until_empty=True)": "work process consume start",
+        "queue.poll(timeout=10)": "get take pop receive",
+        'cluster.topic("dlq.senders").read()  # For the group senders.': "dlq failed dead_letters",
+    },
+    "Link": {
+        "link.promote()": "switchover switch_over cutover cut_over move",
+        "link.fail_over(); link.resume(truncate=True, discard=True)": "rehearse drill undo",
+        'link.reverse(save_to="lost")': "fail_back failback",
+        'link.alter(groups="kitchen")': "move_group add_group sync_groups",
+        "link.wait_until_in_sync()": "wait sync wait_until_caught_up",
+        "link.status()": "lag state describe",
+        "link.delete()": "close stop",
+    },
+    "FailOver": {"report.missing  # Or link.lost_records(), once the source is back.": "lost"},
+    "Verification": {"assert link.verify()": "ok equal is_equal passed"},
+    "Worker": {'worker.create("shop", connector)': "add start add_connector create_connector"},
     "Admin": {
         'pabal.Topic("orders", "host:9092")': "topic",
         'admin.create_topic("orders", partitions=3)': "create_topics",

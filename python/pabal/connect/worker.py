@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any
 from pabal import errors
 from pabal._base.duration import Duration
 from pabal._base.ending import interrupted_by_sigterm
+from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address
 from pabal.connect.api import ConfigError, Connector, Sink
 from pabal.connect.config import catalog, fields
@@ -41,6 +42,7 @@ if TYPE_CHECKING:
 _log = logging.getLogger("pabal.connect")
 
 
+@guiding()
 class Worker(Connectors):
     """Runs connectors in the background until it is closed. It has all methods of `Connectors`.
 

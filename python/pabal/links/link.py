@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import logging
 import os
-import warnings
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from dataclasses import replace
@@ -14,7 +13,9 @@ from typing import TYPE_CHECKING, Any
 from pabal import _requests
 from pabal._base.arguments import Connected, TopicName, flag, items, text, whole
 from pabal._base.duration import Duration, seconds
+from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address
+from pabal._base.notices import warn
 from pabal._base.real_time import monotonic
 from pabal.errors import PabalError
 from pabal.links import switching
@@ -110,6 +111,7 @@ def list_links(home: Site, timeout: float) -> dict[str, Link]:
         return {name: Link(name, home, None) for name in sorted(session.links())}
 
 
+@guiding()
 class Link(Connected):
     """Copies topics from a source cluster: the same bytes at the same offsets.
 
@@ -133,7 +135,12 @@ class Link(Connected):
     none
     """
 
-    def __init__(self, name: str, home: Site, source: Site | None) -> None:
+    def __init__(self, name: str, home: Site, source: Site | None = None) -> None:
+        if not isinstance(home, Site):
+            raise TypeError(
+                "a link is created by the cluster that gets the copies; write "
+                'tokyo.link(seoul), or admin.create_link("seoul", "seoul:9092")'
+            )
         self.name = name
         self.lost = LostRecords()
         self._home = home
@@ -460,7 +467,7 @@ class Link(Connected):
         """After `fail_over`, with the old source running again: the records that only it has."""
         with self._way_back(topics, source_config, timeout) as way:
             for note in way.notes():
-                warnings.warn(note, RuntimeWarning, stacklevel=2)
+                warn(note)
             return list(chain.from_iterable(way.lost_records().values()))
 
     def count_lost(

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Generic, Literal, TypeVar
 
 from pabal._base.arguments import either, mapping_of, text, topic_name
 from pabal._base.duration import Duration
+from pabal._base.guesses import guiding
 from pabal.rows.column_types import Type, hidden
 from pabal.rows.row_types import row_type, typed
 from pabal.serializers import Format, Serializer, serializer_of
@@ -35,6 +36,7 @@ T = TypeVar("T")
 HISTORY = timedelta(days=1)
 
 
+@guiding()
 class Flow(Generic[T]):
     """The base of `Stream` and `Table`. A step returns a new one and leaves this one as it is."""
 
@@ -266,7 +268,12 @@ class Flow(Generic[T]):
         return _own_columns(self._node, node, label, columns)
 
     def _explode(self, name: str) -> Node:
-        return self._node.then("explode", f"explode({text(name, 'column')})", column=name)
+        if str(self.schema.get(text(name, "column"))) == "Any":
+            raise ValueError(
+                f"explode needs a list, but {name!r} is untyped JSON; first write "
+                f"with_columns(col({name!r}).cast(list[str])), with the type of its items"
+            )
+        return self._node.then("explode", f"explode({name})", column=name)
 
     def _unnest(self, names: Iterable[str]) -> Node:
         nested = list(names)

@@ -34,7 +34,7 @@ from pabal.streams.live.topics import Preparation
 from pabal.streams.node import Node, checked_name
 from pabal.streams.offline import applying
 from pabal.streams.settings import checked_settings, merged_settings
-from pabal.streams.sources import Key, Reading, knowing_its_use
+from pabal.streams.sources import Key, Reading, knowing_its_use, require_prefix
 from pabal.streams.steps import Step, Steps
 from pabal.streams.stream import Stream
 from pabal.streams.table import Table
@@ -441,7 +441,10 @@ class Streams:
                 "servers= to Streams() to take them from the cluster"
             )
         with Clients(servers, settings) as clients:
-            return topic_types.describe(clients, reading.topic, reading.registry)
+            found = topic_types.describe(clients, reading.topic, reading.registry)
+            if not found.columns:
+                require_prefix(reading.topic, clients.admin.list_topics())
+            return found
 
     def _starting(self, servers: Servers | None, settings: StreamsSettings) -> Servers:
         """Remember where the program runs, for `Flow.head`, and return the servers."""

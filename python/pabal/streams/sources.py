@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
 from pabal._base.arguments import topic_name
+from pabal._base.guesses import did_you_mean
 from pabal.rows.column_types import Field, Schema, Type
 from pabal.rows.row_types import RowType, column_type, row_type, untyped
 from pabal.rows.topic_types import TopicTypes
@@ -165,3 +166,10 @@ def _is_envelope(schema: Schema) -> bool:
 
 def _fields(types: Mapping[str, Type]) -> Schema:
     return tuple(Field(name or "key", kind) for name, kind in types.items())
+
+
+def require_prefix(topic: str, existing: Collection[str]) -> None:
+    """Raise an error if the topic is missing, but one has its name after a connector's prefix."""
+    prefixed = [name for name in existing if name.endswith(f".{topic}")]
+    if topic not in existing and (way := did_you_mean(topic, prefixed, 0)):
+        raise ValueError(f"the columns of {topic} are not known: there is no such topic{way}")
