@@ -29,3 +29,10 @@ def test_a_failing_example_is_reported_with_its_line_in_the_page(tmp_path: Path)
     page = "# Title\n\n```python\nzero = 0\n```\n\nText\n\n```python\n1 / zero\n```\n"
     with pytest.raises(AssertionError, match=r"(?s)line 10,.*ZeroDivisionError"):
         run_page(page, tmp_path)
+
+
+def test_output_that_differs_from_the_page_is_reported(tmp_path: Path) -> None:
+    example = "```python\nprint(1 + 1)\n```\n\n```text\n{}\n```\n\n"
+    page = "# Title\n\n" + example.format(2) + example.format(3)
+    with pytest.raises(AssertionError, match=r"(?s)line 13,.*the example printed:\s+2"):
+        run_page(page, tmp_path)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import doctest
+import io
 import os
 import re
 import subprocess
@@ -14,7 +15,8 @@ from typing import Any
 ROOT = Path(__file__).parents[2]
 _BLOCK = re.compile(
     r"^(?P<excuse><!-- not run: [^\n]+ -->\n+)?"
-    r'```(?P<language>\w*)(?: title="(?P<file>[^"]+)")?\n(?P<text>.*?)^```$',
+    r'```(?P<language>\w*)(?: title="(?P<file>[^"]+)")?\n(?P<text>.*?)^```$'
+    r"(?:\n\n```text\n(?P<printed>.*?)^```$)?",
     re.MULTILINE | re.DOTALL,
 )
 
@@ -35,15 +37,19 @@ def script_of(page: str) -> str:
     for block in _BLOCK.finditer(page):
         if block["excuse"]:
             continue
+        line = page.count("\n", 0, block.start("text"))
         if block["file"]:
             code = f"_manual.save({block['file']!r}, {block['text']!r})\n"
         elif block["language"] == "console":
             code = f"_manual.run_commands({block['text']!r}, globals().get('cluster'))\n"
+        elif block["language"] == "python" and block["printed"]:
+            line -= 1  # The added statements take the lines of the block's fences.
+            code = f"_manual.capture()\n{block['text']}_manual.expect({block['printed']!r})\n"
         elif block["language"] == "python":
             code = block["text"]
         else:
             continue
-        script += "\n" * (page.count("\n", 0, block.start("text")) - script.count("\n")) + code
+        script += "\n" * (line - script.count("\n")) + code
     return script and "import support.manual as _manual" + script
 
 
@@ -76,18 +82,34 @@ def save(path: str | Path, text: str) -> None:
     Path(path).write_text(text, encoding="utf-8")
 
 
+def capture() -> None:
+    """Collect what the next example prints."""
+    sys.stdout = io.StringIO()
+
+
+def expect(shown: str) -> None:
+    """Compare what was printed since `capture` with the output that the page shows."""
+    captured, sys.stdout = sys.stdout, sys.__stdout__
+    assert isinstance(captured, io.StringIO)
+    _compare(shown, captured.getvalue(), "the example")
+
+
 def run_commands(session: str, cluster: Any) -> None:
     """Run the commands behind ``$`` on the page's cluster, and compare any output shown."""
     address = cluster.bootstrap_servers if cluster else os.environ["PABAL_BOOTSTRAP_SERVER"]
     assert address, "commands need an earlier example that leaves `cluster` running"
     variables = {"PABAL_BOOTSTRAP_SERVER": address}
-    flags = doctest.ELLIPSIS | doctest.NORMALIZE_WHITESPACE
     for step in re.split(r"^\$ ", session.replace("\\\n", ""), flags=re.MULTILINE)[1:]:
         command, _, shown = step.partition("\n")
         printed = _output(["bash", "-eo", "pipefail", "-c", command], Path(), variables)
-        matches = doctest.OutputChecker().check_output(shown.strip() or "...", printed, flags)
-        assert matches, f"{command} printed:\n{printed}"
-        print(printed, end="")
+        _compare(shown, printed, command)
+
+
+def _compare(shown: str, printed: str, source: str) -> None:
+    flags = doctest.ELLIPSIS | doctest.NORMALIZE_WHITESPACE
+    matches = doctest.OutputChecker().check_output(shown.strip() or "...", printed, flags)
+    assert matches, f"{source} printed:\n{printed}"
+    print(printed, end="")
 
 
 def _output(command: list[str], folder: Path, variables: dict[str, str]) -> str:
