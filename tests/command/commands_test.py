@@ -13,6 +13,7 @@ import pytest
 import pabal
 from pabal.command.cli import main
 from support.kafka import KafkaBroker
+from support.manual import blocks, save
 
 Run = Callable[..., str]
 
@@ -270,9 +271,13 @@ def test_the_commands_work_with_apache_kafka(
     assert run("topic delete pabal-orders") == "deleted pabal-orders\n"
 
 
-def test_the_examples_of_the_command_line_page(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_examples_of_the_command_line_page(
+    run: Run, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
     page = (Path(__file__).parents[2] / "docs/guides/cli.md").read_text(encoding="utf-8")
     sessions = "".join(re.findall(r"```console\n(.*?)```", page, re.DOTALL))
+    monkeypatch.chdir(tmp_path)
+    save("sales.csv", *blocks(page, "csv"))
     with pabal.Cluster() as cluster:  # Without the groups and topics of other tests.
         monkeypatch.setenv("PABAL_BOOTSTRAP_SERVER", cluster.bootstrap_servers)
         for step in sessions.split("$ pabal ")[1:]:

@@ -57,3 +57,10 @@ def test_the_guide_captures_changes_with_its_own_sql(postgres: Postgres, tmp_pat
         connection.execute("alter system reset all")
     dsn = f"postgresql://guide_reader:change-me@127.0.0.1:{postgres.port}/{shop}"
     run_page(page, tmp_path, SHOP_DSN=dsn, REPORTS_DSN=postgres.dsn(reports))
+
+
+def test_the_guide_keeps_a_report_up_to_date(postgres: Postgres, tmp_path: Path) -> None:
+    page, shop = read_page("guides/reports"), postgres.create_database()
+    with postgres.connect(shop) as connection:
+        connection.execute("".join(blocks(page, "sql")).encode())
+    run_page(page, tmp_path, SHOP_DSN=postgres.dsn(shop))
