@@ -39,7 +39,7 @@ def add_options(parser: CommandParser) -> None:
         "--replication-factor",
         type=replication_factor,
         metavar="COUNT",
-        help="their new one; other topics stay as they are",
+        help="the new replication factor of each --topic",
     )
     for name, text in (("--only", "change only"), ("--exclude", "do not change")):
         parser.add_argument(

@@ -85,10 +85,14 @@ _OPTIONS: dict[str, dict[str, Any]] = {
     "client_id": {"metavar": "ID", "help": "a client.id, or NAME*"},
     "partition": {"metavar": "NUMBER", "type": partition, "help": "a partition"},
     "broker": {"metavar": "ID", "type": node_id, "help": "a broker"},
-    "times": {"metavar": "COUNT", "type": count, "help": "hit only this many requests"},
+    "times": {"metavar": "COUNT", "type": count, "help": "affect only this many requests"},
     "records": {"metavar": "RECORDS", "type": count, "help": "at most, of each partition"},
     "skip": {"metavar": "COUNT", "type": offset, "help": "let this many pass first"},
-    "carried_out": {"action": "store_const", "const": True, "help": "the request takes effect"},
+    "carried_out": {
+        "action": "store_const",
+        "const": True,
+        "help": "let the request take effect despite the error",
+    },
     "one": {"metavar": "ID,…", "type": _brokers, "help": "brokers"},
     "other": {"metavar": "ID,…", "type": _brokers, "help": "other brokers"},
     "one_way": {"action": "store_true", "help": "only from the first brokers to the others"},
@@ -105,8 +109,8 @@ _METHODS = {
     ),
     "fill_disk": ("--broker", "refuse records and commits, as with a full disk"),
     "disconnect": (_CLIENTS, "reset the connections of clients"),
-    "cut_clients": (_CLIENTS, "cut the line between clients and brokers"),
-    "delay_clients": (f"duration {_CLIENTS}", "slow the line between clients and brokers"),
+    "cut_clients": (_CLIENTS, "cut the network between clients and brokers"),
+    "delay_clients": (f"duration {_CLIENTS}", "slow the network between clients and brokers"),
     "partition": ("one other --one_way", "cut the network between brokers"),
     "delay": ("duration --one --other --one_way", "slow the network between brokers"),
     "rebalance": ("group", "start a rebalance of a group"),
@@ -144,12 +148,14 @@ def add_options(parser: CommandParser) -> None:
         add(method, text, arguments, _call)
     add("list", "print the faults that are set, and how often each has fired", "", _list)
     end = add("end", "end faults; the exit status is 1 if one has never fired", "", _end)
-    end.add_argument("ids", nargs="+", type=count, metavar="ID", help="as pabal fault list has it")
+    end.add_argument(
+        "ids", nargs="+", type=count, metavar="ID", help="as shown by pabal fault list"
+    )
     add("heal", "end all faults", "", _heal)
     filters = f"--topic --group --transactional_id {_CLIENTS}"
     requests = add("requests", "print the requests of applications", filters, _print_requests)
     requests.add_argument("names", nargs="*", metavar="REQUEST", help="default: all")
-    requests.add_argument("--clear", action="store_true", help="begin anew after printing them")
+    requests.add_argument("--clear", action="store_true", help="clear the list after printing it")
 
 
 def _run(run: Callable[..., int], name: str, options: Namespace) -> int:

@@ -35,10 +35,10 @@ def add_options(parser: CommandParser) -> None:
             ("describe", "show the lag; exit with 1 if something is not copied", _describe),
             ("wait", "wait until the copies have what the source has now", _wait),
             ("verify", "read both clusters and compare them; exit with 1 if they differ", _verify),
-            ("alter", "change the patterns, the throttle or the way to the source", _alter),
+            ("alter", "change the patterns, the throttle or the connection to the source", _alter),
             ("pause", "stop copying for a while", _pause),
-            ("resume", "go on copying, also after a partition has stopped or a drill", _resume),
-            ("promote", "move the writes here as planned, and lose nothing", _promote),
+            ("resume", "continue after a pause, a stopped partition or a drill", _resume),
+            ("promote", "switch writes to this cluster without losing a record", _promote),
             ("fail-over", "accept writes here at once, because the source is lost", _fail_over),
             ("reverse", "make the old source the copy of this cluster", _reverse),
             ("delete", "remove a link that has no copies left", _delete),
@@ -54,7 +54,7 @@ def add_options(parser: CommandParser) -> None:
 
     add(" ".join(commands), "name", metavar="LINK")
     commands["create"].add_argument(
-        "--source", required=True, metavar="HOST:PORT", help="its brokers"
+        "--source", required=True, metavar="HOST:PORT", help="the source cluster's brokers"
     )
     add("alter", "--source", metavar="HOST:PORT", help="new addresses of the same cluster")
     add(
@@ -65,7 +65,7 @@ def add_options(parser: CommandParser) -> None:
     )
     many: dict[str, Any] = {"action": "extend", "nargs": "+"}
     for option, default in (("--topics", "all"), ("--groups", "none")):
-        text = f"regular expressions for whole names; at first: {default}"
+        text = f"regular expressions that match whole names; default for a new link: {default}"
         add("create alter", option, metavar="PATTERN", help=text, **many)
     text = "topics that are not copied although they match; '' for none"
     add("create alter", "--exclude", metavar="PATTERN", help=text, **many)
@@ -79,13 +79,15 @@ def add_options(parser: CommandParser) -> None:
     )
     text = "bytes per second that each broker may copy, such as 50MB, or none"
     add("create alter", "--throttle", type=byte_rate, default=_UNSET, metavar="RATE", help=text)
-    text = "copy the source's ACLs now and at a switch; or keep own ACLs, users and quotas here"
+    text = "copy the source's ACLs now and at a failover, or keep this cluster's own access rules"
     add("create alter", "--acls", action=BooleanOptionalAction, help=text)
-    add_flag("resume", "--truncate", "cut off what the source does not have; this undoes a drill")
-    add_flag("resume", "--skip", "go on although the source has deleted what the copy lacks")
-    add_flag("promote", "--writers-stopped", "nothing writes to the source; needed for Kafka")
+    add_flag("resume", "--truncate", "remove records that the source lacks; this undoes a drill")
+    add_flag("resume", "--skip", "skip records that the source deleted before they were copied")
+    add_flag(
+        "promote", "--writers-stopped", "confirm that producers have stopped; needed for Kafka"
+    )
     add_flag("promote fail-over reverse", "--dry-run", "only report what would be missing")
-    add("resume reverse", "--save-to", metavar="FOLDER", help="save the records that are cut off")
+    add("resume reverse", "--save-to", metavar="FOLDER", help="save the removed records there")
     add_flag("resume", "--discard", "let --truncate remove what was written since a fail-over")
     add_flag("reverse", "--discard", "remove the records that only the old source has")
     add("reverse", "--as", dest="new_name", metavar="LINK", help="name of the old source's link")

@@ -41,7 +41,9 @@ def add_options(parser: CommandParser) -> None:
         f"{os.EX_DATAERR} rejects it, and any other releases it for another try."
     )
     work.add_argument("topic", metavar="TOPIC")
-    work.add_argument("command", nargs="+", metavar="COMMAND", help="after --, with its arguments")
+    work.add_argument(
+        "command", nargs="+", metavar="COMMAND", help="the command and its arguments, after --"
+    )
     work.add_argument("-g", "--group", required=True, help="the share group")
     work.add_argument(
         "-j",
@@ -69,7 +71,7 @@ def add_options(parser: CommandParser) -> None:
     work.add_argument(
         "--dead-letters",
         action=BooleanOptionalAction,
-        help="keep the jobs that fail for good in the topic dlq.GROUP; new groups do",
+        help="keep failed jobs in the topic dlq.GROUP; the default for a new group",
     )
     work.add_argument(
         "--until-empty", action="store_true", help="stop when the group has finished every job"
