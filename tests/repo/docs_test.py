@@ -67,8 +67,9 @@ EXAMPLES = re.findall(r"```python\n(.*?)```", README, re.DOTALL)
 
 
 @pytest.mark.parametrize("example", [each for each in EXAMPLES if "def test_" not in each])
-def test_examples_run(example: str) -> None:
-    subprocess.run([sys.executable, "-W", "error", "-c", example], check=True, timeout=120)
+def test_examples_run(example: str, tmp_path: Path) -> None:
+    command = [sys.executable, "-W", "error", "-c", example]
+    subprocess.run(command, cwd=tmp_path, check=True, timeout=120)
 
 
 @pytest.mark.parametrize("example", [each for each in EXAMPLES if "def test_" in each])
