@@ -131,7 +131,9 @@ def test_lost_input_is_not_skipped_after_the_way_back(seoul, tokyo, behind):
     go_on(seoul, behind, ["orders"])
     behind.fail_over()
     order(tokyo, 5, 6, 7)
-    behind.reverse(discard=True).promote()
+    back = behind.reverse(discard=True)
+    assert about_shop(back.lost.notes) == []
+    back.promote()
     run(seoul)
     assert payouts(seoul) == [1, 2, 3, 4, 5, 6, 7]
 
@@ -223,6 +225,21 @@ def test_a_table_that_is_everywhere_drops_what_the_way_back_cuts(seoul, tokyo, t
     running.stop()
     with shop.start(seoul) as running:
         assert running.table("prices")["tea"] == {"value": 1}
+
+
+@pytest.mark.parametrize("is_drill", [False, True])
+def test_a_cut_names_a_program_that_keeps_the_removed_records(seoul, tokyo, is_drill):
+    order(seoul, 1)
+    link = tokyo.link(seoul, topics="orders")
+    link.wait_until_in_sync()
+    link.fail_over()
+    loser = tokyo if is_drill else seoul
+    order(loser, 2)
+    run(loser)
+    lost = link.resume(truncate=True, discard=True) if is_drill else link.reverse(discard=True).lost
+    (note,) = lost.notes
+    assert note.startswith("program shop has processed records that are removed")
+    assert note.endswith("orders-0 from offset 1")
 
 
 def test_a_program_that_may_not_add_the_partition_runs_and_warns(caplog):

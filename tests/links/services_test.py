@@ -79,7 +79,11 @@ def test_the_reports_name_registries_and_sources(seoul, tokyo):
         assert "would start from the beginning" in str(report)
     link.alter(topics=".*")
     link.wait_until_in_sync()
-    assert any(note.endswith("last commits: counter") for note in link.fail_over().notes)
+    assert "version numbers" not in str(link.promote(dry_run=True))
+    assert "does reuse version numbers" in str(link.fail_over(dry_run=True))
+    report = link.fail_over()
+    assert "does reuse version numbers" in str(report)
+    assert any(note.endswith("last commits: counter") for note in report.notes)
 
 
 def test_the_table_of_a_worker_forgets_what_the_way_back_cuts(seoul, tokyo, link):
@@ -95,6 +99,22 @@ def test_the_table_of_a_worker_forgets_what_the_way_back_cuts(seoul, tokyo, link
         assert table.read(60) == {b"kept": b"1", b"lost": b"2"}
         link.reverse(discard=True)
         seoul.wait_until(lambda: table.follow() == {b"kept": b"1", b"new": b"3"})
+
+
+def test_a_wait_forgets_what_the_way_back_cuts(seoul, tokyo, link):
+    send(seoul, "kept")
+    link.wait_until_in_sync()
+    link.fail_over()
+    send(seoul, "lost")
+    send(tokyo, "new", "newer")
+
+    def cut_once_it_is_read(row):
+        if row.value == "lost":
+            link.reverse(discard=True)
+        return True
+
+    rows = seoul.topic("orders").wait_for(3, where=cut_once_it_is_read, timeout=60)
+    assert [row.value for row in rows] == ["kept", "new", "newer"]
 
 
 class Archive:
@@ -159,6 +179,20 @@ def test_a_sink_warns_if_it_may_repeat_records_after_two_moves(seoul, tokyo, lin
     archive.copy(tokyo)
     archive.copy(seoul)
     assert "if the sink ran before the next move, at 4, it repeats records" in caplog.text
+
+
+@pytest.mark.parametrize("has_run", [False, True])
+def test_the_end_of_a_drill_names_a_sink_that_has_run(seoul, tokyo, link, archive, has_run):
+    order(seoul, [0])
+    archive.copy(seoul)
+    link.wait_until_in_sync()
+    link.fail_over()
+    order(tokyo, [1, 2])
+    if has_run:
+        archive.copy(tokyo)
+    notes = link.resume(truncate=True, discard=True).notes
+    named = [one for one in notes if one.startswith("sink archive has written to its target")]
+    assert ["orders-0 from offset 1" in one for one in named] == [True] * has_run
 
 
 def test_a_sink_without_its_group_stops(seoul, tokyo, archive):

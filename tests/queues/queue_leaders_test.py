@@ -51,6 +51,22 @@ def test_running_jobs_go_on_under_the_new_leader(moving, caplog):
     assert "may run again" not in caplog.text
 
 
+def test_a_running_job_that_goes_to_another_worker_loses_no_try(moving):
+    moving.send("long")
+    first, second = moving.queue(), moving.queue()
+    (running,) = take(first)
+    move_leader(moving)
+    (repeated,) = take(second)
+    move_leader(moving)
+    moving.send("next")
+    (following,) = take(first)  # It gets the long job too, and goes on with that.
+    assert tried([running, repeated, following]) == [("long", 1), ("long", 1), ("next", 1)]
+    for job in (running, following, repeated):
+        job.accept()
+    assert first.flush()
+    assert drain(first) == drain(second) == []
+
+
 def test_decisions_that_the_old_leader_refused_are_repeated(moving):
     moving.send("accepted", "released", "rejected")
     queue = moving.queue()

@@ -30,11 +30,21 @@ from pabal.errors import PabalError
 if TYPE_CHECKING:
     from pabal.consumer import Consumer
 
-__all__ = ["SUFFIX", "CommitLog", "first_ends", "is_program_key", "partition_of", "topics_entry"]
+__all__ = [
+    "CHECKPOINT",
+    "SUFFIX",
+    "CommitLog",
+    "first_ends",
+    "is_program_key",
+    "partition_of",
+    "topics_entry",
+]
 
 Entry = tuple[str, dict[str, Any]]
 
 SUFFIX = "-program"
+# What a program commits with its offsets. Earlier versions of pabal wrote only the last two.
+CHECKPOINT = re.compile(r"^pabal\.streams;|^[0-9a-f]{8}:-?\d+:\d+;| changelog:")
 
 _KEY = re.compile(rb"(store|topic|instance|output|claim|read|written)/|topics$|version$")
 # In committed metadata, the ends of changelogs follow this. A fail-over may have cut them.

@@ -23,6 +23,7 @@ from pabal.links.broker_status import (
 )
 from pabal.links.inventory import Inventory, SourceTopic, read_inventory
 from pabal.links.lag import await_groups
+from pabal.links.readers import programs_beyond, sinks_beyond
 from pabal.links.reports import LostRecords
 from pabal.links.resumption import Allowed, check_all_run, check_no_own_retention, end_stops
 from pabal.links.session import LinkError, Session, listed
@@ -71,6 +72,8 @@ def undo_fail_over(
         lost = _written_here(session, found, topics, save_to)
         if not may_lose:
             refuse_loss(lost, _LOSS)
+        written = {one: cuts[one] for one in lost.counts}
+        notes = programs_beyond(session, written, found.topics) + sinks_beyond(session, cuts)
         rewound = _reset_groups(session, link, topics, inventory, back)
         session.alter_topics({topic: {STATE: "paused"} for topic in topics}, found.sizes)
     memos.update(session, link, memos.PROMOTED, remove=topics)
@@ -89,7 +92,7 @@ def undo_fail_over(
     )
     await_state(session, topics, "copying", is_idle=False)
     await_groups(session, link)
-    return replace(lost, rewound=rewound)
+    return replace(lost, rewound=rewound, notes=lost.notes + notes)
 
 
 def _check_sources(

@@ -24,6 +24,7 @@ from pabal.links.broker_status import (
     survey,
 )
 from pabal.links.creation import change_link, either, new_link
+from pabal.links.readers import programs_beyond
 from pabal.links.reports import LostRecords
 from pabal.links.resumption import Allowed, check_all_run, copy_again, end_stops
 from pabal.links.session import LinkError, Session, listed
@@ -127,7 +128,7 @@ class WayBack:
                     f"the old source has already deleted the lost offsets {cut.start} to "
                     f"{starts[one] - 1} of {name_of(one)}"
                 )
-        return tuple(notes)
+        return (*notes, *programs_beyond(self.old, cuts, self._at_home.topics))
 
     def _all_lost(self, cuts: dict[TopicPartition, Cut]) -> dict[TopicPartition, Iterator[Record]]:
         lost = {one: lost_by(self.old, one, cut, stable=cut.end) for one, cut in cuts.items()}

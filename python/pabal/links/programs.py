@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 from contextlib import suppress
 
@@ -10,7 +9,7 @@ from pabal import _requests
 from pabal.descriptions import TopicPartition
 from pabal.errors import PabalError
 from pabal.links.broker_status import name_of
-from pabal.links.commit_log import SUFFIX, CommitLog, is_program_key, partition_of
+from pabal.links.commit_log import CHECKPOINT, SUFFIX, CommitLog, is_program_key, partition_of
 from pabal.links.session import Session, listed
 from pabal.links.switch import Note, Problem, Remark, Switch
 from pabal.links.truncation import Cut, read
@@ -18,8 +17,6 @@ from pabal.records import Record
 
 __all__ = ["check_programs", "move_programs", "programs_of"]
 
-# What a program commits with its offsets. Earlier versions of pabal wrote only the last two.
-_CHECKPOINT = re.compile(r"^pabal\.streams;|^[0-9a-f]{8}:-?\d+:\d+;| changelog:")
 _LOOKUP_SECONDS = 2.0
 
 
@@ -38,7 +35,7 @@ def programs_of(switch: Switch) -> tuple[str, ...]:
                 group
                 for group, offsets in committed.items()
                 for at, one in offsets.items()
-                if at.topic in topics and _CHECKPOINT.search(one.metadata)
+                if at.topic in topics and CHECKPOINT.search(one.metadata)
             )
     # A program that was started here has topics of its own, which no switch touches.
     with suppress(PabalError, TimeoutError):

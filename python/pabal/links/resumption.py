@@ -11,8 +11,9 @@ from typing import NamedTuple
 from pabal import _requests
 from pabal.descriptions import TopicPartition
 from pabal.errors import GroupIdNotFoundError, UnknownTopicOrPartitionError
-from pabal.links.broker_status import Entry, Survey, await_state, name_of
+from pabal.links.broker_status import Survey, await_state, name_of
 from pabal.links.lag import why_stopped
+from pabal.links.readers import programs_beyond
 from pabal.links.reports import LostRecords
 from pabal.links.session import LinkError, Session, listed
 from pabal.links.truncation import Cut, lost_by, rewinds, save, settle
@@ -85,7 +86,7 @@ def end_stops(
             check_all_run(session)
             if session.link(link).get("paused") == "true":
                 raise LinkError(f"link {link} copies no topic anew while paused: resume all of it")
-        lost += _give_up(session, stopped, cuts, damaged, save_to)
+        lost += _give_up(session, found, cuts, damaged, save_to)
         lost += _renew(session, link, sorted(again))
         topics, outdated = [topic for topic in topics if topic not in again], {}
         consents = {one: cut for one, cut in (cuts | skips).items() if one.topic not in again}
@@ -117,23 +118,24 @@ def _damaged(session: Session, found: Survey, cuts: Mapping[TopicPartition, Cut]
 
 def _give_up(
     session: Session,
-    entries: Mapping[TopicPartition, Entry],
+    found: Survey,
     cuts: Mapping[TopicPartition, Cut],
     again: Collection[str],
     save_to: str | os.PathLike[str] | None,
 ) -> LostRecords:
-    back = rewinds(session, cuts, again)
+    back, entries = rewinds(session, cuts, again), {one: found.partitions[one] for one in cuts}
     # The open transactions of a copy that has diverged never end.
     tails = {one: lost_by(session, one, cut, entries[one]["stable"]) for one, cut in cuts.items()}
     lost = save(tails, save_to)
+    programs = programs_beyond(session, {one: cuts[one] for one in lost.counts}, found.topics)
     for group, offsets in back.items():
         _requests.group_offsets.write(session.admin, group, offsets)
     notes = [
         f"from offset {entry['stable']} on, {name_of(one)} also counts unfinished transactions"
         for one, entry in entries.items()
-        if one in cuts and entry["open"]
+        if entry["open"]
     ]
-    return replace(lost, rewound=tuple(back), notes=tuple(notes))
+    return replace(lost, rewound=tuple(back), notes=(*notes, *programs))
 
 
 def _renew(session: Session, link: str, topics: Collection[str]) -> LostRecords:

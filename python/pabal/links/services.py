@@ -19,7 +19,12 @@ _SOURCE_OFFSETS = re.compile(r"connect-(.+-)?offsets")
 
 
 def check_services(switch: Switch) -> Iterator[Remark]:
-    """Name the topics of registries and workers that the source has and the link leaves there."""
+    """Say what a registry may lose, and which topics of registries and workers stay behind."""
+    if _SCHEMAS in switch.topics and not switch.is_planned:
+        yield Note(
+            "a registry here never reuses the id of a lost schema, but it does reuse version "
+            "numbers: a client or a reference that names a lost version may get another schema"
+        )
     if switch.source:
         topics = list(switch.source.admin.topic_ids())
     else:

@@ -16,7 +16,7 @@ from pabal._base.plurals import counted
 from pabal._base.positions import Bound, bound, offsets_at
 from pabal._base.real_time import attempts, monotonic
 from pabal._requests import Client
-from pabal.consumer import Consumer, poller_of
+from pabal.consumer import Consumer, poller_of, watch_truncations
 from pabal.descriptions import TopicPartition
 from pabal.group import Group, final_commits_of
 from pabal.records import Record
@@ -62,6 +62,7 @@ class Arrivals:
         self._noun = "record" if where is None and key is None else "matching record"
         self._decoder = RowDecoder(options)
         self._matches: dict[TopicPartition, list[Row]] = {}
+        self._firsts: dict[TopicPartition, int] = {}  # Where the reading began.
         self._unjudged: deque[Record] = deque()  # They outlast an error that passes.
         self._others: deque[Record] = deque(maxlen=_OTHERS_SHOWN)  # The last mismatches.
         self._other_count = 0
@@ -71,6 +72,7 @@ class Arrivals:
         own = {"isolation_level": level, "auto_offset_reset": "earliest", "fetch_max_wait_ms": 50}
         settings: dict[str, Any] = {**login, **own, "allow_auto_create_topics": False}
         self._consumer = Consumer(**settings)
+        watch_truncations(self._consumer, lambda _: self._start_over())
 
     def close(self) -> None:
         """Close the consumer."""
@@ -173,11 +175,20 @@ class Arrivals:
         indexes = range(total) if self._partition is None else [self._partition]
         places = [TopicPartition(self._topic, index) for index in indexes]
         if new := [place for place in places if place not in self._matches]:
-            firsts = self._first_offsets(client, new)
+            self._firsts |= self._first_offsets(client, new)
             self._consumer.assign(places)
             for place in new:
-                self._consumer.seek(place, firsts[place])
+                self._consumer.seek(place, self._firsts[place])
                 self._matches[place] = []
+
+    def _start_over(self) -> None:
+        """Forget what was read, since a log has lost some of it."""
+        for place, rows in self._matches.items():
+            self._consumer.seek(place, min(self._firsts[place], self._consumer.position(place)))
+            rows.clear()
+        self._unjudged.clear()
+        self._others.clear()
+        self._other_count = 0
 
     def _first_offsets(
         self, client: Client, places: list[TopicPartition]
