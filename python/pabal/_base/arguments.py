@@ -16,6 +16,7 @@ __all__ = [
     "INT64",
     "LOG_END",
     "LOG_START",
+    "MAX_STRING_BYTES",
     "MAX_TIMESTAMP",
     "SETTINGS_BY_NAME",
     "Connected",
@@ -32,6 +33,7 @@ __all__ = [
     "named",
     "offset",
     "secret",
+    "short_text",
     "text",
     "timestamp",
     "topic_count",
@@ -48,6 +50,7 @@ V = TypeVar("V")
 SETTINGS_BY_NAME = 'settings are keyword arguments, as in bootstrap_servers="host:9092", not a dict'
 INT32 = 2**31 - 1
 INT64 = 2**63 - 1
+MAX_STRING_BYTES = 2**15 - 1  # In a request or response.
 # ListOffsets takes these instead of a timestamp.
 LOG_START = -2
 LOG_END = -1
@@ -139,6 +142,24 @@ def text(value: object, name: str) -> str:
         except UnicodeEncodeError:
             raise ValueError(f"{name} cannot be encoded as UTF-8: {value!a}") from None
     return value
+
+
+def short_text(value: object, name: str) -> str:
+    """Like `text`, for a value that is sent to brokers, whose protocol limits its size.
+
+    Examples
+    --------
+    >>> short_text("g" * 40_000, "group_id")
+    Traceback (most recent call last):
+      ...
+    ValueError: group_id has 40000 bytes, but Kafka's protocol allows only 32767
+    """
+    checked = text(value, name)
+    if (size := len(checked.encode())) > MAX_STRING_BYTES:
+        raise ValueError(
+            f"{name} has {size} bytes, but Kafka's protocol allows only {MAX_STRING_BYTES}"
+        )
+    return checked
 
 
 def secret(value: object, name: str) -> str:

@@ -8,10 +8,11 @@ from collections.abc import Mapping
 from itertools import groupby, repeat
 from typing import Any, NamedTuple
 
+from pabal._base.arguments import MAX_STRING_BYTES
 from pabal._base.plurals import counted
 from pabal.record_layouts import Field, Layout
 
-__all__ = ["MAX_STRING_BYTES", "Cursor", "Malformed", "decode", "encode"]
+__all__ = ["Cursor", "Malformed", "decode", "encode"]
 
 _NUMBERS = {
     "int8": struct.Struct(">b"),
@@ -23,7 +24,6 @@ _NUMBERS = {
     "float64": struct.Struct(">d"),
 }
 _FIXED = {"bool": "?", **{kind: form.format[1:] for kind, form in _NUMBERS.items()}}
-MAX_STRING_BYTES = 2**15 - 1
 
 
 class Malformed(ValueError):

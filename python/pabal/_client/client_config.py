@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from datetime import timedelta
 from typing import Any
 
-from pabal._base.arguments import SETTINGS_BY_NAME, secret, text
+from pabal._base.arguments import SETTINGS_BY_NAME, secret, short_text, text
 from pabal._base.duration import DURATION_TEXTS, duration_in, parse_duration, seconds
 from pabal._base.guesses import hint
 from pabal.settings import (
@@ -210,7 +210,7 @@ def checked_value(name: str, setting: Setting, value: object) -> object:
             raise TypeError(f"{name} must be True or False, not {value!r}")
         return value
     if setting.kind == "str":
-        return text(value, name)
+        return short_text(value, name)
     if setting.kind == "secret":
         return secret(value, name)
     if setting.kind == "path":

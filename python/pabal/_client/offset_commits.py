@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from pabal import _core, errors
-from pabal._base.arguments import INT32, mapping_of, offset, text, topic_partition, whole
+from pabal._base.arguments import INT32, mapping_of, offset, short_text, topic_partition, whole
 from pabal._base.real_time import attempts, monotonic, time_until
 from pabal.descriptions import OffsetAndMetadata
 
@@ -118,7 +118,7 @@ def positions_of(offsets: Mapping[tuple[str, int], int | OffsetAndMetadata]) -> 
                 *topic_partition(partition),
                 offset(given.offset),
                 whole(given.leader_epoch, "a leader epoch", -1, INT32),
-                text(given.metadata, "the metadata of an offset"),
+                short_text(given.metadata, "the metadata of an offset"),
             )
         )
     return positions

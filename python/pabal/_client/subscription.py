@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from pabal import _core
-from pabal._base.arguments import LOG_START
+from pabal._base.arguments import LOG_START, short_text
 from pabal._base.real_time import monotonic
 
 __all__ = ["Subscription"]
@@ -44,7 +44,7 @@ class Subscription:
         """Subscribe to these topics or to this pattern."""
         if self._has_group and not self._is_classic:
             expression = pattern.pattern if isinstance(pattern, re.Pattern) else pattern
-            self._core.subscribe(names, expression or "")
+            self._core.subscribe(names, short_text(expression or "", "pattern"))
         else:
             if pattern is not None:
                 names = self._matching(pattern)

@@ -9,7 +9,7 @@ from itertools import starmap
 from typing import NamedTuple
 
 from pabal import errors
-from pabal._base.record_codec import MAX_STRING_BYTES
+from pabal._base.arguments import MAX_STRING_BYTES
 from pabal._base.topic_changes import Audience, Deleted, Grown
 from pabal._requests.client import Client
 from pabal._requests.results import Message, Results, error_in

@@ -15,7 +15,7 @@ from typing import Any
 
 from pabal import _core
 from pabal._base import ending
-from pabal._base.arguments import INT32, either, text, topic_names, whole
+from pabal._base.arguments import INT32, either, short_text, topic_names, whole
 from pabal._base.duration import Duration, seconds
 from pabal._base.local_clusters import Address, located, open_queues
 from pabal._base.real_time import backoff, monotonic, time_until
@@ -80,7 +80,7 @@ class QueueClient:
         self.topics = list(dict.fromkeys(topic_names(topics)))
         if not self.topics:
             raise TypeError('a queue needs a topic, as in Queue("host:9092", "mails", group="g")')
-        self.group = text(group, "group")
+        self.group = short_text(group, "group")
         if not group.strip():
             raise ValueError("group must not be empty")
         self._wishes = group_settings.wishes_of(
