@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from pabal.command.cli import main
+from pabal.streams import Streams
 from streams.live import PROGRAMS, Instance, Topics, eventually, http
 from streams.live_programs import entries, new_ledger
 
@@ -36,6 +37,19 @@ def run(
 
     yield call
     logging.getLogger("pabal").setLevel(level)
+
+
+def test_a_query_prints_every_digit(run: Run, topics: Topics) -> None:
+    rates = '{"é": [0.12345678901234567890123, 1E400, 9.50], "note": "1.10"}'
+    topics.send("entries", [rates], key=lambda _: "a")
+    program = Streams("rates")
+    program.table("entries", dict)
+    with program.start(topics.servers) as running:
+        running.wait_until_caught_up()
+        row = '"value": ' + rates.replace("é", r"\u00e9") + "}\n"
+        assert run("query rates entries a") == "{" + row
+        assert run("query rates entries") == '{"key": "a", ' + row
+        assert "\n      0.12345678901234567890123,\n" in run("query rates entries a --json")
 
 
 def test_plan_run_and_reset(run: Run, topics: Topics, tmp_path: Path) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import json
 import re
+from collections.abc import Iterator
 from typing import Any
 
 from pabal.command.parser import did_you_mean
@@ -12,11 +13,11 @@ from pabal.records import json_of_bytes, json_of_record
 from pabal.rows.file_rows import strict_json
 from pabal.rows.json_values import to_json
 
-__all__ = ["json_of_bytes", "json_of_record", "record_of"]
+__all__ = ["exact_dumps", "json_of_bytes", "json_of_record", "record_of"]
 
 # The fields of `json_of_record`. Topic and offset are ignored when a record is sent.
 _FIELDS = ("value", "key", "headers", "partition", "timestamp", "topic", "offset")
-_STRING_OR_SEPARATOR = re.compile(r'"[^"\\]*(?:\\.[^"\\]*)*"|[,:]')
+_SCALAR = re.compile(r'"[^"\\]*(?:\\.[^"\\]*)*"|[\w.+-]+')
 
 
 def record_of(line: bytes, form: str, separator: str | None) -> dict[str, Any]:
@@ -106,9 +107,21 @@ def _bytes_of(value: Any) -> bytes | None:
             return base64.b64decode(value["base64"], validate=True)
         except (TypeError, ValueError) as error:
             raise ValueError(f"invalid base64: {error}") from error
-    return _STRING_OR_SEPARATOR.sub(_respelled, to_json(value)).encode()
+    return exact_dumps(value).encode()  # With other bytes, a key would change its partition.
 
 
-def _respelled(match: re.Match[str]) -> str:
-    """A token as `json.dumps` writes it. With other bytes, a key would change its partition."""
-    return f"{match[0]} " if len(match[0]) == 1 else json.dumps(json.loads(match[0]))
+def exact_dumps(value: object, indent: int | None = None) -> str:
+    """Return what `json.dumps` does, but with each number as it was read.
+
+    Examples
+    --------
+    >>> exact_dumps(strict_json('{"rate":0.12345678901234567890,"most":1E400}'))
+    '{"rate": 0.12345678901234567890, "most": 1E400}'
+    """
+    exact: Iterator[str] = iter(_SCALAR.findall(to_json(value)))
+
+    def respelled(match: re.Match[str]) -> str:
+        token = next(exact)
+        return match[0] if match[0].startswith('"') else token
+
+    return _SCALAR.sub(respelled, json.dumps(value, indent=indent))

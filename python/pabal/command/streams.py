@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import dataclasses
-import json
 import logging
 import warnings
 from argparse import Namespace
@@ -20,6 +19,7 @@ from pabal.command.connection import servers_of, user_errors
 from pabal.command.http_options import add_http_options, http_options
 from pabal.command.parser import CommandParser, settings_in, whole
 from pabal.command.program_loading import load_program, program_id
+from pabal.command.records import exact_dumps
 from pabal.command.terminal import print_json, print_table
 from pabal.errors import PabalError
 from pabal.streams.changes import require_compatible
@@ -252,10 +252,9 @@ def _query(options: Namespace) -> int:
         answer = remote.request(url, "GET", [*path, options.key], options.timeout)
     else:
         answer = remote.request(url, "GET", path, options.timeout, limit=options.limit)
-    if options.json:
-        return print_json(answer)
-    for row in answer if options.key is None else [answer]:
-        print(json.dumps(row))
+    is_one_document = options.json or options.key is not None
+    for document in [answer] if is_one_document else answer:
+        print(exact_dumps(document, indent=2 if options.json else None))
     return 0
 
 

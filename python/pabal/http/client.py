@@ -6,7 +6,7 @@ import json
 import math
 import re
 import ssl
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import closing
 from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
 from typing import Any
@@ -74,6 +74,7 @@ class HttpClient:
         body: bytes | None = None,
         content_type: str = "application/json",
         max_bytes: float = math.inf,
+        parse: Callable[[bytes], Any] = json.loads,
     ) -> tuple[int, Any]:
         """Return the status and the JSON of the response. The URL may have a user and password.
 
@@ -106,7 +107,7 @@ class HttpClient:
                 else "HTTP 401: it demands a token or a password"
             )
         try:
-            return status, json.loads(content)
+            return status, parse(content)
         except (ValueError, RecursionError):
             raise ConnectionError(f"HTTP {status} without JSON") from None
 

@@ -11,6 +11,7 @@ from urllib.parse import quote, urlencode, urlsplit
 
 from pabal.http.client import AccessError, HttpClient
 from pabal.http.server import HttpError
+from pabal.rows.json_values import from_json
 from pabal.streams.reports import Report, StreamsError
 
 _STATUS_SECONDS = 2.0
@@ -49,7 +50,7 @@ class Remote:
         if given := {name: value for name, value in query.items() if value is not None}:
             target += "?" + urlencode(given)
         try:
-            status, body = self._client.request(method, target, timeout=timeout)
+            status, body = self._client.request(method, target, timeout=timeout, parse=from_json)
             if status == 200:
                 return body
             raise HttpError(status, str(body["message"]))
