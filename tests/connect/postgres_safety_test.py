@@ -175,7 +175,8 @@ def test_columns_that_programs_compare_otherwise_are_named(shop, caplog):
     shop.run(
         "create type level as enum ('low', 'high'); create type grade as enum ('a', 'b');"
         "create collation any_case (provider = icu, locale = 'und', deterministic = false);"
-        "alter table t add l level, add g grade, add a text collate any_case, add b text"
+        "alter table t add l level, add g grade, add a text collate any_case, add b text,"
+        "add c char(5), add v varchar(5)"
     )
     shop.start()
-    assert "stream programs compare public.t.l, public.t.a as plain text" in caplog.text
+    assert "stream programs compare public.t.l, public.t.a, public.t.c as plain text" in caplog.text

@@ -196,8 +196,9 @@ class DatabaseSource(Source[LogOffset]):
         ]
         if names:
             self.context.log.warning(
-                "stream programs compare %s as plain text, but the database by a collation or an "
-                "enum's order, so joins, groups, min and max may differ from SQL; copies do not",
+                "stream programs compare %s as plain text, but the database by a collation, by an "
+                "enum's order or without the padding of char(n), so filters, joins, groups, min "
+                "and max may differ from SQL; copies do not",
                 self._listed(names),
             )
 

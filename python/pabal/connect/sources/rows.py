@@ -39,7 +39,8 @@ class Column:
     precision: int = 6  # Digits after the seconds of a time.
     nullable: bool = True
     version: str = field(default="", compare=False)  # Changes with its values, as the table's does.
-    # The database does not compare its values as their texts: it ignores case, or it is an enum.
+    # The database does not compare its values as their texts: it ignores case or padding, or it is
+    # an enum.
     has_own_order: bool = field(default=False, compare=False)
 
 

@@ -58,12 +58,13 @@ _TYPE_VERSIONS = """
             and not attisdropped order by attnum)), '' order by part)
     from parts join pg_type on pg_type.oid = part group by root
 """
-# Enums whose order is not that of their labels, and texts that are equal although they differ.
+# Enums whose order is not that of their labels, and texts that are equal although they differ,
+# as those of char(n) are whatever their padding.
 _OWN_COMPARISONS = """
     select attrelid, attname from pg_attribute
         join pg_type t on t.oid = atttypid left join pg_collation c on c.oid = attcollation
     where attrelid = any(%s::oid[]) and attnum > 0 and (
-        not collisdeterministic or typoutput::text ~ 'citextout$' or (
+        not collisdeterministic or typoutput::text ~ '(citext|bpchar)out$' or (
             select array_agg(enumlabel order by enumsortorder)
                 <> array_agg(enumlabel order by enumlabel)
             from pg_enum where enumtypid in (atttypid, typbasetype)))
