@@ -29,8 +29,9 @@ def parse_arguments() -> argparse.Namespace:
 
 
 def passes(name: str, script: Script) -> bool:
+    began = real_time.monotonic()
     fault = run(script)
-    print(f"{name}: {fault or 'passed'}", flush=True)
+    print(f"{name}, {real_time.monotonic() - began:.0f} s: {fault or 'passed'}", flush=True)
     return fault is None
 
 

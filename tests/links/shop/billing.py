@@ -18,12 +18,12 @@ class Billing(Worker):
     def __init__(self, sites: Sites, orders: Log) -> None:
         super().__init__(orders)
         self._sites = sites
-        sites.home.allow("billing", "consume", topic="orders", group=self.name)
+        sites.allow("billing", "consume", topic="orders", group=self.name)
 
     def _take(self, cluster: pabal.Cluster, count: int | None) -> list[int]:
         with cluster.consumer(
             "orders",
-            user="billing",
+            user=self._sites.user("billing"),
             group_id=self.name,
             isolation_level="read_committed",
             enable_auto_commit=False,

@@ -35,7 +35,11 @@ class Operator:
         """Kills a broker. If the shop can work without it, it stays down for now."""
         revive(cluster)
         cluster.brokers[number % len(cluster.brokers)].kill()
-        if len(cluster.brokers) == 1 and cluster is self._sites.home:
+        if len(cluster.brokers) == 1:
+            is_needed = cluster is self._sites.home
+        else:  # A follower that is down for longer than a tombstone lives misses it, link or not.
+            is_needed = self._sites.setup.drops_tombstones
+        if is_needed:
             revive(cluster)
 
     def black_out(self) -> None:
@@ -55,7 +59,8 @@ class Operator:
 
     def sync(self) -> None:
         self._revive_all()
-        self._sites.link.alter(acls=True, timeout=PATIENCE)  # Otherwise only a move copies them.
+        if self._sites.setup.is_secured:  # Otherwise only a move copies the ACLs.
+            self._sites.link.alter(acls=True, timeout=PATIENCE)
         self._sites.sync()
         differences = self._sites.link.verify(timeout=PATIENCE).differences
         wrong = [one for one in differences if not _is_ahead(one)]

@@ -75,15 +75,24 @@ class Step(NamedTuple):
 
 @dataclass(frozen=True)
 class Setup:
-    """The brokers of each cluster, and whether compaction removes tombstones at once."""
+    """What a seed chooses besides the steps."""
 
     brokers: int = 1
-    drops_tombstones: bool = False
+    other_brokers: int = 1
+    drops_tombstones: bool = False  # Whether compaction removes them after a second.
+    is_secured: bool = True  # With users and ACLs. The logins double the processor time.
+    is_restless: bool = False  # Whether the shop often does no work before and after a move.
 
     @classmethod
     def choose(cls, seed: int) -> Setup:
-        # A follower that is down for longer than a tombstone lives misses it, also without a link.
-        return Random(seed).choice([cls(), cls(drops_tombstones=True), cls(brokers=3)])
+        random = Random(seed)
+        brokers = random.choice([(1, 1), (1, 1), (1, 3), (3, 1), (3, 3)])
+        return cls(
+            *brokers,
+            drops_tombstones=random.random() < 0.4,
+            is_restless=random.random() < 0.5,
+            is_secured=random.random() < 0.2,
+        )
 
 
 @dataclass(frozen=True)
@@ -111,7 +120,8 @@ def script_of(seed: int, setup: Setup, rounds: int = len(MOVES)) -> Script:
         while True:
             yield from random.sample(cards, len(cards))
 
-    work, stray_work, upkeep, moves = map(deck, (WORK, STRAY_WORK, UPKEEP, MOVES))
+    own_work = [one for one in WORK if setup.is_secured or not one.startswith("staff")]
+    work, stray_work, upkeep, moves = map(deck, (own_work, STRAY_WORK, UPKEEP, MOVES))
 
     def some(cards: Iterator[str], least: int, most: int) -> list[str]:
         return [next(cards) for _ in range(random.randint(least, most))]
@@ -119,10 +129,11 @@ def script_of(seed: int, setup: Setup, rounds: int = len(MOVES)) -> Script:
     lines = list(OPENING)
     for _ in range(rounds):
         move = random.choice(next(moves))
-        lines += some(work, 5, 10)
+        is_idle = setup.is_restless and random.random() < 0.5
+        lines += [] if is_idle else some(work, 5, 10)
         for line in move:
             lines += some(work, 6, 12) if line == "work" else [line]
-        afterwards = some(work, 3, 8)
+        afterwards = [] if setup.is_restless and random.random() < 0.5 else some(work, 3, 8)
         if "operator: fail_over" in move:
             afterwards += some(stray_work, 4, 5)
             random.shuffle(afterwards)

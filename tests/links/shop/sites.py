@@ -34,20 +34,27 @@ class Sites:
         self.setup = setup
         self.stack = stack
         self.folder = Path(stack.enter_context(TemporaryDirectory()))
-        self.home, self.other = self._start(), self._start()
-        self.link = self.other.link(self.home, groups=".*", acls=True, timeout=PATIENCE)
+        self.home, self.other = self._start(setup.brokers), self._start(setup.other_brokers)
+        self.link = self.other.link(self.home, groups=".*", acls=setup.is_secured, timeout=PATIENCE)
 
-    def _start(self) -> pabal.Cluster:
+    def _start(self, brokers: int) -> pabal.Cluster:
         users = dict.fromkeys(["till", "billing"], PASSWORD)
         security = pabal.Security(tls=False, users=users, mechanism="PLAIN")
         cluster = pabal.Cluster(
-            self.setup.brokers,
+            brokers,
             isolation="process",
             config=_CONFIG,
-            security=security,
+            security=security if self.setup.is_secured else None,
             timeout=PATIENCE,
         )
         return self.stack.enter_context(cluster)
+
+    def user(self, name: str) -> str | None:
+        return name if self.setup.is_secured else None
+
+    def allow(self, user: str, operation: str, **resources: str) -> None:
+        if self.setup.is_secured:
+            self.home.allow(user, operation, **resources)
 
     def swap(self) -> None:
         self.home, self.other = self.other, self.home

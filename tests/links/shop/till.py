@@ -61,8 +61,8 @@ class Till(Part):
         self.orders, self.payments, self.mails = self.logs
         for log in self.logs:
             sites.home.create_topic(log.topic, partitions=2)
-            sites.home.allow("till", "write", topic=log.topic)
-        sites.home.allow("till", "write", transactional_id="till")
+            sites.allow("till", "write", topic=log.topic)
+        sites.allow("till", "write", transactional_id="till")
         self._numbers = itertools.count()
         self._open: dict[pabal.Cluster, _Transaction] = {}
         sites.stack.callback(lambda: [self._drop(cluster) for cluster in list(self._open)])
@@ -71,7 +71,7 @@ class Till(Part):
         """Leaves a transaction open, which the next sale in this cluster commits."""
         self.commit(cluster)
         producer = cluster.producer(
-            user="till", transactional_id="till", transaction_timeout_ms=900_000
+            user=self._sites.user("till"), transactional_id="till", transaction_timeout_ms=900_000
         )
         transaction = self._open[cluster] = _Transaction(producer)
         producer.begin_transaction(PATIENCE)

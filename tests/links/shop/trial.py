@@ -26,7 +26,7 @@ class Shop:
         schemas = Schemas(sites)
         till = Till(sites, schemas)
         self._parts = {
-            "staff": Staff(sites),
+            **({"staff": Staff(sites)} if sites.setup.is_secured else {}),
             "schemas": schemas,
             "till": till,
             "clicks": Clicks(sites),
