@@ -5,11 +5,13 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Sequence
+from contextlib import AbstractContextManager
 from tempfile import mkdtemp
 
 import pabal
+from links.shop.crashes import after_change
 from links.shop.part import Losses, Part, require, require_none
-from links.shop.sites import PATIENCE, Sites, revive
+from links.shop.sites import PATIENCE, Sites, revive, revive_if_needed
 
 
 def _is_ahead(difference: str) -> bool:
@@ -47,7 +49,7 @@ class Operator:
             broker.kill()
 
     def cut(self) -> None:
-        revive(self._sites.other)
+        revive_if_needed(self._sites.other)
         self._sites.link.cut()
 
     def heal(self) -> None:
@@ -68,11 +70,25 @@ class Operator:
         for part in self._parts:
             part.synced()
 
-    def promote(self) -> None:
-        self._revive_all()
+    def _crash(self, change: int, victim: int) -> AbstractContextManager[None]:
+        """Kills and starts a broker after that change of an operation; never for 0."""
+
+        def crash() -> None:
+            cluster = (self._sites.home, self._sites.other)[victim % 2]
+            if any(broker.is_running for broker in cluster.brokers):
+                revive(cluster)
+                cluster.brokers[victim % len(cluster.brokers)].kill()
+                cluster.start(timeout=PATIENCE)
+
+        return after_change(change, crash)
+
+    def promote(self, change: int = 0, victim: int = 0) -> None:
+        revive_if_needed(self._sites.home)
+        revive_if_needed(self._sites.other)
         for part in self._parts:
             part.before_promotion()
-        report = self._sites.despite_stops(lambda: self._sites.link.promote(timeout=PATIENCE))
+        with self._crash(change, victim):
+            report = self._sites.despite_stops(lambda: self._sites.link.promote(timeout=PATIENCE))
         self.reports.append(str(report))
         require(str(report.missing) == "none" and not report.aborted, "a promotion reports a loss")
         for part in self._parts:
@@ -82,16 +98,17 @@ class Operator:
         for part in self._parts:
             part.promoted(report)
 
-    def fail_over(self) -> None:
-        revive(self._sites.other)
-        report = self._sites.link.fail_over(timeout=PATIENCE)
+    def fail_over(self, change: int = 0, victim: int = 0) -> None:
+        revive_if_needed(self._sites.other)
+        with self._crash(change, victim):
+            report = self._sites.link.fail_over(timeout=PATIENCE)
         self.reports.append(str(report))
         self._sites.swap()
         self._is_planned = False
         for part in self._parts:
             part.failed_over(report)
 
-    def reverse(self) -> None:
+    def reverse(self, change: int = 0, victim: int = 0) -> None:
         self.heal()
         self._revive_all()
         with self._sites.other.admin() as admin:  # A killed broker may remember former members.
@@ -101,7 +118,8 @@ class Operator:
                 timeout=PATIENCE,
             )
         folder = mkdtemp(dir=self._sites.folder)
-        self._sites.link = self._sites.link.reverse(save_to=folder, timeout=PATIENCE)
+        with self._crash(change, victim):
+            self._sites.link = self._sites.link.reverse(save_to=folder, timeout=PATIENCE)
         lost = self._sites.link.lost
         self.reports.append(str(lost))
         require(not (lost and self._is_planned), "a promotion has lost records")
@@ -112,12 +130,13 @@ class Operator:
             part.reversed(losses)
         self.sync()
 
-    def drill(self) -> None:
+    def drill(self, change: int = 0, victim: int = 0) -> None:
         """Fails over while the shop stays at home, works on the copy, and undoes that."""
         self.reports.append(str(self._sites.link.fail_over(timeout=PATIENCE)))
         for part in self._parts:
             part.rehearse(self._sites.other)
-        self._sites.link.resume(truncate=True, discard=True, timeout=PATIENCE)
+        with self._crash(change, victim):
+            self._sites.link.resume(truncate=True, discard=True, timeout=PATIENCE)
         self.sync()
 
     def audit(self) -> None:

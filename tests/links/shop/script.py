@@ -60,6 +60,13 @@ MOVES = [
         ["operator: cut", "work", "operator: black_out", "operator: fail_over"],
     ],
 ]
+# The operations in which a broker may crash, with about the number of changes that they make.
+CHANGES = {
+    "operator: promote": 3,
+    "operator: fail_over": 3,
+    "operator: reverse": 12,
+    "operator: drill": 12,
+}
 
 
 class Step(NamedTuple):
@@ -81,6 +88,7 @@ class Setup:
     other_brokers: int = 1
     drops_tombstones: bool = False  # Whether compaction removes them after a second.
     is_secured: bool = True  # With users and ACLs. The logins double the processor time.
+    has_crashes: bool = False  # Whether brokers crash in the middle of the link's operations.
     is_restless: bool = False  # Whether the shop often does no work before and after a move.
 
     @classmethod
@@ -92,6 +100,7 @@ class Setup:
             drops_tombstones=random.random() < 0.4,
             is_restless=random.random() < 0.5,
             is_secured=random.random() < 0.2,
+            has_crashes=random.random() < 0.6,
         )
 
 
@@ -140,4 +149,7 @@ def script_of(seed: int, setup: Setup, rounds: int = len(MOVES)) -> Script:
         lines += [*afterwards, "operator: reverse", next(upkeep)]
     # The last move shows whether the way back has left a sound copy.
     lines += ["operator: promote", "operator: audit"]
+    for index, line in enumerate(lines):
+        if setup.has_crashes and line in CHANGES:
+            lines[index] += f" {random.randint(1, CHANGES[line])} {random.randrange(6)}"
     return Script(setup, [Step.parse(line.format(random.randint(1, 9))) for line in lines])

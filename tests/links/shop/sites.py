@@ -86,6 +86,12 @@ def revive(cluster: pabal.Cluster) -> None:
         cluster.wait_until_in_sync(timeout=PATIENCE)
 
 
+def revive_if_needed(cluster: pabal.Cluster) -> None:
+    """Leaves a broker down if the cluster works without it."""
+    if 2 * sum(broker.is_running for broker in cluster.brokers) <= len(cluster.brokers):
+        revive(cluster)
+
+
 def records(cluster: pabal.Cluster, topic: str) -> list[Record]:
     """Returns the committed records of a topic, up to its first open transaction."""
     with cluster.consumer(isolation_level="read_committed") as consumer:
