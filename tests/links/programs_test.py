@@ -138,6 +138,18 @@ def test_lost_input_is_not_skipped_after_the_way_back(seoul, tokyo, behind):
     assert payouts(seoul) == [1, 2, 3, 4, 5, 6, 7]
 
 
+def test_results_that_the_way_back_cuts_are_computed_again(seoul, tokyo, link):
+    order(seoul, 1, 2)
+    run(seoul)
+    order(seoul, 3, 4)
+    link.wait_until_in_sync()
+    link.fail_over()
+    order(seoul, 5)
+    run(seoul)
+    link.reverse(discard=True).promote()
+    assert (run(seoul), payouts(seoul)) == (4, [1, 2, 3, 4])
+
+
 def test_the_state_of_a_drill_is_not_trusted_in_the_next_fail_over(seoul, tokyo, behind, tmp_path):
     behind.fail_over()
     send(tokyo, *(json.dumps({"id": 0, "amount": one}) for one in range(1, 9)))

@@ -24,6 +24,7 @@ from pabal.links.broker_status import (
     survey,
 )
 from pabal.links.creation import change_link, either, new_link
+from pabal.links.programs import forget_positions
 from pabal.links.readers import programs_beyond
 from pabal.links.reports import LostRecords
 from pabal.links.resumption import Allowed, check_all_run, copy_again, end_stops
@@ -181,8 +182,10 @@ class WayBack:
             if not may_lose:
                 refuse_loss(lost, _LOSS)
         # From here on the old source stays sealed or becomes a copy, whatever happens.
-        for group, offsets in back.items():
-            _requests.group_offsets.write(self.old.admin, group, offsets)
+        moved = self._at_home.topics_of(self.link, ["failed-over"])
+        programs = forget_positions(self.old, self._kept, moved) if cuts_to_make else set[str]()
+        for group in back.keys() - programs:
+            _requests.group_offsets.write(self.old.admin, group, back[group])
         allowed = Allowed(
             cutting=may_lose, copying_again=True, skipping=True, keeping_deleted_keys=False
         )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import suppress
 
 from pabal import _requests
@@ -15,7 +15,7 @@ from pabal.links.switch import Note, Problem, Remark, Switch
 from pabal.links.truncation import Cut, read
 from pabal.records import Record
 
-__all__ = ["check_programs", "move_programs", "programs_of"]
+__all__ = ["check_programs", "forget_positions", "move_programs", "programs_of"]
 
 _LOOKUP_SECONDS = 2.0
 
@@ -70,6 +70,23 @@ def check_programs(switch: Switch) -> Iterator[Remark]:
 def move_programs(switch: Switch) -> Iterator[Remark]:
     """Let each program go on from its last commit, and say where its results differ from that."""
     return _each_program(switch)
+
+
+def forget_positions(old: Session, topics: Collection[str], moved: Collection[str]) -> set[str]:
+    """Delete the offsets in ``topics`` of the programs whose own topics have ``moved`` away.
+
+    The way back cuts their last results, which they would skip if they returned to these offsets.
+    Returns the names of the programs.
+    """
+    idle = [one.id for one in _requests.groups.list_all(old.admin) if one.state == "Empty"]
+    names = [one for one in idle if one + SUFFIX in moved]
+    programs: set[str] = set()
+    for name, offsets in _requests.group_offsets.committed_of_each(old.admin, names).all().items():
+        own = [at for at in offsets if at.topic in topics]
+        if any(CHECKPOINT.search(offsets[at].metadata) for at in own):
+            _requests.group_offsets.delete(old.admin, name, own)
+            programs.add(name)
+    return programs
 
 
 def _each_program(switch: Switch) -> Iterator[Remark]:
