@@ -16,8 +16,11 @@ from links.shop.sites import PATIENCE, Sites, revive, revive_if_needed
 
 def _is_ahead(difference: str) -> bool:
     """Returns whether a group has read further at the old source, which the way back keeps."""
-    found = re.search(r"has offset (\d+) in .* here and (\d+) at the source", difference)
-    return found is not None and int(found[1]) > int(found[2])
+    pairs = re.findall(
+        r"(?:offset (\d+)|no offset) in \S+ here and (\d+) at the source", difference
+    )
+    is_reader = difference.startswith(("group billing ", "group connect-archive "))
+    return is_reader and all(here and int(here) > int(there) for here, there in pairs)
 
 
 class Operator:

@@ -27,11 +27,11 @@ def require_none(found: Iterable[Any], complaint: str) -> None:
 
 def names(report: FailOver, name: str) -> bool:
     """Returns whether a report has a remark about a group or a user, or about all of them."""
+    remarks = [*report.problems, *report.notes]
     # The link forgets what the source has when a broker of the copy restarts.
-    if any(re.match("the source's .*groups.*users.* are unknown", one) for one in report.problems):
+    if any(re.match("the source's .*groups.*users.* are unknown", one) for one in remarks):
         return True
-    remarks = " ".join([*report.problems, *report.notes])
-    return re.search(rf"(?<![\w.]){name}(?![\w-])", remarks) is not None
+    return re.search(rf"(?<![\w.]){name}(?![\w-])", " ".join(remarks)) is not None
 
 
 @dataclass(frozen=True)
