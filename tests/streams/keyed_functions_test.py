@@ -138,6 +138,17 @@ def test_a_timer_may_set_the_next_one_and_the_end_still_comes() -> None:
     assert failure.message == "a timer that on_time sets must be later than context.time"
 
 
+def test_the_end_fires_each_key_once_despite_crashes() -> None:
+    shop = Streams("shop")
+    shop.stream("in", Order).group_by("item").process(Ticker).to("out")
+    for seed in range(40):
+        test = TestDriver(shop, partitions=3, seed=seed, crashes=True)
+        test.send("in", *(Order(str(item), 1) for item in range(20)))
+        for tick in (1, 2):
+            test.finish()
+            assert test.read("out") == [tick] * 20, seed
+
+
 def test_the_key_of_several_columns_is_a_tuple() -> None:
     @dataclass
     class Echo:

@@ -1,5 +1,6 @@
 // Calls a function with state and timers for each key. The state has an entry 'r' + key with the
 // time of the key's next timer and the function's state, and a timer at that time or before.
+// The entry 'e' says how far the end of a run has got, until a row or a run without an end follows.
 #include <algorithm>
 
 #include "streams/stages/stage.h"
@@ -7,12 +8,19 @@
 namespace pabal::streams {
 namespace {
 
+constexpr std::string_view end_key = "e";  // The first entry that is left; empty if none is.
+constexpr std::string_view first_entry = "r";
+
 class ProcessStage final : public Stage {
 public:
     explicit ProcessStage(const Setup& setup)
-        : Stage(setup), state_(*setup.state), timers_(*add_timers()) {}
+        : Stage(setup), state_(*setup.state), timers_(*add_timers()) {
+        unfinished_ = state_.get(end_key).value_or(first_entry);
+        if (!context_.options.stops_at_end) forget_end();
+    }
 
     void accept(std::size_t, Frame rows) override {
+        forget_end();
         const auto [slots, key_of_row] =
             state_.group(entry_keys(*rows.columns[meta::key], arena()));
         call(rows, key_of_row, slots, no_time);
@@ -24,7 +32,7 @@ public:
             input.time == end_of_time ? take_unfinished() : take_due(input.time);
         if (!slots.empty()) call(no_rows(), {}, slots, input.time);
         if (input.time != end_of_time) return delayed(input, 0);
-        if (!unfinished_) return input;
+        if (unfinished_.empty() || timers_.next() == end_of_time) return input;
         context_.has_more = true;
         return input.held_at(shifted(timers_.next(), -1));
     }
@@ -33,6 +41,10 @@ public:
 
 private:
     static Time timer_in(std::string_view value) { return PartReader(value).get_signed(); }
+
+    void forget_end() {
+        if (std::exchange(unfinished_, first_entry) != first_entry) state_.erase(end_key);
+    }
 
     std::vector<Slot*> take_due(Time time) {
         std::vector<Slot*> slots = take_due_slots(&timers_, time, rows_per_pass());
@@ -44,19 +56,21 @@ private:
         return slots;
     }
 
-    // Timers that set further timers would never end, so the end of a run fires each key once.
+    // Timers that set further timers would never end, so the end of a run fires each key once,
+    // also if the run is repeated after a crash.
     std::vector<Slot*> take_unfinished() {
-        const std::optional<std::string> from = std::exchange(unfinished_, std::nullopt);
-        if (!from || timers_.next() == end_of_time) return {};
+        if (unfinished_.empty() || timers_.next() == end_of_time) return {};
+        const std::string from = std::exchange(unfinished_, "");
         std::vector<std::string_view> keys;
-        state_.scan("r", *from, [&](std::string_view key, std::string_view value) {
+        state_.scan(first_entry, from, [&](std::string_view key, std::string_view value) {
             if (keys.size() == rows_per_pass()) {
                 unfinished_ = key;
             } else if (timer_in(value) != end_of_time) {
                 keys.push_back(arena()->copy(key));
             }
-            return !unfinished_;
+            return unfinished_.empty();
         });
+        state_.put(end_key, unfinished_);
         std::vector<Slot*> slots = state_.slots(keys);
         std::ranges::stable_sort(slots, {},
                                  [](const Slot* slot) { return timer_in(slot->value()); });
@@ -131,8 +145,7 @@ private:
 
     State& state_;
     Timers& timers_;
-    std::optional<std::string> unfinished_ =
-        "r";  // The first entry that the end of the run has left.
+    std::string unfinished_;  // The value of the entry 'e', or `first_entry` without one.
 };
 
 }  // namespace
