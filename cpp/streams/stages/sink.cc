@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <map>
 
+#include "columns/headers.h"
 #include "columns/json_cursor.h"
 #include "streams/change_records.h"
 #include "streams/record_keys.h"
@@ -55,8 +56,11 @@ public:
             Record record{bytes_in(keys, row),
                           {},
                           headers_.of(rows.columns[meta::headers]->texts[row], arena())};
-            if (!has_deletions || numbers_in(rows, meta::deleted)[row] == 0)
+            if (!has_deletions || numbers_in(rows, meta::deleted)[row] == 0) {
                 record.value = encoded[row];
+            } else if (sink_.row_key && sink_.format == columns::Format::json) {
+                record.headers = with_deleted_row(record.headers, rows, row);
+            }
             record.timestamp = std::clamp<Time>(times[row], 0, furthest) / 1000;
             record.partition = context_.partition_for(topic, record.key);
             const std::size_t size =
@@ -87,6 +91,23 @@ private:
             }
             return existed || slots[row]->exists();
         });
+    }
+
+    // The key of a session's tombstone does not tell which row it deletes, so a header has to.
+    std::string_view with_deleted_row(std::string_view headers, const Frame& rows,
+                                      std::uint32_t row) {
+        columns::Schema schema;
+        Frame identity{1, {}};
+        for (const std::string& name : *sink_.row_key) {
+            const std::size_t index = *find_field(input().schema, name, "");
+            schema.push_back(input().schema[index]);
+            identity.columns.push_back(share(take(*rows.columns[meta::count + index], {&row, 1})));
+        }
+        // The last column is the session's start. A deletion loses it in a Python function.
+        if (schema.empty() || !identity.columns.back()->is_valid(0)) return headers;
+        const columns::Header before{
+            "before", encode_values(columns::Format::json, schema, identity, arena()).front()};
+        return arena()->copy(columns::changed_headers(headers, {}, {&before, 1}));
     }
 
     std::size_t topic_of(const Frame& rows, std::uint32_t row,

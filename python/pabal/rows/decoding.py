@@ -58,7 +58,8 @@ def decode(
         # A table's key identifies its rows, so its header ROW_KEY can only be that of its input.
         if changes.ROW_KEY in named and changes.KEY_COLUMNS not in named:
             names = changes.names_in(named, changes.ROW_KEY)
-            change.row_key = names if set(names) <= set(change.row or ()) else None
+            row = change.before if change.row is None else change.row
+            change.row_key = names if set(names) <= set(row or ()) else None
         if key is not None and not (lazy_key and change.row is not None):
             _add_key(change, key, changes.names_in(named, changes.KEY_COLUMNS))
     except (LookupError, TypeError, AttributeError, ArithmeticError, RecursionError) as error:

@@ -60,13 +60,14 @@ def _row_key(record: dict[str, Any]) -> bytes | None:
     if ROW_KEY not in headers or KEY_COLUMNS in headers:
         return key
     change = decode(key, record["value"], headers.items(), lazy_key=True)
-    if (row := change.row) is None:
+    if change.row is None and not change.row_key:
         raise ValueError(
-            "the key of the tombstone does not tell which row to delete; for sessions, use "
-            "emit='final'"
+            "the key of the tombstone does not tell which row to delete; for sessions, keep the "
+            "columns of their key and window_start, or use emit='final'"
         )
     if (names := change.row_key) is None:
         return key
+    row = change.logged_row()
     return to_json({name: row[name] for name in names}).encode() if names else None
 
 

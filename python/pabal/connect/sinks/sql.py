@@ -315,7 +315,8 @@ class SqlSink(Sink, ABC):
         in_key, in_value = change.key_fields(), change.logged_row()
         if change.key is not None and not isinstance(change.key, dict):
             # A single value may only have chosen the partition, so it is not always a row's key.
-            names = self.key or (primary_key if change.row is None else ())
+            is_only_hint = change.row is None and not change.row_key
+            names = self.key or (primary_key if is_only_hint else ())
             if len(names) == 1:
                 typed = in_value.get(names[0], change.key)  # The number, where the key is text.
                 in_key = {names[0]: typed if to_text(typed) == change.key else change.key}
@@ -349,6 +350,8 @@ def _shortened(name: str, max_bytes: int) -> str:
 
 def _is_null_in_key(change: Change, column: str) -> bool:
     """Return whether null is a value of a table's key, as in a group, and not a missing one."""
+    if column in (change.row_key or ()):
+        return True
     is_of_table = change.has_named_key or change.operation is not None
     has_type = change.row is None or column in change.types
     return is_of_table and has_type and column in change.key_fields()
