@@ -50,8 +50,9 @@ ChangeKind change_kind(std::string_view headers) {
 }
 
 bool is_resent(std::string_view headers) {
-    return !columns::last_header(headers, "resent").empty() &&
-           change_kind(headers) == snapshot_change;
+    if (columns::last_header(headers, "resent").empty()) return false;
+    const std::string_view operation = columns::last_header(headers, "op");
+    return operation == "snapshot" || operation == "delete";
 }
 
 std::string_view unchanged_header(std::string_view headers) {

@@ -16,7 +16,8 @@ namespace pabal::streams {
 enum ChangeKind : std::int64_t { no_change, logged_change, snapshot_change };
 
 ChangeKind change_kind(std::string_view headers);
-// Returns true if a source's repair has sent a row that the topic had already.
+// Returns true if a source's repair has sent a row that the topic had already, or has deleted a row
+// in order to send it with another key.
 bool is_resent(std::string_view headers);
 // Returns the header that lists the columns which an update leaves out, or a null.
 std::string_view unchanged_header(std::string_view headers);

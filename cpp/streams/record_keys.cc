@@ -13,19 +13,6 @@ namespace {
 
 using columns::Kind;
 
-// A key with further members must not pass, or different keys would become one.
-bool is_object_of(const columns::Schema& schema, std::string_view key, columns::Arena* arena) {
-    columns::JsonCursor cursor(key);
-    if (!cursor.skip('{')) return false;
-    for (std::size_t count = 0; count < schema.size(); ++count) {
-        columns::JsonString name;
-        if (count > 0 && !cursor.skip(',')) return false;
-        if (!cursor.read_name(&name) || !cursor.skip_value()) return false;
-        if (std::ranges::count(schema, name.text(arena), &columns::Field::name) == 0) return false;
-    }
-    return cursor.skip('}');
-}
-
 bool is_any_of(Kind kind, std::initializer_list<Kind> kinds) {
     return std::ranges::count(kinds, kind) > 0;
 }
@@ -50,6 +37,19 @@ bool can_spell(const columns::Type& a, const columns::Type& b, bool is_single) {
 }
 
 }  // namespace
+
+// A key with further members must not pass, or different keys would become one.
+bool is_object_of(const columns::Schema& schema, std::string_view key, columns::Arena* arena) {
+    columns::JsonCursor cursor(key);
+    if (!cursor.skip('{')) return false;
+    for (std::size_t count = 0; count < schema.size(); ++count) {
+        columns::JsonString name;
+        if (count > 0 && !cursor.skip(',')) return false;
+        if (!cursor.read_name(&name) || !cursor.skip_value()) return false;
+        if (std::ranges::count(schema, name.text(arena), &columns::Field::name) == 0) return false;
+    }
+    return cursor.skip('}');
+}
 
 columns::Column read_keys(const columns::Schema& schema, KeyForm form, const columns::Column& keys,
                           columns::Arena* arena, std::vector<columns::RowError>* errors,

@@ -2,6 +2,7 @@
 // exactly if their values are; see `columns::encode_keys`.
 #pragma once
 
+#include <string_view>
 #include <vector>
 
 #include "base/result.h"
@@ -9,6 +10,8 @@
 
 namespace pabal::streams {
 
+// Returns true if a key is a JSON object with exactly these columns.
+bool is_object_of(const columns::Schema& schema, std::string_view key, columns::Arena* arena);
 // Reads keys that are JSON objects with exactly these columns, or that are written like the keys of
 // rows. A null stays a null.
 columns::Column read_keys(const columns::Schema& schema, KeyForm form, const columns::Column& keys,

@@ -277,3 +277,14 @@ def test_a_table_keeps_the_values_that_compaction_may_have_removed(table, caplog
     table.program().run(until="end")
     assert table.total() == 11
     assert "compaction may have removed values" in caplog.text
+
+
+def test_a_delete_with_the_new_columns_does_not_hide_that_one_is_gone(table):
+    program = table.program()
+    del table.types["price"]
+    with table.cluster.producer() as producer:
+        headers = {"op": "delete", "columns": json.dumps(table.types)}
+        producer.send(table.name, None, key='{"id":1}', headers=headers)
+    table.send(id=2, zip=10115)
+    with pytest.raises(StreamsError, match=r"the column 'price' of \w+ is gone"):
+        program.run(until="end")

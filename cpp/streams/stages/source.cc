@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <functional>
 
@@ -21,6 +22,9 @@ namespace {
 constexpr Duration furthest_future = Duration::seconds(3600);
 // About 30,000 years, in milliseconds. Sums of such times cannot overflow.
 constexpr std::int64_t widest_timestamp = 1'000'000'000'000'000;
+// The years 1985 to 2128 in seconds, which as milliseconds are days in the first months of 1970.
+constexpr std::int64_t earliest_seconds = 500'000'000;
+constexpr std::int64_t latest_seconds = 5'000'000'000;
 
 Time clamped_time(std::int64_t milliseconds) {
     return std::clamp(milliseconds, -widest_timestamp, widest_timestamp) * 1000;
@@ -54,6 +58,7 @@ public:
         if (node_.compares_times) check_times(rows, &errors);
         std::ranges::stable_sort(errors, {}, &columns::RowError::row);
         rows = without_failed(std::move(rows), errors);
+        if (time_ || node_.compares_times) warn_of_seconds(rows, partition);
 
         SourceTime& time = times_.at(partition);
         std::vector<Time> seen = numbers_in(rows, meta::timestamp);
@@ -114,11 +119,16 @@ public:
     }
 
 private:
+    struct Types {
+        std::string header;     // The header "columns" of a record.
+        bool are_read = false;  // Records with that header need no translation.
+    };
+
     // Returns rows whose only column of the value is the record's.
     Frame rows_of(std::int32_t partition, std::span<const Record> records) const {
         using columns::Kind;
         const std::size_t count = records.size();
-        const auto views = [&](std::string_view Record::*part) {
+        const auto views = [&](std::string_view Record::* part) {
             std::vector<std::string_view> all(count);
             std::ranges::transform(records, all.begin(), part);
             return all;
@@ -172,14 +182,30 @@ private:
         if (!source_.key.empty() && looks_foreign(rows.columns[meta::key]->texts[row])) return true;
         if (source_.translation == Source::Translation::foreign) return false;
         const auto types = columns::last_header(rows.columns[meta::headers]->texts[row], "columns");
-        if (types == last_types_) return !are_types_read_;
+        if (!types.starts_with('{')) return false;
+        if (has_other_key(rows, row)) return true;
+        // A tombstone has no columns that could be missing, so it does not speak for the rows.
+        Types& last = last_types_.at(rows.columns.back()->is_valid(row) ? 0 : 1);
+        if (types == last.header) return !last.are_read;
         // The translator says about the first of a run of records whether they need it.
         const Function::Outcome outcome = source_.translator->call(take(rows, {&row, 1}), arena());
         if (outcome.stop_reason || outcome.sources.empty()) return true;
-        last_types_ = types;
-        are_types_read_ =
+        last.header = types;
+        last.are_read =
             columns::last_header(bytes_in(*outcome.values.columns[2], 0), "columns") == types;
-        return !are_types_read_;
+        return !last.are_read;
+    }
+
+    // Returns true if a change record may come from a table whose primary key has changed.
+    bool has_other_key(const Frame& rows, std::uint32_t row) {
+        if (source_.key_form != KeyForm::object) return false;
+        const columns::Column& keys = *rows.columns[meta::key];
+        if (!keys.is_valid(row)) return source_.is_table;
+        if (!rows.columns.back()->is_valid(row) &&
+            is_resent(rows.columns[meta::headers]->texts[row]))
+            return true;
+        return keys.texts[row].starts_with('{') &&
+               !is_object_of(source_.key, keys.texts[row], arena());
     }
 
     Frame translated(Frame rows) {
@@ -316,6 +342,28 @@ private:
         return share(column_of(columns::Kind::timestamp, std::move(times)));
     }
 
+    // Such times still put rows in their order, so they do not fail.
+    void warn_of_seconds(const Frame& rows, std::int32_t partition) {
+        if (has_warned_of_seconds_) return;
+        const std::vector<Time>& times = numbers_in(rows, meta::timestamp);
+        const auto found = std::ranges::find_if(times, [](Time time) {
+            return time >= clamped_time(earliest_seconds) && time < clamped_time(latest_seconds);
+        });
+        if (found == times.end()) return;
+        has_warned_of_seconds_ = true;
+        const auto row = static_cast<std::size_t>(found - times.begin());
+        report({.step = node_.step.label,
+                .topic = source_.topic,
+                .partition = partition,
+                .offset = numbers_in(rows, meta::offset)[row],
+                .message = fmt::format(
+                    "its time, {}, is read as milliseconds since 1970, but looks like seconds; if "
+                    "so, all windows and timestamps are wrong: use time=from_epoch(column, 's')",
+                    *found / 1000),
+                .reason = Drop::ignored,
+                .count = 0});
+    }
+
     Time time_limit() const { return context_.now + furthest_future.to_microseconds(); }
 
     void check_times(const Frame& rows, std::vector<columns::RowError>* errors) const {
@@ -345,8 +393,8 @@ private:
     const Source& source_;
     const columns::Schema raw_{{"value", {columns::Kind::bytes}}};
     std::vector<bool> wanted_;
-    std::optional<std::string> last_types_;  // The header "columns" of the latest record.
-    bool are_types_read_ = false;            // Records with that header need no translation.
+    std::array<Types, 2> last_types_;  // Of the latest row, and of the latest tombstone.
+    bool has_warned_of_seconds_ = false;
     const std::string tag_;
     std::optional<columns::Computation> time_;
     std::map<std::int32_t, SourceTime> times_;  // By partition.

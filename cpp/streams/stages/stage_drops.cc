@@ -56,6 +56,8 @@ std::string text(const Failure& failure) {
     std::string all = failure.step;
     if (failure.reason == Drop::failed) {
         all += failure.topic.empty() ? " failed" : " failed for";
+    } else if (failure.count == 0) {  // A warning about a record that is not dropped.
+        all += ':';
     } else {
         std::string reason(drop_names.at(index_of(failure.reason)));
         std::ranges::replace(reason, '_', ' ');

@@ -22,9 +22,11 @@ POSITION: Final = "position"  # The transaction's place in the database's log: a
 TIME: Final = "time"  # When the transaction was committed, in milliseconds since 1970.
 KEY_COLUMNS: Final = "key_columns"  # A JSON array of the columns that the key holds.
 ROW_KEY: Final = "row_key"  # A JSON array of the columns that identify a row, if the key does not.
-RESENT: Final = "resent"  # A repair sends a row of a snapshot whose key the topic had already.
+# A repair sends a row that the topic had already. If the table's key has changed, the delete of the
+# old key has this header too, with a JSON array of the new key's columns.
+RESENT: Final = "resent"
 UNCHANGED: Final = "unchanged"  # A JSON array of the columns that an update leaves out.
-BEFORE: Final = "before"  # The deleted row, if its table has no key.
+BEFORE: Final = "before"  # The deleted row, or its ROW_KEY, if the key does not identify it.
 
 # The values of the header OPERATION.
 SNAPSHOT: Final = b"snapshot"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 from pabal import errors
@@ -42,6 +42,7 @@ class TopicTypes:
     needs_translation: bool = False  # They are neither plain JSON nor pabal's changes.
     sample: tuple[Record, ...] = ()  # The newest committed records of each partition.
     is_key_bare: bool = False  # A header names the columns of the key, which is not an object.
+    ends: Mapping[int, int] = field(default_factory=dict[int, int])  # Offsets, by partition.
 
 
 def describe(
@@ -53,7 +54,7 @@ def describe(
     subjects in the registry, or else those that its source has announced.
     """
     translator = Translator(registry)
-    sample = _newest_records(clients, topic)
+    sample, ends = _newest_records(clients, topic)
     found = []
     for record in sorted(sample, key=lambda one: (one.timestamp or 0, one.offset), reverse=True):
         if record.value is not None:
@@ -70,7 +71,9 @@ def describe(
     key = best.key if best else next((one.key for one in found if one.key), None)
     needs_translation = any(one.needs_translation for one in found)
     is_key_bare = any(one.is_key_bare for one in found)
-    return TopicTypes(best.columns if best else None, key, needs_translation, sample, is_key_bare)
+    return TopicTypes(
+        best.columns if best else None, key, needs_translation, sample, is_key_bare, ends
+    )
 
 
 def _typed(names: Mapping[str, str]) -> Columns:
@@ -138,16 +141,18 @@ def _fields(row: Type) -> Columns:
     return {one.name: one.type for one in row.fields} if row.kind == "structure" else {"": row}
 
 
-def _newest_records(clients: Clients, topic: str) -> tuple[Record, ...]:
+def _newest_records(clients: Clients, topic: str) -> tuple[tuple[Record, ...], dict[int, int]]:
+    """Return the newest records of each partition, and its end offset."""
     try:
         count = len(clients.admin.describe_topic(topic).partitions)
     except errors.UnknownTopicOrPartitionError:
-        return ()
+        return (), {}
     partitions = [TopicPartition(topic, index) for index in range(count)]
     found: dict[TopicPartition, list[Record]] = {partition: [] for partition in partitions}
     bytes_left = _MOST_BYTES
     with clients.consumer(fetch_max_wait_ms=10) as consumer:
         starts, ends = consumer.beginning_offsets(*partitions), consumer.end_offsets(*partitions)
+        log_ends = {at.partition: end for at, end in ends.items()}
         for depth in _DEPTHS:
             unread = {at for at in partitions if starts[at] < ends[at] and not _values(found[at])}
             if not unread or bytes_left <= 0:
@@ -159,7 +164,7 @@ def _newest_records(clients: Clients, topic: str) -> tuple[Record, ...]:
                     break
             ends |= {at: offsets.start for at, offsets in ranges.items()}
     newest = (sorted(_values(one) or one, key=lambda r: r.offset) for one in found.values())
-    return tuple(record for records in newest for record in records[-_SAMPLE_RECORDS:])
+    return tuple(record for records in newest for record in records[-_SAMPLE_RECORDS:]), log_ends
 
 
 def _values(records: Sequence[Record]) -> list[Record]:

@@ -56,8 +56,14 @@ class FailureHandler:
         self._lock = threading.Lock()
         self._quiet_until: dict[tuple[str, str], float] = {}  # By step and reason.
         self._unlogged: Counter[tuple[str, str]] = Counter()
+        self._warned: set[str] = set()  # Steps.
 
     def __call__(self, failure: Failure) -> bool:
+        if failure.count == 0:  # A warning about a record that is not dropped.
+            if failure.step not in self._warned:
+                self._warned.add(failure.step)
+                _log.warning("%s: %s", self._id, failure)
+            return True
         has_failed = failure.reason == "failed"
         policy = self._on_error if has_failed else self._on_drop
         if policy == "stop":

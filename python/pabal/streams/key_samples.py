@@ -42,7 +42,8 @@ def sample_in(clients: Clients, source: Step) -> Sample:
     """Return the sample of a source's topic in a cluster."""
     options = source.options
     found = topic_types.describe(clients, options["topic"], options["key_translator"].registry)
-    records = [(record.key, record.value, record.headers) for record in found.sample]
+    by_time = sorted(found.sample, key=lambda one: one.timestamp or 0)  # The key may have changed.
+    records = [(record.key, record.value, record.headers) for record in by_time]
     return Sample(records, found.key, may_grow=True)
 
 

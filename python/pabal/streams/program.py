@@ -34,7 +34,7 @@ from pabal.streams.live.topics import Preparation
 from pabal.streams.node import Node, checked_name
 from pabal.streams.offline import applying
 from pabal.streams.settings import checked_settings, merged_settings
-from pabal.streams.sources import Key, Reading, knowing_its_use, require_prefix
+from pabal.streams.sources import Key, Reading, following_its_table, require_prefix
 from pabal.streams.steps import Step, Steps
 from pabal.streams.stream import Stream
 from pabal.streams.table import Table
@@ -387,13 +387,17 @@ class Streams:
         on_failure: Callable[[_core.Failure], bool],
         sample_of: Callable[[Step], Sample] | None = None,
         list_topics: Callable[[], Iterable[str]] = tuple,
+        describe: Callable[[Step], topic_types.TopicTypes] | None = None,
     ) -> _core.Plan:
         if not steps:
             raise ValueError(
                 f"the program {self.id} has no result; end a stream with to(topic) or table(name)"
             )
         listed = [*steps] if sample_of is None else with_joined_keys(steps, sample_of)
-        listed = list(map(knowing_its_use, listed, used_columns(steps)))
+        listed = [
+            following_its_table(step, used, describe)
+            for step, used in zip(listed, used_columns(steps), strict=True)
+        ]
         listed = with_existing_topics(listed, self.id, list_topics)
         dead_letters = self.dead_letters or ""
         return _core.make_plan(self.id, listed, [*steps.values()], dead_letters, on_failure)
@@ -402,7 +406,8 @@ class Streams:
         """Return the plan for the topics that a cluster has, and for their keys."""
         steps, sample_of = self._steps.ordered(), partial(sample_in, clients)
         handler = failures or FailureHandler(self)
-        plan = self._plan(steps, handler, sample_of, clients.admin.list_topics)
+        describe = partial(_described, clients.servers, clients.given)
+        plan = self._plan(steps, handler, sample_of, clients.admin.list_topics, describe)
         return Defined(plan, digests_of(steps))
 
     def _source(
@@ -464,6 +469,15 @@ class Streams:
 
     def _table(self, node: Node) -> Table[Any]:
         return Table(node)
+
+
+def _described(
+    servers: Servers, settings: Mapping[str, Any], source: Step
+) -> topic_types.TopicTypes:
+    """Look at a source's topic while the program runs, when the clients of its start are closed."""
+    with Clients(servers, settings) as clients:
+        registry = source.options["key_translator"].registry
+        return topic_types.describe(clients, source.options["topic"], registry)
 
 
 def preparation_of(program: Streams, clients: Clients) -> Preparation:

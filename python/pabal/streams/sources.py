@@ -4,16 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from pabal._base.arguments import topic_name
 from pabal._base.guesses import did_you_mean
+from pabal.rows.class_fields import class_fields
 from pabal.rows.column_types import Field, Schema, Type
 from pabal.rows.row_types import RowType, column_type, row_type, untyped
 from pabal.rows.topic_types import TopicTypes
 from pabal.schemas.schema_ids import registry_of
 from pabal.serializers import Deserializer, deserializer_of
 from pabal.streams.functions.known_columns import KnownColumns
+from pabal.streams.functions.source_table import SourceTable
 from pabal.streams.functions.translation import Translation
 from pabal.streams.steps import Step
 
@@ -100,8 +103,9 @@ class Reading:
             self.registry,
             self.key_deserializer,
             known if self.kind is None else None,
+            _class_fields(self.kind),
         )
-        which = "new_columns" if self.kind is None else "foreign"
+        which = "new_columns" if translation.reads_values else "foreign"
         return rows, {
             **key_options(key, names_key, translation),
             "translation": "all" if is_foreign or self.key_deserializer else which,
@@ -147,14 +151,46 @@ def key_options(key: Schema, names_key: bool, translation: Translation) -> dict[
     }
 
 
-def knowing_its_use(step: Step, used: frozenset[str]) -> Step:
-    """Return a step as it is, but a source without a class with the columns that results use."""
+def following_its_table(
+    step: Step, used: frozenset[str], describe: Callable[[Step], TopicTypes] | None
+) -> Step:
+    """Return a step as it is, but a source with what it needs to notice changes of its table.
+
+    ``used`` are the columns on which results depend. ``describe`` looks at a source's topic.
+    """
     translation: Translation | None = step.options.get("translator")
-    if translation is None or translation.known_columns is None:
+    if translation is None or not translation.reads_values:
         return step
-    known = replace(translation.known_columns, used=used)
-    options = {**step.options, "translator": replace(translation, known_columns=known)}
-    return replace(step, options=options)
+    if translation.known_columns is not None:
+        known = replace(translation.known_columns, used=used)
+        translation = replace(translation, known_columns=known)
+    if describe is not None:
+        table = _source_table(step, translation, used, partial(describe, step))
+        translation = replace(translation, source_table=table)
+    return replace(step, options={**step.options, "translator": translation})
+
+
+def _source_table(
+    source: Step, translation: Translation, used: frozenset[str], describe: Callable[[], TopicTypes]
+) -> SourceTable:
+    options, is_table = source.options, source.shape.is_table
+    has_named_key = options["names_key"] and translation.key_deserializer is None
+    key = tuple(field.name for field in options["key"]) if has_named_key else ()
+    required = {field.name for field in source.shape.schema if field.is_required}
+    # A table stores all its columns, so a row fails if it lacks a required one.
+    fields = {
+        name: has_default
+        for name, has_default in (translation.class_fields or {}).items()
+        if name in used or (is_table and name in required and not has_default)
+    }
+    return SourceTable(options["topic"], is_table, key, fields, describe)
+
+
+def _class_fields(kind: object) -> dict[str, bool] | None:
+    """Return for each column of a class whether a record may lack it; None for other types."""
+    if (found := class_fields(kind)) is None:
+        return None
+    return {one.column: one.may_be_absent or one.make_default is not None for one in found.fields}
 
 
 def _is_envelope(schema: Schema) -> bool:

@@ -6,8 +6,10 @@ left over gets ordinary deletes, so every kind of reader ends up with the table 
 
 from __future__ import annotations
 
+import contextlib
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from itertools import groupby
 from operator import attrgetter, itemgetter
 from typing import Any
@@ -23,7 +25,7 @@ from pabal.connect.tasks.task import Task
 from pabal.connect.transforms import ConnectRecord, encoded, header_list
 from pabal.consumer import read_batches
 from pabal.rows import changes
-from pabal.rows.json_values import to_json
+from pabal.rows.json_values import from_json, to_json
 
 __all__ = ["Comparison"]
 
@@ -62,6 +64,8 @@ class Comparison(Replacement):
             self._asked = dict(pair for key in request.keys for pair in self._named(key))
         self._found: set[bytes] = set()  # Those of them that the table or the topic has.
         self._ledger = Ledger()
+        self._key_forms: dict[str, dict[str, bool]] = {}  # Of the snapshot's rows, by topic.
+        self._rekeyed: set[str] = set()  # The topics that had rows with keys of another form.
 
     def close(self) -> None:
         self.is_closed = True
@@ -136,6 +140,8 @@ class Comparison(Replacement):
 
     def _cross_off(self, topic: str, names: list[bytes], digests: list[bytes]) -> list[_Mark]:
         """Note that the table has these rows, and return for each how it has to be sent."""
+        if names and topic not in self._key_forms:
+            self._key_forms[topic] = _form_of(names[0])
         ledger, pairs = self._ledger, list(zip(names, digests, strict=True))
         sent = ledger.cross_off_keys(topic, [name for name, digest in pairs if name != digest])
         # What sinks have made of a stray delete is unknown. Rows without a key are then not crossed
@@ -171,12 +177,14 @@ class Comparison(Replacement):
         for topic, kept, headers in self._ledger.kept():
             new = self._unspared(topic, kept)
             sent += len(new)
+            mark = dict(_RESENT) if topic in self._rekeyed else {}
             if headers is None:
-                records = [ConnectRecord(topic, *row[1:]) for row in new]
+                records = [_marked(ConnectRecord(topic, *row[1:]), mark) for row in new]
                 yield Converted(None, self.origin.topic, records)
             else:
                 values, keys = [row[1] for row in new], [row[2] for row in new]
-                yield SourceBatch(topic, values, keys, offset=None, headers=headers)
+                marked = changes.with_headers(headers, mark)
+                yield SourceBatch(topic, values, keys, offset=None, headers=marked)
         message = "the snapshot of %s is complete: %s sent, and %d deleted"
         self._task.log.info(message, self.origin.table, counted(sent, "row"), deleted)
 
@@ -202,8 +210,15 @@ class Comparison(Replacement):
         return [row for row in rows if row[0] not in spared]
 
     def _deletes(self, topic: str, rows: Sequence[Row], position: str) -> Converted:
-        now = _milliseconds()
-        records = [one for row in rows for one in self._records.deletes(topic, row, position, now)]
+        now, form = _milliseconds(), self._key_forms.get(topic)
+        records: list[ConnectRecord] = []
+        for row in rows:
+            mark: dict[str, bytes] = {}
+            if form is not None and _form_of(row.name) != form:
+                self._rekeyed.add(topic)
+                mark = {changes.RESENT: to_json(list(form)).encode()}
+            deletes = self._records.deletes(topic, row, position, now)
+            records += [_marked(one, mark) for one in deletes]
         return Converted(None, self.origin.topic, records)
 
     # Requests for single rows.
@@ -244,6 +259,18 @@ def _runs(
     due = ((mark, row) for row, mark in zip(rows, marks, strict=True) if mark is not None)
     for mark, run in groupby(due, itemgetter(0)):
         yield mark, [row for _, row in run]
+
+
+def _form_of(name: bytes) -> dict[str, bool]:
+    """Return the columns of the key that a row is named by, and whether each is a string."""
+    with contextlib.suppress(ValueError):
+        if isinstance(key := from_json(name), dict):
+            return {column: isinstance(value, str) for column, value in key.items()}
+    return {}
+
+
+def _marked(record: ConnectRecord, mark: Mapping[str, bytes]) -> ConnectRecord:
+    return replace(record, headers=changes.with_headers(record.headers, mark)) if mark else record
 
 
 def _milliseconds() -> int:

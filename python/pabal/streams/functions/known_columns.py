@@ -53,12 +53,13 @@ class KnownColumns:
         if not header.startswith(b"{"):
             return message
         declared = types_in_header(header)
-        is_new = offset > self.newest.get(partition, -1)
+        # A repair deletes rows with the columns that they were written with.
+        is_new = value is not None and offset > self.newest.get(partition, -1)
         if is_new:
             self._report_added(declared)
         if not self.is_compared:
             return message
-        if is_new and value is not None:
+        if is_new:
             self._require_columns(declared)
         differing = {
             name: type_named(declared[name])

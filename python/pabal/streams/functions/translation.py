@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cached_property, partial
 from typing import TYPE_CHECKING
@@ -16,6 +17,7 @@ from pabal.streams.functions.calls import Runner
 from pabal.streams.functions.context import RECORD_COLUMNS, Context
 from pabal.streams.functions.known_columns import KnownColumns
 from pabal.streams.functions.row_runners import RowRunner, Rows, one_result
+from pabal.streams.functions.source_table import SourceTable
 
 if TYPE_CHECKING:
     from pabal.registry_client import RegistryClient
@@ -33,6 +35,8 @@ class Translation:
     key_deserializer: Deserializer | None = None
     # The columns that the program has taken from the topic, if it declares none itself.
     known_columns: KnownColumns | None = None
+    class_fields: Mapping[str, bool] | None = None  # Otherwise whether each field has a default.
+    source_table: SourceTable | None = None  # Only in a plan for a cluster.
 
     columns = (Field("value", Type("bytes")),)
     record_columns = RECORD_COLUMNS
@@ -46,7 +50,7 @@ class Translation:
         """Return the runner for a plan."""
         result = untyped(tuple(Field(name, Type("bytes")) for name in _PARTS))
         rows = Rows(row_type(bytes | None), with_context=True)
-        return RowRunner(self.label, self._record, rows, partial(one_result, result, False))
+        return RowRunner(self.label, self._record, rows, partial(one_result, result, True))
 
     def key(self, key: bytes | None, headers: changes.Headers) -> bytes | None:
         """Return a record's key as JSON or text."""
@@ -56,20 +60,26 @@ class Translation:
     def _translator(self) -> Translator:
         return Translator(self.registry, self.key_deserializer)
 
-    def _record(self, value: bytes | None, context: Context) -> dict[str, bytes | None]:
-        headers: changes.Headers = context.headers
+    def _record(self, value: bytes | None, context: Context) -> dict[str, bytes | None] | None:
+        message: changes.Message | None
         if self.reads_values:
-            key, value, headers = self._change(value, context)
+            message = self._change(value, context)
         else:
-            key = self.key(context.key, headers)
+            message = self.key(context.key, context.headers), value, context.headers
+        if message is None:
+            return None
+        key, value, headers = message
         return dict(zip(_PARTS, (key, value, _core.encode_headers(headers)), strict=True))
 
-    def _change(self, value: bytes | None, context: Context) -> changes.Message:
+    def _change(self, value: bytes | None, context: Context) -> changes.Message | None:
         key, value, headers = self._translator(context.key, value, context.headers)
-        if self.known_columns is None:
-            return key, value, headers
+        known, given = self.known_columns, dict(context.headers).get(changes.COLUMNS)
         # The engine reads records by itself while their header comes back as it was.
-        if self.known_columns.is_compared and (given := dict(context.headers).get(changes.COLUMNS)):
+        if given and (known is None or known.is_compared):
             headers = changes.with_headers(headers, {changes.COLUMNS: given})
-        place = context.partition or 0, context.offset or 0
-        return self.known_columns.followed((key, value, headers), *place)
+        message: changes.Message | None = key, value, headers
+        if self.source_table is not None:
+            message = self.source_table.followed((key, value, headers), context)
+        if message is None or known is None:
+            return message
+        return known.followed(message, context.partition or 0, context.offset or 0)

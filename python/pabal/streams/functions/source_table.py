@@ -1,0 +1,126 @@
+"""Stops a source when its table has another key, or has lost a column that its class needs."""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass, field
+
+from pabal.errors import PabalError
+from pabal.rows import changes
+from pabal.rows.decoding import types_in_header
+from pabal.rows.json_values import from_json, to_json
+from pabal.rows.topic_types import TopicTypes
+from pabal.streams.functions.calls import ChangedTableError
+from pabal.streams.functions.context import Context
+
+__all__ = ["SourceTable"]
+
+_log = logging.getLogger("pabal.streams")
+
+
+@dataclass
+class SourceTable:
+    """What a program needs of the table whose change records it reads.
+
+    A record that does not fit may be from before a change that the program already knows of. So
+    the topic's newest records decide whether the program stops.
+    """
+
+    topic: str
+    is_table: bool  # Otherwise it is read as a stream.
+    key: tuple[str, ...]  # Empty unless the keys are read as named columns.
+    fields: Mapping[str, bool]  # Those of its class that matter, and whether they have a default.
+    describe: Callable[[], TopicTypes]
+    _newest: TopicTypes = field(default=TopicTypes(), init=False)
+    _reported: set[str] = field(default_factory=set[str], init=False)
+
+    def followed(self, message: changes.Message, record: Context) -> changes.Message | None:
+        """Return a change record as the program can read it; None if later records replace it.
+
+        Raises
+        ------
+        ChangedTableError
+            If the table has changed in a way that the program cannot follow.
+        """
+        key, value, _ = message
+        headers = dict(record.headers)
+        columns = headers.get(changes.COLUMNS) or b""
+        # Other streams may have events of several kinds, each with its own columns.
+        is_of_table = self.is_table or changes.POSITION in headers
+        if is_of_table and value is not None and columns.startswith(b"{"):
+            self._require_fields(types_in_header(columns), record)
+        # Only the sources for databases send all rows again when the key changes.
+        if not self.key or changes.POSITION not in headers or changes.KEY_COLUMNS in headers:
+            return message
+        names = _columns_of(key)
+        if names is None or (key is None and not self.is_table):
+            return message
+        if names == set(self.key):
+            if value is None and changes.RESENT in headers:
+                self._refuse_new_key(changes.names_in(headers, changes.RESENT), record)
+            return message
+        if value is not None:
+            self._require_key(self._newest_since(record).key or ())
+        return None if self.is_table else self._with_own_key(message)
+
+    def _require_fields(self, columns: Collection[str], record: Context) -> None:
+        for name, has_default in self.fields.items():
+            if name in columns or name in self._reported:
+                continue
+            if name in (self._newest_since(record).columns or ()):
+                continue
+            if not has_default:
+                raise ChangedTableError(
+                    f"the column {name!r} of {self.topic} is gone, but its class has that field; "
+                    "remove the field or give it a default, and start the program again"
+                )
+            self._reported.add(name)
+            message = "%s has no column %r, so results get the default of that field of its class"
+            _log.warning(message, self.topic, name)
+
+    def _refuse_new_key(self, key: Collection[str], delete: Context) -> None:
+        """Stop before a repair's deletes empty the results, unless the old key has come back."""
+        newest = self._newest_since(delete)
+        at = delete.timestamp.timestamp() * 1000
+        has_later_row = any(
+            one.value is not None and (one.timestamp or 0) > round(at) for one in newest.sample
+        )
+        self._require_key((newest.key or ()) if has_later_row else key)
+
+    def _require_key(self, key: Collection[str]) -> None:
+        if set(key) != set(self.key):
+            raise ChangedTableError(
+                f"the key of {self.topic} is now ({', '.join(key) or 'none'}) instead of "
+                f"({', '.join(self.key)}); define and start the program again, after an edit if it "
+                "needs one, and it goes on with the new key"
+            )
+
+    def _with_own_key(self, message: changes.Message) -> changes.Message:
+        """Give an event from before the change the key that its row has now."""
+        _, value, headers = message
+        if value is None:
+            return message
+        row = from_json(value)
+        return to_json({name: row.get(name) for name in self.key}).encode(), value, headers
+
+    def _newest_since(self, record: Context) -> TopicTypes:
+        """Return what the topic declared at some time after a record was written."""
+        if (record.offset or 0) >= self._newest.ends.get(record.partition or 0, 0):
+            try:
+                self._newest = self.describe()
+            except (PabalError, OSError) as error:  # The record may be fine, so it must not fail.
+                raise ChangedTableError(
+                    f"{self.topic} has changed, and its newest records cannot be read: {error}"
+                ) from None
+        return self._newest
+
+
+def _columns_of(key: bytes | None) -> set[str] | None:
+    """Return the columns of a key; None if it does not name them."""
+    if key is None:
+        return set()
+    with contextlib.suppress(ValueError):
+        return set(from_json(key)) if key.startswith(b"{") else None
+    return None

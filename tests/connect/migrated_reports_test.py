@@ -1,0 +1,158 @@
+"""A program stops before a change of its table that it cannot follow, and goes on after an edit."""
+
+import sqlite3
+from contextlib import closing
+from dataclasses import dataclass, make_dataclass
+from uuid import uuid4
+
+import pytest
+
+import pabal
+from pabal.connect import SqliteSource
+from pabal.streams import StreamsError, col
+from streams.live import BROKERS, PATIENCE
+
+COLUMNS = "id integer, shop text, cents integer"
+WIDER = "primary key (id, shop)"
+
+
+@dataclass
+class Sale:
+    shop: str
+    cents: int
+
+
+class Shop:
+    """A table of sales with a source of its own."""
+
+    def __init__(self, cluster, worker, database):
+        self.cluster, self.worker, self.database = cluster, worker, database
+        self.name = uuid4().hex
+        self.sales, self.out = f"{self.name}.sales", f"{self.name}.out"
+
+    def run(self, script):
+        self.database.executescript(f"begin; {script}; commit")
+        self.worker.wait_until_caught_up(timeout=PATIENCE)
+
+    def rebuild(self, definition, rows="*"):
+        self.run(
+            f"create table next ({definition}); insert into next select {rows} from sales;"
+            "drop table sales; alter table next rename to sales"
+        )
+
+    def report(self, read="table", kind=None, **options):
+        program = self.cluster.streams(self.name, on_error="stop", application_server="off")
+        sales = getattr(program, read)(self.sales, kind, **options)
+        sales.group_by("shop").agg(col("cents").sum()).to(self.out)
+        return program
+
+    def sums(self):
+        rows = self.cluster.topic(self.out).read(latest=True).values
+        return {row["shop"]: row["cents"] for row in rows if row}
+
+
+@pytest.fixture(scope="module")
+def worker():
+    with pabal.Cluster(config=BROKERS) as cluster, cluster.worker() as started:
+        yield cluster, started
+
+
+@pytest.fixture
+def shop(worker, tmp_path):
+    path = tmp_path / "shop.db"
+    with closing(sqlite3.connect(path, isolation_level=None, timeout=60)) as database:
+        database.executescript(f"""
+            pragma journal_mode = wal;
+            create table sales ({COLUMNS}, primary key (id));
+            insert into sales values (1, 'a', 10), (2, 'a', 20), (3, 'b', 5);
+        """)
+        opened = Shop(*worker, database)
+        opened.cluster.create_topic(opened.sales, partitions=2, compact=True)
+        opened.worker.create(opened.name, SqliteSource(path, tables=["sales"]))
+        opened.worker.wait_until_caught_up(timeout=PATIENCE)
+        yield opened
+        opened.worker.delete(opened.name)
+
+
+@pytest.mark.parametrize(
+    ("kind", "old", "new"),
+    [(None, None, None), (Sale, {"id": int}, {"id": int, "shop": str})],
+)
+def test_a_table_stops_at_a_new_key(shop, kind, old, new):
+    program = shop.report("table", kind, key=old)
+    program.run(until="end")
+    shop.rebuild(f"{COLUMNS}, {WIDER}")
+    shop.run("insert into sales values (1, 'b', 1)")
+    with pytest.raises(StreamsError, match=r"key of \S+ is now \(id, shop\) instead of \(id\)"):
+        program.run(until="end")
+    assert shop.sums() == {"a": 30, "b": 5}
+    shop.report("table", kind, key=new).run(until="end")
+    assert shop.sums() == {"a": 30, "b": 6}
+
+
+def test_a_table_stops_at_the_deletes_that_come_before_the_new_key(shop):
+    shop.rebuild(f"{COLUMNS}, {WIDER}")
+    with shop.cluster.consumer(shop.sales, auto_offset_reset="earliest") as consumer:
+        records = [one for one in consumer.read(timeout=PATIENCE) if b"shop" not in one.key]
+    shop.sales = shop.cluster.create_topic(f"{shop.name}.partly", compact=True).name
+
+    def copy(records):
+        with shop.cluster.producer() as producer:
+            for one in records:
+                producer.send(shop.sales, one.value, key=one.key, headers=one.headers)
+
+    copy(one for one in records if one.value)
+    program = shop.report()
+    program.run(until="end")
+    copy(one for one in records if not one.value)
+    with pytest.raises(StreamsError, match=r"is now \(id, shop\)"):
+        program.run(until="end")
+    assert shop.sums() == {"a": 30, "b": 5}
+
+
+def test_a_table_follows_a_key_that_has_come_back(shop):
+    program = shop.report()
+    for key in (WIDER, "primary key (cents)", "primary key (id)"):
+        shop.rebuild(f"{COLUMNS}, {key}", "id, shop, cents + 1")
+    program.run(until="end")
+    assert shop.sums() == {"a": 36, "b": 8}
+
+
+@pytest.mark.parametrize(
+    "definition", [f"{COLUMNS}, {WIDER}", "id text primary key, shop text, cents integer"]
+)
+def test_a_stream_does_not_count_rows_again_that_get_another_key(shop, definition):
+    shop.rebuild(definition)
+    shop.run("insert into sales values (4, 'b', 1)")
+    shop.report("stream").run(until="end")
+    assert shop.sums() == {"a": 30, "b": 6}
+
+
+@pytest.mark.parametrize(("read", "annotation"), [("table", int | None), ("stream", int)])
+def test_a_class_stops_at_a_dropped_column(shop, read, annotation):
+    program = shop.report(read, make_dataclass("Sale", [("shop", str), ("cents", annotation)]))
+    program.run(until="end")
+    shop.run("alter table sales drop cents")
+    shop.run("insert into sales values (4, 'b')")
+    for _ in range(2):
+        with pytest.raises(StreamsError, match=r"'cents' of \S+ is gone.*give it a default"):
+            program.run(until="end")
+    assert shop.sums() == {"a": 30, "b": 5}
+
+
+def test_a_class_says_that_results_get_a_default(shop, caplog):
+    fields = [("shop", str), ("unused", str | None), ("cents", int, 1)]
+    program = shop.report("table", make_dataclass("Sale", fields))
+    shop.run("alter table sales drop cents")
+    program.run(until="end")
+    assert shop.sums() == {"a": 2, "b": 1}
+    assert caplog.text.count("has no column") == caplog.text.count("has no column 'cents'") == 1
+
+
+def test_a_class_reads_the_records_from_before_its_column(shop, caplog):
+    shop.run("alter table sales drop cents")
+    shop.run("alter table sales add cents integer default 2")
+    kind = make_dataclass("Sale", [("shop", str), ("cents", int | None)])
+    shop.report("table", kind).run(until="end")
+    assert shop.sums() == {"a": 4, "b": 2}
+    assert "has no column" not in caplog.text
