@@ -714,7 +714,7 @@ def read_batches(
     """Like `Consumer.read`, in lists of up to ``max_poll_records``; empty ones while it waits."""
     with closing(RangeReader(consumer._poller, ranges, timeout)) as reader:
         while reader.advance():
-            yield list(reader.fetched())
+            yield reader.all_fetched()
 
 
 def watch_truncations(consumer: Consumer, listener: Callable[[str], None]) -> None:

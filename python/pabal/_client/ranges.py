@@ -68,6 +68,12 @@ class RangeReader:
         while poller.ahead and poller.reached is self._reached:
             yield poller.ahead.popleft()
 
+    def all_fetched(self) -> list[Record]:
+        """Return the same records at once."""
+        records = list(self._poller.ahead)
+        self._poller.ahead.clear()
+        return records
+
     def advance(self) -> bool:
         """Wait briefly for the next batch; False if everything has been read."""
         if self._poller.reached is not self._reached:

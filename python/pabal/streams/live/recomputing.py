@@ -9,6 +9,7 @@ docs/decisions/0054-an-edited-report-starts-over.md.
 from __future__ import annotations
 
 import contextlib
+import itertools
 import logging
 import math
 import uuid
@@ -181,16 +182,27 @@ class Recomputation:
             self._listing.set_version(None, {topic: Output(output.is_own)})
 
     def _sweep(self, topic: str, output: Output) -> None:
-        rows = stale_rows(self._clients, topic, output.stale_before, self._renew_claim)
-        amount = counted(len(rows), "row", commas=True)
-        if rows and output.is_own and not self._is_shared(topic):
-            write_deletions(self._clients, rows, self._renew_claim)
+        with progress_line() as show:
+
+            def report(share: float) -> None:
+                self._renew_claim()
+                show(share, f"looking for rows of {topic} that are gone")
+
+            stale = stale_rows(self._clients, topic, output.stale_before, report)
+            with contextlib.closing(stale):
+                if not (first := next(stale, None)):
+                    return
+                rows = itertools.chain([first], stale)
+                may_delete = output.is_own and not self._is_shared(topic)
+                count = write_deletions(self._clients, rows) if may_delete else sum(map(len, rows))
+        amount = counted(count, "row", commas=True)
+        if may_delete:
             _log.info("%s has deleted %s from %s", self._id, amount, topic)
-        elif rows:
+        else:
             _log.warning(
                 "%s has %s that %s does not compute, such as the key %r; they stay, because "
                 "another writer may have written them",
-                *(topic, amount, self._id, rows[0].key),
+                *(topic, amount, self._id, first[0].key),
             )
 
     def _is_shared(self, topic: str) -> bool:
