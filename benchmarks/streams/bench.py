@@ -59,6 +59,13 @@ class Results:
         self.read_to_end()
         records.check(polars.concat(map(_frame, self._batches)), wanted)
 
+    def check_latest(self, wanted: polars.DataFrame) -> None:
+        """Asserts that the topic, read as a table, has these rows and no others."""
+        self.keep = polars.lit(True)  # Frees the headers.
+        self.read_to_end()
+        latest = polars.concat(map(_frame, self._batches)).unique("key", keep="last")
+        records.check(latest.drop_nulls("value"), wanted)
+
     def poll(self, timeout: float) -> int:
         """Reads one batch, and returns its number of records."""
         if batch := self._consumer.poll_arrow(timeout):

@@ -9,7 +9,7 @@ from functools import partial
 
 from benchmarks.options import Options
 from benchmarks.report import progress, table
-from benchmarks.streams import delays, keys, state, throughput
+from benchmarks.streams import delays, edits, keys, state, throughput
 from benchmarks.streams.bench import Bench
 from benchmarks.streams.figures import HEADER, Figure
 
@@ -27,6 +27,7 @@ ROWS: dict[str, tuple[Callable[[Bench, int], Iterator[Figure]], int]] = {
     "start": (delays.start, 1000),
     "state": (state.state, 10_000_000),
     "keys": (keys.keys, 1_000_000),
+    "edits": (edits.edits, 1_000_000),
 }
 
 

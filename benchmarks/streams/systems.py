@@ -33,6 +33,7 @@ class Task:
     source: str
     settings: Mapping[str, object]
     within_ms: int = 0  # The bound of a join of two streams.
+    is_edited: bool = False  # Selects the second version of a job over a table.
 
 
 class Application:

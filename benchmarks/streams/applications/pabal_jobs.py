@@ -71,12 +71,32 @@ def program_with_keys(job: str, id: str, source: str, within_ms: int) -> pabal.S
     return shop
 
 
+def program_over_table(job: str, id: str, source: str, is_edited: bool) -> pabal.Streams:
+    shop = pabal.Streams(id, on_error="stop")
+    orders, total = shop.table(source, Order), col("amount").sum().alias("total")
+    is_kept = col("paid") if is_edited else col("amount") >= 500
+    match job:
+        case "table sums by customer":
+            kept = orders.filter(col("amount") >= 100) if is_edited else orders
+            kept.group_by("customer").agg(total).select("total").to(id)
+        case "table filtered rows":
+            orders.filter(is_kept).select("id", "amount").to(id)
+        case "table sums by order":
+            orders.filter(is_kept).group_by("id").agg(total).select("total").to(id)
+    return shop
+
+
 print("ready", flush=True)
 for line in sys.stdin:
     task = json.loads(line)
     names = task["job"], task["id"], task["source"]
-    has_keys = task["job"].startswith("keys ")
-    shop = program_with_keys(*names, task["within_ms"]) if has_keys else program(*names)
-    with shop.start(sys.argv[1], **task["settings"]):
+    if task["job"].startswith("table "):
+        shop = program_over_table(*names, task["is_edited"])
+        shop.run(sys.argv[1], until="end", **task["settings"])
         sys.stdin.readline()
+    else:
+        has_keys = task["job"].startswith("keys ")
+        shop = program_with_keys(*names, task["within_ms"]) if has_keys else program(*names)
+        with shop.start(sys.argv[1], **task["settings"]):
+            sys.stdin.readline()
     print("ready", flush=True)
