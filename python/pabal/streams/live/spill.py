@@ -61,7 +61,7 @@ class Spill:
             self._write()
         query = "select page from pages where name = ? and bucket = ? order by rowid"
         pages = self._file.execute(query, (name, bucket))
-        return chain.from_iterable(marshal.loads(page) for (page,) in pages)  # noqa: S302 - ours
+        return chain.from_iterable(marshal.loads(page) for (page,) in pages)
 
     def _write(self) -> None:
         for name, pages in self._held.items():
