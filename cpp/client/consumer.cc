@@ -469,6 +469,8 @@ void Consumer::postpone(const FetchTarget& target, ErrorCode code, bool leader_k
                                        refusal_text(code, "READ", target.name.topic)});
     } else if (!leader_known) {
         metadata_.request();
+    } else {  // No fetch from the new leader may be running, and the old one's may never end.
+        timer_.wake_at(clock_.now());
     }
 }
 
