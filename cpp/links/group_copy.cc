@@ -163,18 +163,18 @@ private:
         const share::StoredState not_started{.state_epoch = -1};
         std::string ahead;
         QueueStates states;
-        for (const auto& [name, queue] : there->queues) {
-            if (queue.state.start == share::no_start_offset) continue;
+        for (const auto& entry : there->queues) {
+            const NamedPartition& name = entry.first;
+            const share::StoredState* theirs = &entry.second.state;
+            if (theirs->start == share::no_start_offset) continue;
             const auto found = here->queues.find(name);
-            const auto own =
-                normal_form(found == here->queues.end() ? not_started : found->second.state);
-            const auto theirs = normal_form(queue.state);
-            if (own.start == theirs.start && own.batches == theirs.batches) continue;
-            if (ahead.empty() && is_ahead(own, theirs)) ahead = text(name);
-            const std::optional<Offset> end = end_of(*id, name);
-            if (!end) continue;
-            if (auto progress = progress_to_add(own, theirs, *end))
-                states[name] = std::move(*progress);
+            const auto* own = found == here->queues.end() ? &not_started : &found->second.state;
+            const Offset end = known_end(name).value_or(Offset(0));
+            auto difference = co_await compare_queue_states(copy_.ports, own, theirs, end);
+            if (!difference.exists) continue;
+            if (ahead.empty() && difference.is_ahead) ahead = text(name);
+            if (end_of(*id, name) && difference.progress)
+                states[name] = std::move(*difference.progress);
         }
         if (!there->why_only_starts.empty()) {
             add(*id, {Kind::note,
@@ -228,11 +228,17 @@ private:
     }
 
     // Returns the high watermark of a copy that agrees with its source.
-    std::optional<Offset> end_of(const std::string& group, const NamedPartition& name) {
+    std::optional<Offset> known_end(const NamedPartition& name) const {
         const auto end = ends_.find(name);
         if (end != ends_.end() && end->second.ok()) return *end->second;
-        add(group, {Kind::pending, text(name) + " is not being copied now"});
         return std::nullopt;
+    }
+
+    // Returns the same, and lets the group wait if there is none.
+    std::optional<Offset> end_of(const std::string& group, const NamedPartition& name) {
+        const std::optional<Offset> end = known_end(name);
+        if (!end) add(group, {Kind::pending, text(name) + " is not being copied now"});
+        return end;
     }
 
     // What the source does not tell is left out; the link's user may lack the right on purpose.

@@ -21,6 +21,7 @@ struct GroupMemory {
 };
 
 struct GroupCopy {
+    io::Ports* ports;
     ClusterReader* source;
     const SeenCluster* source_cluster;
     ClusterReader* home;  // This cluster.

@@ -1,6 +1,7 @@
 #include "links/queue_copy.h"
 
 #include <algorithm>
+#include <functional>
 #include <vector>
 
 #include "client/find_coordinator.h"
@@ -14,6 +15,8 @@ using share::StateBatch;
 using share::StoredState;
 
 constexpr Offset no_end{INT64_MAX};
+// Comparing so many batches takes about as long as handing them to another thread.
+constexpr std::size_t most_batches_on_shard = 64;
 
 // Returns the batches below `end`. Where batches overlap, the higher delivery count wins, so the
 // finished ones get the highest.
@@ -70,8 +73,7 @@ io::Task<Status> set_start_offsets(ClusterReader* home,
     co_return Status();
 }
 
-}  // namespace
-
+// Returns the one form that all states with the same progress have. The next two functions need it.
 StoredState normal_form(const StoredState& state) {
     return unite(state, {}, no_end);
 }
@@ -92,6 +94,25 @@ std::optional<StoredState> progress_to_add(const StoredState& here, const Stored
     });
     if (write.start == here.start && write.batches.empty()) return std::nullopt;
     return write;
+}
+
+}  // namespace
+
+io::Task<QueueDifference> compare_queue_states(io::Ports* ports, const StoredState* here,
+                                               const StoredState* there, Offset end) {
+    QueueDifference difference;
+    std::function<void()> work = [&] {
+        const StoredState own = normal_form(*here);
+        const StoredState theirs = normal_form(*there);
+        if (own.start == theirs.start && own.batches == theirs.batches) return;
+        difference = {true, is_ahead(own, theirs), progress_to_add(own, theirs, end)};
+    };
+    if (here->batches.size() + there->batches.size() <= most_batches_on_shard) {
+        work();
+    } else {
+        co_await ports->compute(work);
+    }
+    co_return difference;
 }
 
 // A reset and a write are two steps, between which the finished jobs are forgotten. So only a

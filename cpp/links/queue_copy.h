@@ -12,13 +12,16 @@ namespace pabal::links {
 
 using QueueStates = std::map<client::NamedPartition, share::StoredState>;
 
-// Returns the one form that all states with the same progress have. The next two functions need it.
-share::StoredState normal_form(const share::StoredState& state);
-// Returns whether `here` has finished a job that `there` has not.
-bool is_ahead(const share::StoredState& here, const share::StoredState& there);
-// Returns the write that adds the progress of `there` below `end` to `here`, if that changes it.
-std::optional<share::StoredState> progress_to_add(const share::StoredState& here,
-                                                  const share::StoredState& there, Offset end);
+// How the states of one share partition differ.
+struct QueueDifference {
+    bool exists = false;
+    bool is_ahead = false;  // This cluster has finished a job that the source has not.
+    std::optional<share::StoredState> progress;  // The write that adds the source's, if it has any.
+};
+
+// Progress counts below `end`. Large states are compared on the compute pool.
+io::Task<QueueDifference> compare_queue_states(io::Ports* ports, const share::StoredState* here,
+                                               const share::StoredState* there, Offset end);
 
 // Writes progress for a group without members. `known` are its partitions in this cluster so far.
 io::Task<Status> store_queue_states(ClusterReader* home, const SeenCluster* cluster,

@@ -357,8 +357,8 @@ io::Task<Status> Watch::copy_offsets(const SeenCluster* source, bool thorough) {
     }
     if (thorough) group_memory_ = {};
     const metadata::ConfigView view(*broker_->config, *image);
-    GroupCopy copy{source_.get(),     source,        home_.get(), &view, &*pattern,
-                   std::move(topics), &group_memory_};
+    GroupCopy copy{broker_->ports, source_.get(),     source,        home_.get(), &view,
+                   &*pattern,      std::move(topics), &group_memory_};
     Findings findings;
     const Status copied = co_await copy_groups(std::move(copy), &findings);
     // What was said about the groups that this round has missed still holds.

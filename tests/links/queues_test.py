@@ -103,6 +103,18 @@ def test_planned_moves_neither_lose_nor_repeat_a_job_or_a_try(
     assert drain(home) == {job: count + 1 for job, count in unfinished.items()}
 
 
+def test_a_state_of_many_ranges_moves_whole(
+    seoul: pabal.Cluster, tokyo: pabal.Cluster, link: Link
+) -> None:
+    """The brokers compare such a state on their compute pool."""
+    fill(seoul, 200)
+    with holding(seoul, 200) as jobs:
+        for job in jobs:
+            (job.accept if job.offset % 2 else job.release)()
+    link.promote()
+    assert drain(tokyo) == {(0, offset): 2 for offset in range(0, 200, 2)}
+
+
 def test_a_job_keeps_waiting_for_its_retry(
     seoul: pabal.Cluster, tokyo: pabal.Cluster, link: Link
 ) -> None:
