@@ -6,7 +6,7 @@
 
 namespace pabal::client {
 
-// Kafka has no code for this. Brokers never send this one to a consumer.
+// Kafka has no code for this. Brokers send this one only to pabal's queues.
 inline constexpr ErrorCode log_truncation = ErrorCode::position_out_of_range;
 
 }  // namespace pabal::client

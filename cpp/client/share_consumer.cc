@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/log_truncation.h"
 #include "client/refusal.h"
 
 namespace pabal::client {
@@ -37,7 +38,7 @@ ShareConsumer::ShareConsumer(const io::Ports* ports, Prng random, Options option
           [this](const auto&, const Status& status) { metadata_refreshed(status); }),
       member_(&clock_, random.fork("member"), options_.group_id, options_.rack, &brokers_, &tasks_,
               {.poll_deadline = [this] { return poll_deadline(); },
-               .assignment_changed = [this] { pump_soon(); },
+               .assignment_changed = [this] { assignment_changed(); },
                .failed = [this](Error error) { records_->fail(std::move(error), true); }}),
       decoder_({.check_crcs = options_.check_crcs}),
       context_{.clock = &clock_,
@@ -208,6 +209,13 @@ Instant ShareConsumer::poll_deadline() {
     return holds_records ? Instant::never() : polled_at_ + options_.max_poll_interval;
 }
 
+void ShareConsumer::assignment_changed() {
+    if (member_.assignment().empty()) {
+        for (auto& [broker, session] : sessions_) session.member_left();
+    }
+    pump_soon();
+}
+
 // After a change of the leader, the new lock replaces the old one.
 void ShareConsumer::delivered(const Receipt& receipt) {
     // The response of a former leader may arrive after that of the new one.
@@ -225,6 +233,10 @@ void ShareConsumer::partition_failed(const TopicPartition& partition, const Erro
     const Brokers::Options& brokers = options_.brokers;
     paused_until_[partition] =
         clock_.now() + (may_pass ? brokers.retry_backoff : brokers.retry_backoff_max);
+    if (error.code == log_truncation) {
+        if (logged_truncations_.insert(error.message).second) records_->warn(error.message);
+        return;
+    }
     if (!may_pass) return records_->fail(error, false);
     brokers_.note("the records of group " + options_.group_id, error);
     metadata_.request();

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -60,6 +61,7 @@ private:
     std::size_t asked_count();
     void start_fetches(const Leaders& leaders, std::size_t wanted_count, Duration time_left);
     Instant poll_deadline();
+    void assignment_changed();
     void delivered(const Receipt& receipt);
     void partition_failed(const TopicPartition& partition, const Error& error);
     void metadata_refreshed(const Status& status);
@@ -78,6 +80,7 @@ private:
     BrokerId last_asked_ = no_broker;
     std::map<TopicPartition, Instant> paused_until_;  // Partitions whose last fetch failed.
     Instant polled_at_ = Instant::never();            // never() before the first poll.
+    std::set<std::string> logged_truncations_;
     bool is_stopping_ = false;
     bool is_quiet_ = true;  // No request of a session is in flight or due.
     io::Condition became_quiet_;

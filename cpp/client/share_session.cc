@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "client/interruption.h"
+#include "client/log_truncation.h"
 #include "client/record_cursor.h"
 #include "client/refusal.h"
 #include "wire/share_acknowledge.h"
@@ -83,6 +84,8 @@ void ShareSession::fetch(Partitions partitions, std::size_t count, Duration wait
     if (channel_ && !channel_->is_open()) {
         reset({ErrorCode::network_exception, "the connection to its broker was closed"});
     }
+    // Held records need their session, and their acknowledgement makes the leader write.
+    if (std::exchange(has_member_left_, false) && held_.empty()) epoch_ = 0;
     HeldRecords::Runs runs = held_.take_due(context_.clock->now());
     // A fetch reads each partition that it names, and acquires nothing if it renews a lock.
     const bool fits = !has_renewal(runs) && std::ranges::all_of(runs, [&](const auto& one) {
@@ -272,6 +275,10 @@ Status ShareSession::status_of(const NamedPartition& name, ErrorCode code,
     if (code == ErrorCode::none) return {};
     if (code == ErrorCode::invalid_record_state) {
         return Error{code, "its lock has expired, or its partition has a new leader"};
+    }
+    if (code == log_truncation) {
+        return Error{code, fmt::format("group {} in {}: {}", context_.group_id, text(name),
+                                       message.value_or(""))};
     }
     return not_authorized(code, "READ", name.topic)
         .value_or(context_.brokers->answered(broker_, text(name), code, message.value_or("")));

@@ -66,6 +66,9 @@ public:
     void acknowledge();
     // Asks the broker to answer the fetch that it holds back.
     void interrupt();
+    // Lets the next fetch open a new session. The group's offsets may be reset while the member is
+    // away, and a leader reads them again only for a new session or after a refused write.
+    void member_left() { has_member_left_ = true; }
     // Ends the session, upon which the broker releases the remaining records.
     io::Task<void> close();
 
@@ -95,6 +98,7 @@ private:
     bool is_busy_ = false;
     bool may_interrupt_ = false;
     bool is_dry_ = false;
+    bool has_member_left_ = false;
     std::size_t asked_count_ = 0;
     Instant expected_at_;
     int failures_ = 0;

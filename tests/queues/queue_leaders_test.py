@@ -99,13 +99,25 @@ def test_a_job_that_outlives_its_connection_does_not_run_beside_itself(cluster, 
 
 def test_finished_jobs_run_again_after_a_reset(cluster, own_office):
     own_office.send("tea")
-    queue = own_office.queue(job_timeout=0.5, client_id="reset")
+    queue = own_office.queue(job_timeout=0.5)
     take(queue)[0].accept()
     assert queue.flush()
     eventually(lambda: not own_office.admin.describe_group(own_office.group).members)
     cluster.group(own_office.group).reset(to="earliest")
-    cluster.disconnect(client_id="reset")  # The leader reads the state again for a new session.
+    own_office.send("cake")  # A leader that has missed the reset would begin with this one.
     assert tried(take(queue)) == [("tea", 1)]
+
+
+def test_a_worker_warns_if_its_group_is_beyond_the_end_of_the_log(own_office, caplog):
+    own_office.send("tea")
+    with own_office.queue() as first:
+        drain(first)
+    own_office.admin.alter_group_offsets(own_office.group, {(own_office.topic, 0): 2})
+    queue = own_office.queue()
+    eventually(lambda: not queue.poll(0.01) and "the log ends before offset 2" in caplog.text)
+    own_office.send("skipped", "cake")
+    assert tried(take(queue)) == [("cake", 1)]
+    assert caplog.text.count("the log ends before") == 1
 
 
 def test_workers_that_stop_early_cost_no_try(two, moving):

@@ -22,6 +22,15 @@ void append_range(std::vector<FileRange>* ranges, const FileRange& range) {
     }
 }
 
+// After an unclean election, new records may get offsets that the group has finished.
+Status check_within_log(const share::Deliveries& deliveries, const log::PartitionLog& log) {
+    if (deliveries.end() <= log.log_end_offset()) return {};
+    return Error{ErrorCode::position_out_of_range,
+                 "the log ends before offset " + std::to_string(deliveries.end().value()) +
+                     ", which the group has reached, so new jobs below that offset may be "
+                     "skipped; stop the workers and reset the group"};
+}
+
 }  // namespace
 
 SharePartition::SharePartition(ShareContext* context, ShareStates* states, ShareTally* tally,
@@ -177,7 +186,11 @@ void SharePartition::take(Demand* demand, Supply* supply) {
             supply->is_pending = next_available(demand->is_extended).has_value();
         }
     }
-    if (demand->is_extended) supply->deleted_count += std::exchange(untold_deleted_count_, 0);
+    if (demand->is_extended) {
+        supply->deleted_count += std::exchange(untold_deleted_count_, 0);
+        if (is_ready() && supply->outcome.ok() && !demand->has_records)
+            supply->outcome = check_within_log(*deliveries_, *partition_->log());
+    }
     const auto place = std::ranges::find(queue_, demand->wakeup, &Waiter::wakeup);
     supply->is_queued = !demand->has_records && supply->outcome.ok();
     if (supply->is_queued && place == queue_.end())
