@@ -119,8 +119,11 @@ bool ActiveTask::read(std::size_t index) {
     const bool is_wanted = !is_paused && task_.wants(index);
     if (is_paused || is_wanted) around_.reader->set_paused(partition, is_paused);
     if (is_paused) return false;
+    follow_truncation(&input);
     report_lost(index);
     const std::int64_t end = input.end >= 0 && !part_.is_global ? input.end : INT64_MAX;
+    // Only a fetch shows whether the log has grown up to such a position, or was truncated.
+    if (input.position > end && partition->last_stable_offset < 0) return false;
     if (input.position >= end) {
         input.is_finished = true;
         around_.reader->seek(partition, input.position);
@@ -129,6 +132,7 @@ bool ActiveTask::read(std::size_t index) {
         return true;
     }
     if (const auto at = around_.reader->take_end(partition)) {
+        if (input.was_truncated) input.end = std::min(input.end, input.position);
         task_.reached_end(index, *at, partition->high_watermark > partition->last_stable_offset);
         return true;
     }
@@ -151,6 +155,15 @@ void ActiveTask::report_lost(std::size_t index) {
     if (start <= input.position || input.partition->is_replaced) return;
     task_.lost(index, std::exchange(input.position, start), start, around_.clock->wall_now());
     input.has_moved = true;
+}
+
+// The reader goes back if the log has lost records before its position. The worker reports that.
+void ActiveTask::follow_truncation(Input* input) {
+    const std::int64_t position = input->partition->position;
+    if (position < 0 || position >= input->position) return;
+    input->position = position;
+    input->leader_epoch = -1;
+    input->has_moved = input->was_truncated = true;
 }
 
 std::size_t ActiveTask::batch_size(const Input& input) const {

@@ -95,6 +95,7 @@ private:
         std::size_t record_bytes = 0;  // The mean of the last batch.
         bool has_moved = false;  // Since the last commit.
         bool is_finished = false;
+        bool was_truncated = false;  // So it may never reach `end`.
     };
 
     streams::Task::Options task_options(const Start& start);
@@ -103,6 +104,7 @@ private:
     void note_catching_up();
     bool read(std::size_t index);
     void report_lost(std::size_t index);
+    static void follow_truncation(Input* input);
     std::size_t batch_size(const Input& input) const;
     // Returns the time that a call of the task takes, and adjusts the pace to it.
     Duration timed(const std::function<void()>& call);

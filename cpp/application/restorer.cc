@@ -3,8 +3,11 @@
 #include <algorithm>
 #include <numeric>
 
+#include <fmt/format.h>
+
 #include "application/commit_metadata.h"
 #include "application/errors.h"
+#include "application/truncation.h"
 #include "base/probe.h"
 
 namespace pabal::application {
@@ -306,6 +309,7 @@ Status Restorer::take_positions(Follower* follower,
             if (!follower->short_since) follower->short_since = now;
             if (now < *follower->short_since + loss_patience)
                 return Error{ErrorCode::not_leader_or_follower, ""};
+            report_lost_updates(copy, committed_ends[copy.mark.topic_id]);
         }
         if (SABOTAGED("task-starts-before-it-is-restored")) copy.end = 0;
     }
@@ -323,7 +327,8 @@ bool Restorer::work(std::size_t most_bytes) {
     for (const auto& [id, follower] : followers_) {
         bool is_close = follower->is_open;
         for (Copy& copy : follower->copies) {
-            if (has_room && !follower->is_writing) has_read = read(&copy) || has_read;
+            if (has_room && !follower->is_writing)
+                has_read = read(follower.get(), &copy) || has_read;
             const std::int64_t stable = copy.partition->last_stable_offset;
             is_close =
                 is_close && (stable < 0 ? copy.end : stable) - copy.partition->position <= warm_lag;
@@ -336,15 +341,10 @@ bool Restorer::work(std::size_t most_bytes) {
     return has_read;
 }
 
-bool Restorer::read(Copy* copy) {
+bool Restorer::read(Follower* follower, Copy* copy) {
     const Reader::Partition& partition = copy->partition;
-    if (partition->position < 0 && partition->reset_to == client::Assigned::no_reset) {
-        fail(copy->saved.wipe());  // The position was out of range.
-        copy->local = local_state(copy->store, copy->saved);
-        copy->mark = {copy->mark.topic_id, 0, ports_.clock.wall_now()};
-        copy->saved_offset = 0;
-        reader_.seek(partition, -1);
-    }
+    if (partition->position < 0 && partition->reset_to == client::Assigned::no_reset)
+        start_over(follower, copy);
     if (const auto at = reader_.take_end(partition)) copy->mark.as_of = *at;
     const bool has_records = !partition->ready.empty();
     if (has_records) {
@@ -355,6 +355,31 @@ bool Restorer::read(Copy* copy) {
     copy->mark.offset = std::max(copy->mark.offset, partition->position);
     copy->memory_bytes = copy->local->memory_bytes();
     return has_records;
+}
+
+// Called when the position is out of range, or the changelog was truncated before it.
+void Restorer::start_over(Follower* follower, Copy* copy) {
+    // Before the first response, this only means that the changelog starts after the mark.
+    if (copy->partition->high_watermark >= 0) {
+        report_lost_updates(*copy, copy->mark.offset);
+        // The changelog may no longer reach the end that was listed.
+        follower->start.reset();
+        ++follower->version;
+        progress_.notify_all();
+    }
+    fail(copy->saved.wipe());
+    copy->local = local_state(copy->store, copy->saved);
+    copy->mark = {copy->mark.topic_id, 0, ports_.clock.wall_now()};
+    copy->saved_offset = 0;
+    reader_.seek(copy->partition, -1);
+}
+
+void Restorer::report_lost_updates(const Copy& copy, std::int64_t offset) {
+    const Status reported = report_truncation(
+        context_, fmt::format("{}-{} has lost records around offset {}, so the state that is "
+                              "restored from it may lack updates, and give wrong results",
+                              *copy.partition->topic, copy.partition->partition.value(), offset));
+    if (status_.ok()) status_ = reported;
 }
 
 std::vector<std::size_t> Restorer::state_sizes() const {

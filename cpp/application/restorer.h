@@ -91,7 +91,9 @@ private:
 
     std::size_t changelog_of(const Copy& copy) const;
     std::shared_ptr<LocalState> local_state(std::size_t store, const SavedPartition& saved) const;
-    bool read(Copy* copy);
+    bool read(Follower* follower, Copy* copy);
+    void start_over(Follower* follower, Copy* copy);
+    void report_lost_updates(const Copy& copy, std::int64_t offset);
     std::vector<std::size_t> state_sizes() const;
     void start_writing(std::size_t most_bytes);
     io::Task<void> write(std::vector<Write> writes, std::size_t most_bytes);

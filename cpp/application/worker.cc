@@ -6,6 +6,7 @@
 #include "application/errors.h"
 #include "application/purge.h"
 #include "application/table_queries.h"
+#include "application/truncation.h"
 #include "base/probe.h"
 #include "client/log_truncation.h"
 #include "client/retry.h"
@@ -153,11 +154,26 @@ Status Worker::check() {
     for (Reader* reader : {inputs_.get(), global_inputs_.get()}) {
         const Status fetched = reader->take_error();
         if (fetched.ok()) continue;
-        if (fetched.error().code != client::log_truncation) return fatal(fetched.error().message);
-        if (reader == global_inputs_.get())
-            return fatal(fetched.error().message + "; start the application again");
+        const Error& error = fetched.error();
+        if (error.code != client::log_truncation) return fatal(error.message);
+        if (reader == global_inputs_.get()) return drop_globals(error);
+        PABAL_TRY(report_truncation(
+            context_, error.message + ", so the results include records that no longer exist"));
     }
     return outbox_->status();
+}
+
+// Returns the error with which the tasks start again. The global ones then read all their records.
+Status Worker::drop_globals(const Error& truncation) {
+    for (const TaskId id : global_ids_) {
+        for (SavedPartition& saved : saved_state_of(context_, id, thread_)) {
+            if (const IoStatus wiped = saved.wipe(); !wiped.ok())
+                return store_failure(wiped.error());
+        }
+    }
+    const char* outcome = "; its table is rebuilt, but earlier results may have used the lost rows";
+    PABAL_TRY(report_truncation(context_, truncation.message + outcome));
+    return truncation;
 }
 
 // --- Tasks

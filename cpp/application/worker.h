@@ -67,6 +67,7 @@ public:
 private:
     io::Task<Status> turn();
     Status check();
+    Status drop_globals(const Error& truncation);
     io::Task<Status> apply_orders();
     void follow_missing();
     void start_ready_tasks();

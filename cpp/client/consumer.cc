@@ -444,6 +444,7 @@ void Consumer::take_failure(const wire::FetchResponse::PartitionData& data,
         partition.preferred_replica = no_broker;
     } else if (partition.ready.empty()) {
         records_->seek(lock, &partition, -1, options_.reset_to);
+        partition.fetch_version = partition.version;  // Keeps `fetch_offset` for `look_up`.
     } else {  // The poller gets the fetched records before the position is reset.
         partition.not_before = clock_.now() + options_.brokers.retry_backoff;
     }
@@ -568,14 +569,24 @@ io::Task<void> Consumer::look_up(std::vector<Lookup> lookups) {
         co_return;
     }
     lookup_failures_ = 0;
+    std::vector<std::string> notices;
     {
         const auto lock = records_->lock();
         for (std::size_t index = 0; index < lookups.size(); ++index) {
             Assigned* partition = lookups[index].partition.get();
             if (partition->version != lookups[index].version) continue;
-            records_->seek(lock, partition, (*found)[index], partition->reset_to);
+            const std::int64_t offset = (*found)[index];
+            // The log was truncated, although its leader epochs have not shown it.
+            if (offset >= 0 && offset < partition->fetch_offset) {
+                notices.push_back(text(lookups[index].query.partition) + " ends before offset " +
+                                  std::to_string(partition->fetch_offset) +
+                                  ", where the consumer stood; its position is reset to " +
+                                  std::to_string(offset));
+            }
+            records_->seek(lock, partition, offset, partition->reset_to);
         }
     }
+    for (std::string& notice : notices) records_->fail({log_truncation, std::move(notice)});
     pump();
 }
 

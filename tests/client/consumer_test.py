@@ -96,6 +96,16 @@ def test_auto_offset_reset(servers: str) -> None:
             read(reader, 1)
 
 
+def test_a_position_beyond_the_end_is_reset_with_a_warning(
+    servers: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    topic = sent(servers, 5)
+    with consumer(servers, topic) as reader:
+        reader.seek((topic, 0), 9)
+        assert read(reader, 1)[0].offset == 0
+    assert f"{topic}-0 ends before offset 9" in caplog.text
+
+
 def test_paused_partitions_return_no_records(servers: str) -> None:
     topic = sent(servers, 10)
     place = pabal.TopicPartition(topic, 0)

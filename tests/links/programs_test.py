@@ -218,7 +218,7 @@ def test_a_program_without_a_commit_log_is_named(seoul, link):
     assert "may be repeated or missing" in about_shop(report.problems)[0]
 
 
-def test_a_table_that_is_everywhere_drops_what_the_way_back_cuts(seoul, tokyo, tmp_path):
+def test_a_table_that_is_everywhere_drops_what_the_way_back_cuts(seoul, tokyo, tmp_path, caplog):
     seoul.create_topic("prices")
     send(seoul, "1", topic="prices", key=b"tea")
     link = tokyo.link(seoul, topics="prices")
@@ -232,8 +232,8 @@ def test_a_table_that_is_everywhere_drops_what_the_way_back_cuts(seoul, tokyo, t
     running.wait_until_caught_up()
     assert running.table("prices")["tea"] == {"value": 2}
     link.reverse(discard=True).wait_until_in_sync()
-    with pytest.raises(pabal.streams.StreamsError, match="prices-0 was truncated to offset 1"):
-        running.wait(60)
+    seoul.wait_until(lambda: running.table("prices")["tea"] == {"value": 1})
+    assert "prices-0 was truncated to offset 1" in caplog.text
     running.stop()
     with shop.start(seoul) as running:
         assert running.table("prices")["tea"] == {"value": 1}

@@ -53,6 +53,7 @@ std::string_view explanation_of(Drop reason) {
 }  // namespace
 
 std::string text(const Failure& failure) {
+    if (failure.count == 0) return failure.message;
     std::string all = failure.step;
     if (failure.reason == Drop::failed) {
         all += failure.topic.empty() ? " failed" : " failed for";

@@ -89,6 +89,9 @@ class FailureHandler:
                     _log.warning("%s: %s: %s: %s", self._id, step, reason.replace("_", " "), rows)
 
     def _log(self, failure: Failure) -> None:
+        if not failure.count:  # A log was truncated, which drops no row.
+            _log.warning("%s: %s", self._id, failure)
+            return
         kind = failure.step, failure.reason
         with self._lock:
             if kind in self._unlogged or monotonic() < self._quiet_until.get(kind, 0):
