@@ -156,6 +156,21 @@ def test_a_join_of_other_columns_is_inner_or_left():
         posts.join(people, on="city", how="full")
 
 
+def test_names_tell_two_totals_and_two_joins_of_the_same_tables_apart():
+    blog = Streams("blog")
+    posts, people = blog.table("posts", Post, key="id"), blog.table("people", Person, key="author")
+    for name, least in (("all", 0), ("liked", 1)):
+        chosen = posts.filter(col("likes") >= least)
+        chosen.select(n=col("id").len(), name=f"{name}-total").to(name)
+        people.join(chosen, on="city", name=f"{name}-pairs").select("id").to(f"{name}_pairs")
+    test = TestDriver(blog)
+    test.send("people", Person(1, "Bonn"), key=1)
+    for number in range(2):
+        test.send("posts", Post(number, 1, "Bonn", number, None), key=number)
+    assert (test.read("all")[-1], test.read("liked")[-1]) == ({"n": 2}, {"n": 1})
+    assert test.read("liked_pairs") == [{"id": 1}]
+
+
 def minutes(blog):
     windows = blog.stream("posts", Post).group_by("city").window(tumbling(60), emit="updates")
     return windows.agg(n=col("id").len())

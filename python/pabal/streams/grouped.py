@@ -37,12 +37,13 @@ def as_table(node: Node) -> Table[Any]:
     return cast("Table[Any]", node.program._table(node))
 
 
-def total_of(node: Node, columns: Columns) -> Node:
+def total_of(node: Node, columns: Columns, state: str | None) -> Node:
     """Add the steps that aggregate all rows of a table into one row, which stays without rows."""
     key = [(_TOTAL, literal(_TOTAL))]
     options = {"window": None, "emits_updates": False, "is_total": True}
     aggregates = tuple(one.alias(name) for name, one in columns)
-    total = _Groups[Any](node, key, "total", options)._agg(aggregates, {})
+    named: dict[str, IntoExpr] = {} if state is None else {"name": state}
+    total = _Groups[Any](node, key, "total", options)._agg(aggregates, named)
     return total.select("select", [(name, column(name)) for name, _ in columns])
 
 

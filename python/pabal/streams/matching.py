@@ -34,7 +34,8 @@ def by_lists(left: Side, right: Side, how: Literal["inner", "left"], name: str |
     """Let each left row look up the list of its matches, and make a row of each of them."""
     parts = _parts(right.on)
     rights = _steps_of(right.node).filter(*(part.is_not_null() for part in parts.values()))
-    lists = rights.group_by(**parts).agg(_packed(right, _MATCH).implode())
+    named = {} if name is None else {"name": f"{name}-matches"}
+    lists = rights.group_by(**parts).agg(_packed(right, _MATCH).implode(), **named)
     wanted = {f"left {one}": part for one, (_, part) in zip(parts, left.on, strict=True)}
     lefts = _steps_of(left.node).select(_packed(left, _LEFT), **wanted)
     found: Node = lefts.join(lists, left_on=list(wanted), how=how, name=name)._node

@@ -38,6 +38,8 @@ class Table(Flow[T]):
     def select(self, *exprs: Exprs, **named: IntoExpr) -> Table[Row]:
         """Compute the columns of each row, like `Stream.select`; or with aggregates, one total.
 
+        With a total, a text as ``name=`` names its state, as in `Grouped.agg`.
+
         Examples
         --------
         >>> from pabal.streams import Streams, col
@@ -46,7 +48,9 @@ class Table(Flow[T]):
         """
         columns = named_expressions(*exprs, **named)
         if any(is_total(expression) for _, expression in columns):
-            return Table(total_of(self._node, columns))
+            if isinstance(state := named.get("name"), str):
+                return Table(total_of(self._node, [c for c in columns if c[0] != "name"], state))
+            return Table(total_of(self._node, columns, None))
         return Table(self._select((), dict(columns)))
 
     def with_columns(self, *exprs: Exprs, **named: IntoExpr) -> Table[Row]:
