@@ -21,6 +21,8 @@ _log = logging.getLogger("pabal.streams")
 # The types of these kinds differ only in how much they hold.
 _SIZED = ("integer", "decimal", "real", "text")
 
+_NESTED = ("structure", "list")  # The header does not have all that a schema says about these.
+
 
 @dataclass(frozen=True)
 class KnownColumns:
@@ -33,8 +35,8 @@ class KnownColumns:
     topic: str
     types: Mapping[str, Type]
     key: frozenset[str]
-    # Only pabal's own change records are compared; the names of other formats' types may differ.
-    is_compared: bool
+    # Otherwise only change records are compared, as events may have several schemas at a time.
+    is_own_format: bool
     # By partition, the offset of the newest record at that time.
     newest: Mapping[int, int] = field(repr=False)
     used: frozenset[str] | None = None  # The columns on which results depend; by default all.
@@ -57,14 +59,16 @@ class KnownColumns:
         is_new = value is not None and offset > self.newest.get(partition, -1)
         if is_new:
             self._report_added(declared)
-        if not self.is_compared:
+        if not (self.is_own_format or changes.OPERATION in dict(headers)):
             return message
         if is_new:
             self._require_columns(declared)
         differing = {
             name: type_named(declared[name])
             for name, known in self.types.items()
-            if name in declared and type_named(declared[name]) != known
+            if name in declared
+            and type_named(declared[name]) != known
+            and (self.is_own_format or known.kind not in _NESTED)
         }
         if not differing:
             return message

@@ -75,7 +75,7 @@ class Translation:
         key, value, headers = self._translator(context.key, value, context.headers)
         known, given = self.known_columns, dict(context.headers).get(changes.COLUMNS)
         # The engine reads records by itself while their header comes back as it was.
-        if given and (known is None or known.is_compared):
+        if given and (known is None or known.is_own_format):
             headers = changes.with_headers(headers, {changes.COLUMNS: given})
         message: changes.Message | None = key, value, headers
         if self.source_table is not None:
