@@ -1,6 +1,9 @@
 """An edited program gives the edited query's result, or says what its result covers."""
 
 import json
+import signal
+import subprocess
+import sys
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from uuid import uuid4
@@ -148,6 +151,22 @@ def test_it_waits_for_a_start_without_other_instances(report, tmp_path, caplog):
         report.version(paid).start().stop()
         assert "not computed again while 1 other instance is running" in caplog.text
     report.version(paid).run(until="end")
+    assert report.sums() == {"a": 10}
+
+
+def test_a_killed_instance_does_not_put_it_off(report, tmp_path):
+    script = f"""if True:
+        import os, pabal, typing
+        sale = typing.TypedDict("Sale", {{"shop": str, "cents": int}})
+        program = pabal.Streams({report.id!r}, session_timeout_ms=600_000)
+        sales = program.table({report.sales.name!r}, sale)
+        sales.group_by("shop").agg(pabal.streams.col("cents").sum()).to({report.out!r})
+        running = program.start({report.cluster.bootstrap_servers!r}, state_dir={str(tmp_path)!r})
+        running.wait_until_caught_up({PATIENCE})
+        os.kill(os.getpid(), {signal.SIGKILL:d})
+    """
+    assert subprocess.run([sys.executable, "-c", script], check=False).returncode == -signal.SIGKILL
+    report.version(paid).run(until="end", state_dir=tmp_path)
     assert report.sums() == {"a": 10}
 
 

@@ -40,6 +40,11 @@ class Branch:
         self.stores = {store.name: store.definition for store in own}
         self.sources = topics_of("source")
         self.outputs = topics_of("sink")
+        self.output_keys = {
+            topics[node.topic].name: ", ".join(f"{one.name}: {one.type}" for one in node.shape.key)
+            for node in nodes
+            if node.kind == "sink" and node.topic is not None
+        }
         self.repartitions = topics_of("receive")
         self.changelogs = [topics[one.changelog].name for one in own if one.changelog is not None]
         self.is_of_tables = all(node.shape.is_table for node in nodes if node.written is not None)

@@ -39,6 +39,7 @@ class Output(NamedTuple):
     is_own: bool  # It had no records before the program wrote to it.
     # By partition, the offset before which rows may be those of an earlier version.
     stale_before: Sequence[int] = ()
+    key: str = ""  # The columns and types of its rows' keys.
 
 
 class ProgramTopic:
@@ -78,7 +79,7 @@ class ProgramTopic:
     def outputs(self) -> dict[str, Output]:
         """The topics to which any version has written a table."""
         listed = self._listed("output").items()
-        return {name: Output(entry["is_own"], entry["stale_before"]) for name, entry in listed}
+        return {name: Output(*(entry[part] for part in Output._fields)) for name, entry in listed}
 
     @property
     def claims(self) -> dict[str, float]:
@@ -88,7 +89,7 @@ class ProgramTopic:
     def set_version(self, version: Version | None, outputs: Mapping[str, Output]) -> None:
         """List some outputs, and then a version unless it is None."""
         entries: dict[str, dict[str, Any]] = {
-            f"output/{name}": {"is_own": one.is_own, "stale_before": list(one.stale_before)}
+            f"output/{name}": one._asdict() | {"stale_before": list(one.stale_before)}
             for name, one in outputs.items()
         }
         entries |= {"version": version._asdict()} if version else {}

@@ -27,6 +27,7 @@ from pabal.streams.live.edits import Branch, Defined, Edit
 from pabal.streams.live.program_topic import Output, ProgramTopic
 from pabal.streams.live.reset import delete_topics
 from pabal.streams.live.stale_rows import stale_rows, write_deletions
+from pabal.streams.live.state_folders import remove_killed_instances
 from pabal.streams.live.topics import Preparation
 
 __all__ = ["Recomputation"]
@@ -76,6 +77,7 @@ class Recomputation:
         with self._alone():
             if not self._is_due():
                 return
+            remove_killed_instances(self._clients, self._id)
             if members := self._clients.member_count(self._id):
                 self._is_put_off = True
                 _log.warning(
@@ -85,6 +87,7 @@ class Recomputation:
                     f"{counted(members, 'other instance')} {'is' if members == 1 else 'are'}",
                 )
                 return
+            self._empty_rekeyed_outputs()
             self._forget()  # Invariant: report-equal-or-said.
             self._compute(run_to_end)
             self._delete_stale_rows()
@@ -93,7 +96,7 @@ class Recomputation:
         """Return the outputs of tables that the program has not listed yet, before it writes."""
         listed = self._listing.outputs
         return {
-            topic: Output(not any(self._ends(topic)))
+            topic: Output(not any(self._ends(topic)), key=branch.output_keys[topic])
             for branch in self._edit.branches
             for topic in branch.outputs
             if topic not in listed and branch.is_of_tables
@@ -142,6 +145,16 @@ class Recomputation:
             self._claimed_at = monotonic()
             self._listing.set_claim(self._claim, since_1970())
 
+    def _empty_rekeyed_outputs(self) -> None:
+        """Delete rows first where the key changes, as a reader cannot hold rows with two keys."""
+        for branch in self._edit.recomputed:
+            for topic, key in branch.output_keys.items():
+                if (output := self._listing.outputs.get(topic)) and output.key != key:
+                    # If the start is killed and the edit is undone, the rows have to come back.
+                    self._listing.set_version(self._edit.version(is_recomputed=False), {})
+                    self._sweep_or_warn(topic, output._replace(stale_before=self._ends(topic)))
+                    self._listing.set_version(None, {topic: output._replace(key=key)})
+
     def _forget(self) -> None:
         branches, listed = self._edit.recomputed, self._listing.outputs
         outputs = listed | self.first_outputs()
@@ -174,12 +187,15 @@ class Recomputation:
 
     def _delete_stale_rows(self) -> None:
         for topic, output in self._unswept().items():
-            try:
-                self._sweep(topic, output)
-            except errors.TopicAuthorizationFailedError:
-                message = "%s may not read %s, so rows that it no longer computes stay there"
-                _log.warning(message, self._id, topic)
-            self._listing.set_version(None, {topic: Output(output.is_own)})
+            self._sweep_or_warn(topic, output)
+            self._listing.set_version(None, {topic: output._replace(stale_before=())})
+
+    def _sweep_or_warn(self, topic: str, output: Output) -> None:
+        try:
+            self._sweep(topic, output)
+        except errors.TopicAuthorizationFailedError:
+            message = "%s may not read %s, so rows that it no longer computes stay there"
+            _log.warning(message, self._id, topic)
 
     def _sweep(self, topic: str, output: Output) -> None:
         with progress_line() as show:

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import contextlib
+import fcntl
 import itertools
 import os
 from collections.abc import Iterable
 from pathlib import Path
 from urllib.parse import quote
 
+from pabal import _requests, errors
+from pabal.admin import client_of
 from pabal.streams.live.clients import Clients
 
 
@@ -24,6 +28,25 @@ def used_folders(clients: Clients, program_id: str) -> list[Path]:
     home = _home(clients, program_id)
     folders = [home] if clients.settings["state_dir"] else sorted(home.glob("instance-*"))
     return [folder for folder in folders if _owner(folder) == program_id]
+
+
+def remove_killed_instances(clients: Clients, program_id: str) -> None:
+    """Take those instances out of the group whose folders on this machine no process holds."""
+    killed = set(map(_last_member, used_folders(clients, program_id)))
+    with contextlib.suppress(errors.GroupIdNotFoundError, errors.UnknownMemberIdError):
+        group = clients.admin.describe_group(program_id)
+        members = [member for member in group.members if member.id in killed]
+        _requests.groups.remove_members(client_of(clients.admin), group, members)
+
+
+def _last_member(folder: Path) -> str | None:
+    """The member id of the instance that has used a folder, unless that one still runs."""
+    try:
+        with (folder / ".lock").open("rb") as lock:
+            fcntl.lockf(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
+            return (folder / "member").read_text(encoding="utf-8")
+    except (OSError, ValueError):
+        return None
 
 
 def _home(clients: Clients, program_id: str) -> Path:
