@@ -1,10 +1,5 @@
-"""From a database through a program into a database, a report equals its query.
+"""From a database through a program into a database. ``seeded`` does the same at random."""
 
-The program is edited at random, while rows change and columns come and go.
-"""
-
-import os
-import random
 import sqlite3
 from collections import Counter
 from contextlib import closing
@@ -12,13 +7,9 @@ from contextlib import closing
 import pytest
 
 import pabal
-from pabal.connect import SqliteSink, SqliteSource
-from pabal.streams import col, tumbling
+from pabal.connect import PostgresSource, SqliteSink, SqliteSource
+from pabal.streams import StreamsError, col, tumbling
 from streams.live import BROKERS, PATIENCE, START
-from support.seed import SEED
-
-ROUNDS = int(os.environ.get("PABAL_ROUNDS", "8"))
-GROUPS = {"city": col("city"), "upper(city)": col("city").str.to_uppercase()}
 
 
 @pytest.fixture
@@ -40,63 +31,62 @@ def database(tmp_path):
         yield opened
 
 
-def change_rows(database, chance):
-    for _ in range(chance.randrange(1, 12)):
-        person, city = chance.randrange(5), chance.choice(["bonn", "Bonn", "Lyon", "Oslo"])
-        sale = chance.randrange(12), person, chance.randrange(100)
-        database.execute(
-            chance.choice([
-                *[f"replace into sales (id, person, cents) values {sale}"] * 3,
-                f"replace into people (person, city) values {person, city}",
-                f"delete from sales where id = {sale[0]}",
-                f"delete from people where person = {person} and city = '{city}'",
-            ])
-        )  # fmt: skip
-
-
-def change_columns(database, chance, extras):
-    if extras and chance.random() < 0.5:
-        database.execute(f"alter table sales drop column {extras.pop()}")
-    else:
-        extras.append(f"extra_{chance.randrange(10**6)}")
-        default = chance.randrange(1, 9)
-        database.execute(f"alter table sales add {extras[-1]} integer not null default {default}")
-
-
-def random_report(cluster, chance, extras):
-    """Return a program and its query."""
-    least, group = chance.choice([0, 30, 60]), chance.choice(list(GROUPS))
-    summed = chance.choice(["cents", *extras])
-    program = cluster.streams("report", on_error="stop")
-    people, sales = program.table("db.people"), program.table("db.sales")
-    sales = sales.filter(col("cents") >= least)
-    left, right = chance.sample([people, sales], 2)
-    groups = left.join(right, on="person").group_by(city=GROUPS[group])
-    groups.agg(total=col(summed).sum()).to("report")
-    joined = f"people join sales using (person) where cents >= {least}"
-    return program, f"select {group}, sum({summed}) from {joined} group by 1"
-
-
-def test_a_report_equals_its_query_after_edits_and_migrations(worker, database, tmp_path):
-    (cluster, worker), chance, extras = worker, random.Random(SEED), []
-    worker.create("db", SqliteSource(tmp_path / "shop.db", tables=["people", "sales"]))
-    cluster.create_topic("report", partitions=2, compact=True)
+def test_a_sink_follows_the_key_of_an_edited_report(worker, database, tmp_path):
+    cluster, worker = worker
+    database.execute("insert into sales values (3, 1, 70), (4, 2, 5), (5, 2, 2), (6, 5, 1)")
+    worker.create("db", SqliteSource(tmp_path / "shop.db", tables=["sales"]))
+    cluster.create_topic("report", partitions=3, compact=True)
     worker.create("out", SqliteSink(tmp_path / "shop.db"), topics=["report"])
-    for _ in range(ROUNDS):
-        if chance.random() < 0.5:
-            change_columns(database, chance, extras)
-        database.execute("replace into sales (id, person, cents) values (99, 1, 99)")
-        database.execute("replace into people values (1, 'bonn')")
+    # The keys of the last two have the same bytes in part.
+    for groups in (["person"], ["person", "cents"], ["cents", "person"], ["cents"], ["id"]):
         worker.wait_until_caught_up(timeout=PATIENCE)
-        program, query = random_report(cluster, chance, extras)
-        with program.start() as running:
-            for _ in range(2):
-                worker.wait_until_caught_up(timeout=PATIENCE)
-                running.wait_until_caught_up(PATIENCE)
-                worker.wait_until_caught_up(timeout=PATIENCE)
-                copied = Counter(database.execute("select city, total from report"))
-                assert copied == Counter(database.execute(query)), query
-                change_rows(database, chance)
+        program = cluster.streams("report")
+        program.table("db.sales").group_by(groups).agg(n=col("id").len()).to("report")
+        program.run(until="end")
+        worker.wait_until_caught_up(timeout=PATIENCE)
+        listed = ", ".join(groups)
+        expected = Counter(
+            database.execute(f"select {listed}, count(*) from sales group by {listed}")
+        )
+        assert Counter(database.execute(f"select {listed}, n from report")) == expected
+    # A new sink meets all these keys, and in another order in each partition.
+    worker.create("late", SqliteSink(tmp_path / "shop.db", table="late"), topics=["report"])
+    worker.wait_until_caught_up(timeout=PATIENCE)
+    assert Counter(database.execute("select id, n from late")) == expected
+
+
+def test_a_null_group_arrives_although_its_column_is_not_selected(worker, database, tmp_path):
+    cluster, worker = worker
+    database.execute("update sales set person = null where id = 1")
+    worker.create("db", SqliteSource(tmp_path / "shop.db", tables=["sales"]))
+    worker.wait_until_caught_up(timeout=PATIENCE)
+    program = cluster.streams("report")
+    sums = program.table("db.sales").group_by("person").agg(col("cents").sum())
+    sums.select("cents").to("report")
+    program.run(until="end")
+    worker.create("out", SqliteSink(tmp_path / "shop.db"), topics=["report"])
+    worker.wait_until_caught_up(timeout=PATIENCE)
+    assert sorted(database.execute("select cents from report")) == [(5,), (70,)]
+
+
+@pytest.mark.parametrize(
+    ("change", "cause"),
+    [("drop column cents", "is gone"), ("alter cents type text", "is now text instead of int32")],
+)
+def test_a_program_stops_for_a_changed_column_in_debeziums_format(worker, postgres, change, cause):
+    (cluster, worker), name = worker, postgres.create_database()
+    source = PostgresSource(postgres.dsn(name), format="debezium")
+    with postgres.connect(name) as shop:
+        shop.execute("create table sales (id int primary key, cents int)")
+        shop.execute("insert into sales values (1, 5)")
+        worker.create(name, source, value_converter="json_with_schema")
+        worker.wait_until_caught_up(timeout=PATIENCE)
+        program = cluster.streams("report")
+        program.table(f"{name}.public.sales").select(col("cents").sum()).to("report")
+        shop.execute(f"alter table sales {change}")
+        worker.wait_until_caught_up(timeout=PATIENCE)
+    with pytest.raises(StreamsError, match=f"the column 'cents' of .* {cause}"):
+        program.run(until="end")
 
 
 def test_rows_of_streams_neither_repeat_nor_replace_each_other(worker, database, tmp_path):

@@ -109,6 +109,8 @@ class Context:
     _warn: Callable[[str], None] = logging.getLogger("pabal.connect").warning
     # Whether the other partitions of a sink's topic have unwritten records before a timestamp.
     _are_others_behind: Callable[[TopicPartition, int], bool] = lambda partition, timestamp: False
+    # Those of some offsets of a partition whose keys have later records, as compaction finds them.
+    _superseded: Callable[[TopicPartition, Sequence[int]], set[int]] = lambda partition, _: set()
     _has_other_tasks: bool = False  # Other tasks of a sink write further partitions.
 
 

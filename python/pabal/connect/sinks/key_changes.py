@@ -74,7 +74,7 @@ def count_before_change(
     columns: dict[str, Mapping[str, str]] = {}  # Of each topic without a key.
     passed: Key | None = None  # The key of the last message, if nothing is in its way.
     for index, message in enumerate(messages):
-        if (key := message.key) is None or (key and key is passed):
+        if (key := message.key) is None or (key and key is passed) or message.is_of_program:
             continue
         topic, passed = message.place[0], None
         # Without a key, deletes have to find their rows before the columns get other types.

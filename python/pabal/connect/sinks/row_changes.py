@@ -21,11 +21,16 @@ class Message:
     place: Place
     changes: list[Change]
     timestamp: int = 0
-    key: Key | None = None  # Only if it may come from a source of pabal.
+    key: Key | None = None  # Only if it may come from a source of pabal, or from a program.
 
     @property
     def partition(self) -> TopicPartition:
         return TopicPartition(*self.place[:2])
+
+    @property
+    def is_of_program(self) -> bool:
+        """Whether it changes a row of a program's table."""
+        return bool(self.changes) and self.changes[-1].has_named_key
 
     @property
     def has_row(self) -> bool:
@@ -49,7 +54,7 @@ def messages_of(
         if lower_case:
             changes = [change.renamed(str.lower) for change in changes]
         last = changes[-1]
-        names = last.key.keys() if isinstance(last.key, dict) else last.key
+        names = tuple(last.key) if isinstance(last.key, dict) else last.key
         kind = (place[0], last.types, names, last.row is None)
         if kind != known or not last.types:
             key, known = _key_of(last, run[-1]), kind
@@ -68,12 +73,14 @@ def oldest_partition_first(messages: Iterable[Message]) -> list[Message]:
 def _key_of(change: Change, record: Record) -> Key | None:
     if not isinstance(change.key, dict | None):
         return None
+    if change.has_named_key:  # The type of a column that only the key has is not declared.
+        return {name: change.types.get(name, "") for name in change.key_fields()}
     if change.envelope:
         is_from_pabal = change.envelope["source"].get("version") == "pabal"
     elif change.row is None and change.key:  # Debezium's tombstones do not name their source.
         is_from_pabal = True
     else:
-        is_from_pabal = POSITION in dict(record.headers) and not change.has_named_key
+        is_from_pabal = POSITION in dict(record.headers)
     if not is_from_pabal:
         return None
     return {

@@ -177,7 +177,7 @@ class SqlSink(Sink, ABC):
         if table := self._fitted(name, table, edits):
             table = self._with_nullable_key(table, edits)
             read_as_declared(table, edits, self.types)
-            if table.is_ours and messages[-1].key is not None:
+            if table.is_ours and messages[-1].key is not None and not messages[-1].is_of_program:
                 self._warn_of_base64(table, edits)
         return table, edits
 
@@ -249,6 +249,10 @@ class SqlSink(Sink, ABC):
         types = change.types
         if change.key_type and len(key) == 1:
             types = {**dict.fromkeys(key, change.key_type), **types}
+        if change.has_named_key and change.row is not None and None in key.values():
+            # A column that only the key has declares no type, and a null does not show one.
+            known = {*types, *(table.types if table else ())}
+            types = {name: "text" for name in key.keys() - known if key[name] is None} | {**types}
         is_plain = change.operation is None
         if (unchanged := change.unchanged) and self.columns:
             unchanged = [one for one in unchanged if one in self.columns]
@@ -353,7 +357,7 @@ def _is_null_in_key(change: Change, column: str) -> bool:
     if column in (change.row_key or ()):
         return True
     is_of_table = change.has_named_key or change.operation is not None
-    has_type = change.row is None or column in change.types
+    has_type = change.row is None or column in change.types or column not in change.row
     return is_of_table and has_type and column in change.key_fields()
 
 

@@ -15,6 +15,7 @@ from pabal.connect.sinks.edits import Edit, Identity, apply
 from pabal.connect.sinks.evolution import fold
 from pabal.connect.sinks.key_changes import KeyHistory, count_before_change, named, newest_key
 from pabal.connect.sinks.offset_table import OffsetTable, Stored
+from pabal.connect.sinks.program_keys import ProgramKeys
 from pabal.connect.sinks.row_changes import Key, Message
 from pabal.connect.sinks.targets import Fenced, blocking
 from pabal.connect.sinks.wait_limit import Patience
@@ -56,6 +57,7 @@ class SqlWriter:
         self._incomplete: dict[str, set[Identity]] = {}  # By table.
         self._described: dict[Name, Table | None] = {}  # Just now, for the next transaction.
         self._refilled: dict[Name, int] = {}  # The sum of a table's offsets before its last refill.
+        self._program_keys = ProgramKeys(self.context._superseded, self._rekey)
         self._cascades = Cascades(self.database, self._table, self._topics_of, self.context._warn)
 
     def offsets(self, partitions: Sequence[TopicPartition]) -> dict[TopicPartition, int]:
@@ -107,6 +109,7 @@ class SqlWriter:
             history = partial(self._history, dict(map(self._look, last.values())))
             if self.follows_keys:
                 count = count_before_change(messages, history, self._change_key, self.context._warn)
+                count = self._program_keys.count_before_change(messages[:count], history)
         self._write_or_halve(messages[:count])
         return count
 
@@ -209,13 +212,30 @@ class SqlWriter:
         table, self._described = history.table, {}
         if table is None or (history.newest is None and table.has_key(key)):
             return
+        if not self._change_key_if_empty(message, table, key):
+            self._require_key(message, table, key)
+
+    def _rekey(self, message: Message, table: Table, key: Key, may_wait: bool) -> bool:
+        """See `ProgramKeys`."""
+        if self._change_key_if_empty(message, table, key):
+            return True
+        if may_wait:
+            self._wait(message, f"the deletes of the rows of {table} that have its former key")
+            self._require_key(message, table, key)
+        return may_wait
+
+    def _change_key_if_empty(self, message: Message, table: Table, key: Key) -> bool:
+        self._described = {}
         if self.database.IGNORES_CASE:
             spellings = {fold(column): column for column in table.types}
             key = {spellings.get(fold(column), column): kind for column, kind in key.items()}
         with self._explained([message]):
-            if self.database.is_empty(table) and self.database.change_key(table, key):
-                self.context.log.info("the key of table %s is now %s", table, named(key))
-                return
+            if not (self.database.is_empty(table) and self.database.change_key(table, key)):
+                return False
+        self.context.log.info("the key of table %s is now %s", table, named(key))
+        return True
+
+    def _require_key(self, message: Message, table: Table, key: Key) -> None:
         if table.has_key(key):  # Only its types have changed, which are widened as others are.
             return
         raise Blocked(

@@ -61,6 +61,7 @@ class Writer:
             topic_ids=topic_ids,
             _warn=task.warn,
             _are_others_behind=self._are_others_behind,
+            _superseded=self._superseded,
             _has_other_tasks=len(task.entry.tasks) > 1,
         )
         self.sink: Sink = stack.enter_context(opened)
@@ -198,6 +199,16 @@ class Writer:
             < ((end if goals[other] is None else goals[other]) or 0)
             for other, end in ends.items()
         )
+
+    def _superseded(self, at: TopicPartition, offsets: Sequence[int]) -> set[int]:
+        clients, asked = self._task.storage.clients, set(offsets)
+        newest: dict[bytes | None, int] = {}  # Of the keys at these offsets.
+        with clients.consumer() as consumer:
+            rest = range(min(asked), consumer.end_offsets(at)[at])
+            for record in consumer.read({at: rest}, timeout=clients.timeout):
+                if record.offset in asked or record.key in newest:
+                    newest[record.key] = record.offset
+        return asked - set(newest.values())
 
     def _reject(self, record: RecordOrPlace, reason: str) -> None:
         self._send_dead_letter(self._index_of(record, range(len(self._batch))), reason, "TASK_PUT")
