@@ -42,7 +42,7 @@ SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
 
 .PHONY: demo build test quick lint format wheel wheels docs databases browser sanitize sanitize-build \
     check-all check-compilers check-wheels check-aarch64 check-databases check-seeds check-faults \
-    check-exhaustive check-macos check-shop check-bare bench bench-short bench-summary lab clean
+    check-exhaustive check-macos check-shop check-reports check-bare bench bench-short bench-summary lab clean
 
 # The demonstration can do without Streams, connectors and pabal-sim: `make build` adds them.
 demo: $(VENV)/.demo $(if $(wildcard $(VENV)/.installed),$(VENV)/.installed,$(VENV)/.core)
@@ -88,7 +88,7 @@ sanitize-build: build/.system-clang
 	cmake --build build/sanitize -j $(JOBS) --target tests/all pabal-sim
 
 check-all: demo lint wheel test sanitize check-seeds check-wheels check-databases check-aarch64 \
-    check-exhaustive check-macos check-compilers check-faults check-shop check-bare
+    check-exhaustive check-macos check-compilers check-faults check-shop check-reports check-bare
 
 check-exhaustive: databases $(VENV)/.test $(VENV)/.installed
 	$(PYTEST) -m exhaustive
@@ -100,6 +100,10 @@ check-faults: $(VENV)/.test $(VENV)/.installed
 # A shop that moves between two linked clusters under random faults.
 check-shop: $(VENV)/.test $(VENV)/.installed
 	PYTHONPATH=tests $(BIN)/python -m links.shop --minutes $(MINUTES)
+
+# Random reports over each kind of database, against their SQL.
+check-reports: databases $(VENV)/.test $(VENV)/.installed
+	for server in sqlite postgres mariadb; do $(SEEDED) $$server --reports || exit 1; done
 
 # The tests that take their seed from PABAL_SEED, with a new one unless it is set.
 check-seeds: export PABAL_SEED := $(or $(PABAL_SEED),$(strip $(shell od -An -N4 -tu4 /dev/urandom)))

@@ -1,5 +1,7 @@
 """Runs random statements under a source and a sink, and compares each table with its copy.
 
+With --reports, a random program runs between them, and its results are compared with their SQL.
+
     PYTHONPATH=tests python -m connect.seeded postgres --seeds 1 --minutes 60
 
 PABAL_POSTGRES_BIN, PABAL_MARIADB_BIN or PABAL_MYSQL_BIN may name the folder of the server.
@@ -11,6 +13,7 @@ import argparse
 import itertools
 import math
 import sys
+from collections import Counter
 from pathlib import Path
 
 from connect.databases import Server
@@ -27,17 +30,20 @@ def parse_arguments() -> argparse.Namespace:
     )
     add = parser.add_argument
     add("server", choices=SERVERS)
+    add("--reports", action="store_true", help="compare reports instead of copies")
     add("--seeds", type=int, nargs="+", default=[1], metavar="N", help="the first, and the last")
     add("--minutes", type=float, default=math.inf, help="start no seed after this time")
     add("--length", type=int, default=LENGTH, help="the steps of a script")
     add("--reduce", type=float, default=120, metavar="SECONDS", help="to shorten a failed script")
     add("--script", type=Path, help="run this printed script instead of seeds")
-    add("--verbose", action="store_true", help="print the worker's log after a fault")
+    add("--verbose", action="store_true", help="print the log after a fault")
     return parser.parse_args()
 
 
-def passes(server: Server, name: str, script: Script, args: argparse.Namespace) -> bool:
-    if (fault := run(server, script)) is None:
+def passes(
+    server: Server, name: str, script: Script, args: argparse.Namespace, tally: Counter[str]
+) -> bool:
+    if (fault := run(server, script, tally)) is None:
         print(f"{name}: passed", flush=True)
         return True
     script, fault = reduced(server, script, fault, args.reduce)
@@ -47,18 +53,21 @@ def passes(server: Server, name: str, script: Script, args: argparse.Namespace) 
 
 def main() -> int:
     args = parse_arguments()
+    tally = Counter[str]()
     with SERVERS[args.server]() as server:
         if args.script:
             script = rehearsed(server, Script.parse(args.script.read_text(encoding="utf-8")))
-            return 0 if passes(server, str(args.script), script, args) else 1
+            return 0 if passes(server, str(args.script), script, args, tally) else 1
         first, *last = args.seeds
         deadline = real_time.monotonic() + args.minutes * 60
         results = []
         for seed in range(first, last[0] + 1) if last else itertools.count(first):
             if real_time.monotonic() > deadline:
                 break
-            script = script_of(server, seed, args.length)
-            results.append(passes(server, f"seed {seed}", script, args))
+            script = script_of(server, seed, args.length, has_reports=args.reports)
+            results.append(passes(server, f"seed {seed}", script, args, tally))
+    for outcome, count in sorted(tally.items()):
+        print(f"{count:6} {outcome}")
     print(f"{len(results)} seeds, of which {results.count(False)} failed")
     return 0 if all(results) else 1
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import sqlite3
 from abc import ABC, abstractmethod
+from collections.abc import Mapping
 from contextlib import closing
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
@@ -14,10 +15,12 @@ import pymysql
 from typing_extensions import Self
 
 from connect.databases import Server
-from connect.seeded.script import CATCH_UP, OPERATOR, Step
+from connect.seeded.script import ANALYST, CATCH_UP, OPERATOR, Step
 
 REFUSALS = (psycopg.Error, pymysql.Error, sqlite3.Error)
 OBSERVER = "observer"  # The session that only reads.
+# The kinds of values with which reports compute.
+INTEGER, DECIMAL, TEXT, DATE = "integer", "decimal", "text", "date"
 _PATIENCE = 60  # Seconds that a statement waits for a lock of the source.
 
 
@@ -42,6 +45,7 @@ class Application(ABC):
     """
 
     columns_query: str  # Returns a table's name, followed by the fields of `Column`.
+    kinds: Mapping[str, str]  # By the type of a column.
     sends_generated_columns: bool
 
     def __init__(self, server: Server, *, is_rehearsal: bool) -> None:
@@ -75,6 +79,17 @@ class Application(ABC):
     def excuses(self) -> dict[str, str]:
         """Returns the tables that no source could follow now, with the reasons."""
 
+    @abstractmethod
+    def topic_of(self, table: str) -> str:
+        """Returns the topic to which the source writes a table."""
+
+    def exact_text(self, column: str) -> str:
+        """Returns the SQL for a text that is compared by its bytes, as programs do."""
+        return column
+
+    def sent_columns(self, table: Table) -> list[Column]:
+        return [c for c in table.columns if self.sends_generated_columns or not c.is_generated]
+
     def query(self, statement: str, session: str = OBSERVER) -> list[Any]:
         if session not in self._sessions:
             self._sessions[session] = self.server.connect(self.database)
@@ -93,6 +108,8 @@ class Application(ABC):
 
     def rehearse(self, step: Step) -> bool:
         """Returns whether a step is possible now, and if so executes the application's part."""
+        if step.actor == ANALYST:
+            return True
         if step.actor == OPERATOR:  # A snapshot may have to wait for open transactions.
             return not (self.in_transaction and step.text.startswith((CATCH_UP.text, "snapshot")))
         try:

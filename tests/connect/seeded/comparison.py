@@ -1,4 +1,4 @@
-"""Compares tables with their copies, without any code of pabal."""
+"""Compares tables and queries with what a sink has written, without any code of pabal."""
 
 from __future__ import annotations
 
@@ -37,17 +37,21 @@ def compare(application: Application, target: Any, problems: Mapping[str, str]) 
 
 
 def _compare_rows(application: Application, target: Any, table: Table) -> None:
-    names = [
-        column.name
-        for column in table.columns
-        if application.sends_generated_columns or not column.is_generated
-    ]
-    original = _counted(application.query(f"select {', '.join(names)} from {table.name}"))
-    copy = _counted(_read_copy(target, table.name, names))
-    if original != copy:
-        missing, extra = _sample(original - copy), _sample(copy - original)
-        detail = f"{table.name} ({', '.join(names)}) lacks {missing}, and has too many: {extra}"
-        raise Fault("a copy differs", detail)
+    names = [column.name for column in application.sent_columns(table)]
+    rows = application.query(f"select {', '.join(names)} from {table.name}")
+    if found := difference(rows, target, table.name, names):
+        raise Fault("a copy differs", found)
+
+
+def difference(
+    rows: Iterable[Iterable[object]], target: Any, table: str, names: Sequence[str]
+) -> str | None:
+    """Returns how some columns of a target's table differ from the rows, if they do."""
+    original, copy = _counted(rows), _counted(_read_copy(target, table, names))
+    if original == copy:
+        return None
+    missing, extra = _sample(original - copy), _sample(copy - original)
+    return f"{table} ({', '.join(names)}) lacks {missing}, and has too many: {extra}"
 
 
 def _read_copy(target: Any, table: str, names: Sequence[str]) -> list[list[object]]:

@@ -53,8 +53,12 @@ class Author(ABC):
     preamble: Sequence[str] = ()
     insert_form: str  # With places for the table and its columns, and for the rows.
 
-    def __init__(self, application: Application, random: Random) -> None:
+    def __init__(self, application: Application, random: Random, *, is_dense: bool) -> None:
+        """With ``is_dense`` there are more tables and fewer numbers, so that rows meet in joins."""
         self.application = application
+        self._numbers = range(0, 60, 5 if is_dense else 1)
+        self._least_tables = 3 if is_dense else 1
+        self._many = 30 if is_dense else 900
         self.random = random
         self.session = "1"  # The one whose next statement is being written.
         self._steps: list[Step] = []
@@ -93,7 +97,7 @@ class Author(ABC):
 
     def _first_tables(self) -> Statements:
         yield from self.preamble
-        for name in TABLE_NAMES[: self.random.randint(1, 3)]:
+        for name in TABLE_NAMES[: self.random.randint(self._least_tables, 3)]:
             yield from self.create(name)
             yield from self.fill(name)
 
@@ -150,7 +154,7 @@ class Author(ABC):
         return ", ".join(dict.fromkeys(names[: self.random.randint(1, 2)]))
 
     def constant(self, type_: str) -> str:
-        number = self.random.randrange(60)
+        number = self.random.choice(self._numbers)
         if type_ in INTEGERS:
             return str(number)
         if type_.startswith(("decimal", "numeric")):
@@ -213,7 +217,8 @@ class Author(ABC):
     def insert_many(self, table: Table) -> Statements:
         columns = [column for column in table.columns if not column.is_generated]
         values = ", ".join("n" if c.type in INTEGERS else self.constant(c.type) for c in columns)
-        numbers = "with recursive s (n) as (select 1 union all select n + 1 from s where n < 900)"
+        more = f"select n + 1 from s where n < {self._many}"
+        numbers = f"with recursive s (n) as (select 1 union all {more})"
         names = ", ".join(column.name for column in columns)
         yield self.insert_form.format(
             f"{table.name} ({names})", f"{numbers} select {values} from s"

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from types import MappingProxyType
 
 import pymysql
 
-from connect.seeded.application import Application, Table
+from connect.databases import Mysql
+from connect.seeded.application import DECIMAL, INTEGER, TEXT, Application, Table
 from connect.seeded.generator import INTEGERS, LABELS, Author, Statements, action
 
 _PARTITIONS = (
@@ -23,6 +25,11 @@ _LOGGING = [
 
 
 class MysqlApplication(Application):
+    kinds = MappingProxyType(
+        dict.fromkeys(INTEGERS, INTEGER)
+        | dict.fromkeys(["varchar", "text", "mediumtext", "enum"], TEXT)
+        | {"decimal": DECIMAL}
+    )
     sends_generated_columns = True
     columns_query = """
         select table_name, column_name, cast(data_type as char), column_key = 'PRI',
@@ -33,6 +40,13 @@ class MysqlApplication(Application):
 
     def connector_settings(self, database: str) -> dict[str, object]:
         return {"class": "mysql", "dsn": f"{self.server.dsn(database)}?ssl-mode=disabled"}
+
+    def topic_of(self, table: str) -> str:
+        return f"source.{self.database}.{table}"
+
+    def exact_text(self, column: str) -> str:
+        collation = "0900_bin" if isinstance(self.server, Mysql) else "nopad_bin"
+        return f"(convert({column} using utf8mb4) collate utf8mb4_{collation})"
 
     def session_settings(self, lock_timeout: int) -> list[str]:
         return [f"set {kind}lock_wait_timeout = {lock_timeout}" for kind in ("", "innodb_")]

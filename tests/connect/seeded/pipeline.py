@@ -1,4 +1,4 @@
-"""A broker, and a worker process with a source of all tables and a sink for all of its topics."""
+"""A broker, and a worker process with a source of all tables and a sink of copies or reports."""
 
 from __future__ import annotations
 
@@ -25,7 +25,8 @@ from pabal.connect import ConfigError, ConnectorFailed, Connectors
 from pabal.registry_client import RegistryClient
 
 _NAMES = ("source", "sink")
-_TIMEOUT = 120  # Seconds.
+_DEAD_LETTERS = "connect-sink-dead-letters"
+TIMEOUT = 120  # Seconds.
 
 
 class Pipeline:
@@ -35,44 +36,46 @@ class Pipeline:
     """
 
     def __init__(self, application: Application, setup: Setup, stack: ExitStack) -> None:
-        self._application, self._setup = application, setup
-        self._folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        self._application, self.setup = application, setup
+        self.folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         self._cluster = stack.enter_context(pabal.Cluster(config=QUICK_BROKERS))
-        servers = self._cluster.bootstrap_servers
-        self._connectors = stack.enter_context(Connectors(servers, timeout=_TIMEOUT))
+        self.servers = self._cluster.bootstrap_servers
+        self.registry: str | None = None
+        self._connectors = stack.enter_context(Connectors(self.servers, timeout=TIMEOUT))
         self._worker: subprocess.Popen[bytes] | None = None
-        self._log = self._folder / "log"
-        self._log.touch()
+        self.log_file = self.folder / "log"
+        self.log_file.touch()
 
         both: dict[str, object] = {"key_converter": setup.converter}
         both["value_converter"] = setup.converter
         if setup.converter == "avro":
-            both["registry"] = url = stack.enter_context(self._cluster.registry()).url
+            both["registry"] = self.registry = stack.enter_context(self._cluster.registry()).url
             # Casts change types in any way.
-            RegistryClient(url).request("PUT", "/config", {"compatibility": "NONE"})
+            RegistryClient(self.registry).request("PUT", "/config", {"compatibility": "NONE"})
         source = application.connector_settings(application.database)
         source["topic_partitions"] = setup.partitions
         if source["class"] != "sqlite":  # It has only one format.
             source["format"] = setup.format
-        sink = {"class": setup.target, "path": str(self._folder / "copy")}
+        sink = {"class": setup.target, "path": str(self.folder / "copy")}
         if setup.target == "server":
             self._copy = application.server.create_database()
             stack.callback(application.drop_database, self._copy)
             sink = application.connector_settings(self._copy)
-        sink |= {"topics_pattern": r"source\..*", "table": "{table}"}
-        with (self._folder / "worker.toml").open("w") as file:
-            for name, settings in zip(_NAMES, (source, sink), strict=True):
+        copies = {"topics_pattern": r"source\..*", "table": "{table}", **both}
+        sink |= {"topics_pattern": r"report\d+"} if setup.has_reports else copies
+        with (self.folder / "worker.toml").open("w") as file:
+            for name, settings in zip(_NAMES, (source | both, sink), strict=True):
                 print(f"[connectors.{name}]", file=file)
-                for setting, value in (settings | both).items():
+                for setting, value in settings.items():
                     print(f"{setting} = {json.dumps(value)}", file=file)
         stack.callback(self._end_worker)
 
     def _start_worker(self) -> None:
         command = [sys.executable, "-m", "pabal", "connect", "run", "worker.toml", "--verbose"]
-        command += ["--bootstrap-server", self._cluster.bootstrap_servers]
+        command += ["--bootstrap-server", self.servers]
         earlier = self._worker_ids()
-        with self._log.open("ab") as log:
-            worker = self._worker = subprocess.Popen(command, cwd=self._folder, stderr=log)
+        with self.log_file.open("ab") as log:
+            worker = self._worker = subprocess.Popen(command, cwd=self.folder, stderr=log)
         watchdog.watch_process(worker.pid)
 
         def has_started() -> bool:
@@ -80,7 +83,7 @@ class Pipeline:
                 raise Fault("the worker has ended", self.log()[-1000:])
             return len(self._worker_ids() - earlier) == len(_NAMES)
 
-        self._cluster.wait_until(has_started, timeout=_TIMEOUT)
+        self._cluster.wait_until(has_started, timeout=TIMEOUT)
 
     def _worker_ids(self) -> set[tuple[str, str]]:
         statuses = self._connectors.statuses().values()
@@ -118,21 +121,23 @@ class Pipeline:
                 self._connectors.snapshot("source", table)
 
     def catch_up(self) -> None:
-        if not self._worker:
-            self._start_worker()
         for name in _NAMES:
-            self.resume(name)
-            try:
-                self._connectors.wait_until_caught_up(name, timeout=_TIMEOUT, retries=5)
-            except ConnectorFailed as error:
-                status = self._connectors.status(name)
-                if status.error or not self.problems():
-                    raise Fault(f"the {name} has failed", error) from None
-            except TimeoutError as error:
-                raise Fault(f"the {name} is stuck", error) from None
+            self.catch_up_with(name)
             if any(task.rejected for task in self._connectors.status(name).tasks):
                 lines = [line for line in self.log().splitlines() if "reject" in line]
                 raise Fault(f"the {name} has rejected records", lines[:3])
+
+    def catch_up_with(self, name: str) -> None:
+        if not self._worker:
+            self._start_worker()
+        self.resume(name)
+        try:
+            self._connectors.wait_until_caught_up(name, timeout=TIMEOUT, retries=5)
+        except ConnectorFailed as error:
+            if self._connectors.status(name).error or not self.problems():
+                raise Fault(f"the {name} has failed", error) from None
+        except TimeoutError as error:
+            raise Fault(f"the {name} is stuck", error) from None
 
     def problems(self) -> dict[str, str]:
         """Returns the tables of which a connector says that it does not copy them, and why."""
@@ -151,19 +156,27 @@ class Pipeline:
         excuses = self._application.excuses()
         return {table: excuses[table] for table in warned - copied if table in excuses}
 
+    def rejections(self) -> str:
+        """Returns the topic and the reason of each dead letter. The log has only the first."""
+        if _DEAD_LETTERS not in self._cluster.topics():
+            return ""
+        headers = (dict(one.headers) for one in self._cluster.topic(_DEAD_LETTERS).read())
+        parts = ("__connect.errors.topic", "__connect.errors.exception.message")
+        return "\n".join(b" ".join(one[part] for part in parts).decode() for one in headers)
+
     def log(self) -> str:
-        return self._log.read_text()
+        return self.log_file.read_text()
 
     @contextmanager
     def target(self) -> Iterator[Any]:
-        """Connects to the copies."""
+        """Connects to the database that the sink writes."""
         with ExitStack() as stack:
-            if self._setup.target == "server":
+            if self.setup.target == "server":
                 connection = self._application.server.connect(self._copy)
-            elif self._setup.target == "sqlite":
-                connection = sqlite3.connect(self._folder / "copy")
+            elif self.setup.target == "sqlite":
+                connection = sqlite3.connect(self.folder / "copy", timeout=TIMEOUT)
             else:  # Only one process can open DuckDB's file.
                 self._connectors.stop("sink")
                 stack.callback(self.resume, "sink")
-                connection = duckdb.connect(self._folder / "copy")
+                connection = duckdb.connect(self.folder / "copy")
             yield stack.enter_context(closing(connection))

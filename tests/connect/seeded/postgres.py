@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from connect.seeded.application import OBSERVER, Application, Table
+from types import MappingProxyType
+
+from connect.seeded.application import DATE, DECIMAL, INTEGER, OBSERVER, TEXT, Application, Table
 from connect.seeded.generator import INTEGERS, Author, Statements, action
 from connect.seeded.script import CATCH_UP, Step
 from pabal._base import real_time
@@ -18,6 +20,11 @@ _RANGES = ["from (minvalue) to (20)", "from (20) to (40)", "from (40) to (maxval
 
 
 class PostgresApplication(Application):
+    kinds = MappingProxyType(
+        dict.fromkeys(INTEGERS, INTEGER)
+        | dict.fromkeys(["character varying", "text", "mood"], TEXT)
+        | {"numeric": DECIMAL, "date": DATE}
+    )
     sends_generated_columns = False
     _noticed: frozenset[str] = frozenset()
     columns_query = """
@@ -33,6 +40,12 @@ class PostgresApplication(Application):
 
     def connector_settings(self, database: str) -> dict[str, object]:
         return {"class": "postgres", "dsn": self.server.dsn(database)}
+
+    def topic_of(self, table: str) -> str:
+        return f"source.public.{table}"
+
+    def exact_text(self, column: str) -> str:
+        return f"{column}::text"
 
     def session_settings(self, lock_timeout: int) -> list[str]:
         return [f"set lock_timeout = {lock_timeout * 1000 + 1}"]

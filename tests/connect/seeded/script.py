@@ -1,4 +1,4 @@
-"""A script: how pabal is set up, and what the application and an operator do, as text."""
+"""A script: how pabal is set up, and what the application and its users do, as text."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from dataclasses import asdict, dataclass
 from random import Random
 from typing import NamedTuple
 
-OPERATOR = "operator"
+OPERATOR, ANALYST = "operator", "analyst"
 # Without a schema, Debezium's dates could not be told from numbers.
 _ENCODINGS = [("row", "json")] * 4 + [
     ("row", "avro"),
@@ -17,7 +17,7 @@ _ENCODINGS = [("row", "json")] * 4 + [
 
 
 class Step(NamedTuple):
-    """A statement of one of the application's sessions, or an action of the operator."""
+    """A statement of one of the application's sessions, or an action of a user of pabal."""
 
     actor: str
     text: str
@@ -34,12 +34,13 @@ class Setup:
     format: str = "row"
     converter: str = "json"
     target: str = "sqlite"
+    has_reports: bool = False  # The sink writes the results of a program instead of copies.
 
     @classmethod
-    def choose(cls, random: Random) -> Setup:
+    def choose(cls, random: Random, *, has_reports: bool) -> Setup:
         format_, converter = random.choice(_ENCODINGS)
         target = random.choice(["sqlite", "server", "server", "duckdb"])
-        return cls(random.choice([1, 3]), format_, converter, target)
+        return cls(random.choice([1, 3]), format_, converter, target, has_reports)
 
 
 @dataclass(frozen=True)
@@ -66,4 +67,4 @@ class Fault(Exception):
         super().__init__(f"{kind}: {detail}")
         self.kind = kind
         self.step_count = 0  # How many steps had been started.
-        self.log = ""  # What the worker had logged.
+        self.log = ""  # What the worker and the program had logged.

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import closing
 
 import pytest
 
 from connect.databases import Postgres
+from connect.seeded.analyst import EQUAL, SAID
 from connect.seeded.comparison import compare
 from connect.seeded.postgres import PostgresApplication
 from connect.seeded.script import Fault, Script
@@ -20,6 +22,8 @@ CASES = [
     for kind in SEEDS
     for seed in SEEDS[kind]
 ]
+
+REPORT_SEEDS = {"postgres": 181, "mariadb": 140, "sqlite": 220}
 
 
 @pytest.fixture
@@ -39,8 +43,24 @@ def test_each_copy_is_equal_or_reported(
     assert fault is None, f"{fault}\nafter {fault.step_count} steps of\n{script}\n{fault.log}"
 
 
-def test_a_seed_gives_the_same_script_again(sqlite: Sqlite) -> None:
-    assert Script.parse(str(script_of(sqlite, 7))) == script_of(sqlite, 7)
+@pytest.mark.slow
+@pytest.mark.parametrize(("kind", "seed"), REPORT_SEEDS.items())
+def test_each_report_is_equal_or_pabal_says_why_not(
+    kind: str, seed: int, request: pytest.FixtureRequest
+) -> None:
+    server, tally = request.getfixturevalue(kind), Counter[str]()
+    script = script_of(server, seed, length=40, has_reports=True)
+    fault = run(server, script, tally)
+    assert fault is None, f"{fault}\nafter {fault.step_count} steps of\n{script}\n{fault.log}"
+    print(*(f"{count:6} {outcome}" for outcome, count in sorted(tally.items())), sep="\n")
+    said = sum(count for outcome, count in tally.items() if outcome.startswith(SAID))
+    assert tally[EQUAL] > 2 * said, tally
+
+
+@pytest.mark.parametrize("has_reports", [False, True])
+def test_a_seed_gives_the_same_script_again(sqlite: Sqlite, has_reports: bool) -> None:
+    first, second = (script_of(sqlite, 7, has_reports=has_reports) for _ in range(2))
+    assert Script.parse(str(first)) == second
 
 
 def test_a_difference_and_a_report_without_a_reason_are_faults(postgres: Postgres) -> None:

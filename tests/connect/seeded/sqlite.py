@@ -7,10 +7,11 @@ import sqlite3
 from contextlib import closing
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from types import MappingProxyType
 
 from typing_extensions import Self
 
-from connect.seeded.application import Application, Table
+from connect.seeded.application import INTEGER, TEXT, Application, Table
 from connect.seeded.generator import Author, Statements, action
 
 
@@ -36,6 +37,7 @@ class Sqlite:
 
 
 class SqliteApplication(Application):
+    kinds = MappingProxyType({"integer": INTEGER, "bigint": INTEGER, "varchar": TEXT, "text": TEXT})
     sends_generated_columns = True
     columns_query = r"""
         select t.name, c.name, lower(rtrim(c.type, '(0123456789, )')), pk > 0, hidden > 0
@@ -46,6 +48,9 @@ class SqliteApplication(Application):
 
     def connector_settings(self, database: str) -> dict[str, object]:
         return {"class": "sqlite", "path": database}
+
+    def topic_of(self, table: str) -> str:
+        return f"source.{table}"
 
     def session_settings(self, lock_timeout: int) -> list[str]:
         settings = [f"busy_timeout = {lock_timeout * 1000}", "synchronous = off"]

@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import ExitStack
 from dataclasses import replace
 from random import Random
 
 from connect.databases import Mariadb, Mysql, Postgres, Server
+from connect.seeded.analyst import Analyst, with_edits
 from connect.seeded.application import REFUSALS, Application
 from connect.seeded.comparison import compare
 from connect.seeded.mysql import MysqlApplication, MysqlAuthor
 from connect.seeded.pipeline import Pipeline
 from connect.seeded.postgres import PostgresApplication, PostgresAuthor
-from connect.seeded.script import CATCH_UP, OPERATOR, Fault, Script, Setup, Step
+from connect.seeded.script import ANALYST, CATCH_UP, OPERATOR, Fault, Script, Setup, Step
 from connect.seeded.sqlite import Sqlite, SqliteApplication, SqliteAuthor
 from pabal._base import real_time
 
@@ -32,13 +34,17 @@ def _application(server: Server, *, is_rehearsal: bool) -> Application:
     return kind(server, is_rehearsal=is_rehearsal)
 
 
-def script_of(server: Server, seed: int, length: int = LENGTH) -> Script:
+def script_of(
+    server: Server, seed: int, length: int = LENGTH, *, has_reports: bool = False
+) -> Script:
     """Returns a script that depends only on the arguments and the server's version."""
     random = Random(seed)
-    setup = Setup.choose(random)
+    setup = Setup.choose(random, has_reports=has_reports)
     _, author = DIALECTS[type(server)]
     with _application(server, is_rehearsal=True) as application:
-        steps = author(application, random).write(length)
+        steps = author(application, random, is_dense=has_reports).write(length)
+    if has_reports:
+        steps = list(with_edits(steps, random))
     return rehearsed(server, Script(setup, [*steps, CATCH_UP]))
 
 
@@ -50,25 +56,34 @@ def rehearsed(server: Server, script: Script) -> Script:
     return script if steps == script.steps else rehearsed(server, replace(script, steps=steps))
 
 
-def run(server: Server, script: Script) -> Fault | None:
-    """Runs a rehearsed script under a source, and compares the copies after each catching up."""
+def run(server: Server, script: Script, tally: Counter[str] | None = None) -> Fault | None:
+    """Runs a rehearsed script under a source, and compares after each catching up.
+
+    ``tally`` counts the outcomes of the comparisons of reports.
+    """
     with ExitStack() as stack:
         application = stack.enter_context(_application(server, is_rehearsal=False))
         pipeline = Pipeline(application, script.setup, stack)
+        analyst = Analyst(application, pipeline, Counter() if tally is None else tally, stack)
         for count, step in enumerate(script.steps, 1):
             try:
-                _take(step, application, pipeline)
+                _take(step, application, pipeline, analyst)
             except Fault as fault:
                 fault.step_count, fault.log = count, pipeline.log()
                 return fault
     return None
 
 
-def _take(step: Step, application: Application, pipeline: Pipeline) -> None:
+def _take(step: Step, application: Application, pipeline: Pipeline, analyst: Analyst) -> None:
+    if not step.text.startswith("edit"):
+        analyst.start_if_edited()
+    if step == CATCH_UP and pipeline.setup.has_reports:
+        analyst.compare()
+        return
     try:
-        if step.actor == OPERATOR:
+        if user := {OPERATOR: pipeline, ANALYST: analyst}.get(step.actor):
             operation, *arguments = step.text.split()
-            getattr(pipeline, operation)(*arguments)
+            getattr(user, operation)(*arguments)
         else:
             application.execute(step)
     except REFUSALS as error:
