@@ -89,7 +89,7 @@ def test_a_standby_reports_a_truncated_changelog(cluster, caplog, tmp_path):
         reports = [one._report() for one in (active, standby)]
         tasks = [task for report in reports for task in report["tasks"]]
         reads = [read for task in tasks if task["role"] == "standby" for read in task["inputs"]]
-        return reads[0]["position"] if reads else None
+        return next((read["position"] for read in reads if read["topic"] == changelog), None)
 
     def has_caught_up():
         return standby_position() == cluster.topic(changelog).offsets()[0][1]

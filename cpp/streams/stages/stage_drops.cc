@@ -53,7 +53,7 @@ std::string_view explanation_of(Drop reason) {
 }  // namespace
 
 std::string text(const Failure& failure) {
-    if (failure.count == 0) return failure.message;
+    if (failure.step.empty()) return failure.message;  // A log was truncated.
     std::string all = failure.step;
     if (failure.reason == Drop::failed) {
         all += failure.topic.empty() ? " failed" : " failed for";

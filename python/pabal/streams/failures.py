@@ -59,7 +59,7 @@ class FailureHandler:
         self._warned: set[str] = set()  # Steps.
 
     def __call__(self, failure: Failure) -> bool:
-        if failure.count == 0:  # A warning about a record that is not dropped.
+        if failure.count == 0 and failure.reason != "lost":  # About a record that is not dropped.
             if failure.step not in self._warned:
                 self._warned.add(failure.step)
                 _log.warning("%s: %s", self._id, failure)
