@@ -39,7 +39,7 @@ class Output(NamedTuple):
     is_own: bool  # It had no records before the program wrote to it.
     # By partition, the offset before which rows may be those of an earlier version.
     stale_before: Sequence[int] = ()
-    key: str = ""  # The columns and types of its rows' keys.
+    key: str | None = None  # The columns and types of its rows' keys, if they are listed.
 
 
 class ProgramTopic:
@@ -79,7 +79,10 @@ class ProgramTopic:
     def outputs(self) -> dict[str, Output]:
         """The topics to which any version has written a table."""
         listed = self._listed("output").items()
-        return {name: Output(*(entry[part] for part in Output._fields)) for name, entry in listed}
+        return {
+            name: Output(entry["is_own"], entry["stale_before"], entry.get("key"))
+            for name, entry in listed
+        }
 
     @property
     def claims(self) -> dict[str, float]:
@@ -137,7 +140,8 @@ class ProgramTopic:
 
     def _parsed(self, record: _core.Record) -> tuple[str, dict[str, Any] | None]:
         members = {"store": {"definition", "fields"}, "topic": {"kind"}, "instance": {"url"}}
-        members |= {"version": {*Version._fields}, "output": {*Output._fields}, "claim": {"at"}}
+        members |= {"version": {*Version._fields}, "claim": {"at"}}
+        members |= {"output": {"is_own", "stale_before"}}
         try:
             key = record.key.decode()
             entry = None if record.value is None else json.loads(record.value)
