@@ -149,11 +149,14 @@ class Recomputation:
         """Delete rows first where the key changes, as a reader cannot hold rows with two keys."""
         for branch in self._edit.recomputed:
             for topic, key in branch.output_keys.items():
-                if (output := self._listing.outputs.get(topic)) and output.key != key:
+                output = self._listing.outputs.get(topic)
+                if output is None or output.key == key:
+                    continue
+                if output.key is not None:
                     # If the start is killed and the edit is undone, the rows have to come back.
                     self._listing.set_version(self._edit.version(is_recomputed=False), {})
                     self._sweep_or_warn(topic, output._replace(stale_before=self._ends(topic)))
-                    self._listing.set_version(None, {topic: output._replace(key=key)})
+                self._listing.set_version(None, {topic: output._replace(key=key)})
 
     def _forget(self) -> None:
         branches, listed = self._edit.recomputed, self._listing.outputs
