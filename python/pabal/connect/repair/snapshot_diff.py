@@ -7,7 +7,7 @@ left over gets ordinary deletes, so every kind of reader ends up with the table 
 from __future__ import annotations
 
 import contextlib
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import groupby
@@ -35,6 +35,7 @@ _TRANSACTION_SECONDS = 900  # How long one may stay open: Kafka's transaction.ma
 _RESENT = ((changes.RESENT, b"true"),)
 
 _Mark = changes.Headers | None  # The headers that a row gets, or None if it is not sent.
+_Form = tuple[tuple[str, bool], ...]  # The columns of a key, and whether each holds a string.
 
 
 class Comparison(Replacement):
@@ -64,7 +65,8 @@ class Comparison(Replacement):
             self._asked = dict(pair for key in request.keys for pair in self._named(key))
         self._found: set[bytes] = set()  # Those of them that the table or the topic has.
         self._ledger = Ledger()
-        self._key_forms: dict[str, dict[str, bool]] = {}  # Of the snapshot's rows, by topic.
+        # Of the snapshot's rows, by topic. A key of SQLite can have numbers and texts.
+        self._key_forms: defaultdict[str, set[_Form]] = defaultdict(set)
         self._rekeyed: set[str] = set()  # The topics that had rows with keys of another form.
 
     def close(self) -> None:
@@ -140,8 +142,7 @@ class Comparison(Replacement):
 
     def _cross_off(self, topic: str, names: list[bytes], digests: list[bytes]) -> list[_Mark]:
         """Note that the table has these rows, and return for each how it has to be sent."""
-        if names and topic not in self._key_forms:
-            self._key_forms[topic] = _form_of(names[0])
+        self._key_forms[topic].update(map(_form_of, names))
         ledger, pairs = self._ledger, list(zip(names, digests, strict=True))
         sent = ledger.cross_off_keys(topic, [name for name, digest in pairs if name != digest])
         # What sinks have made of a stray delete is unknown. Rows without a key are then not crossed
@@ -210,13 +211,13 @@ class Comparison(Replacement):
         return [row for row in rows if row[0] not in spared]
 
     def _deletes(self, topic: str, rows: Sequence[Row], position: str) -> Converted:
-        now, form = _milliseconds(), self._key_forms.get(topic)
+        now, forms = _milliseconds(), self._key_forms[topic]
         records: list[ConnectRecord] = []
         for row in rows:
             mark: dict[str, bytes] = {}
-            if form is not None and _form_of(row.name) != form:
+            if forms and _form_of(row.name) not in forms:
                 self._rekeyed.add(topic)
-                mark = {changes.RESENT: to_json(list(form)).encode()}
+                mark = {changes.RESENT: to_json([name for name, _ in min(forms)]).encode()}
             deletes = self._records.deletes(topic, row, position, now)
             records += [_marked(one, mark) for one in deletes]
         return Converted(None, self.origin.topic, records)
@@ -261,12 +262,12 @@ def _runs(
         yield mark, [row for _, row in run]
 
 
-def _form_of(name: bytes) -> dict[str, bool]:
-    """Return the columns of the key that a row is named by, and whether each is a string."""
+def _form_of(name: bytes) -> _Form:
+    """Return the form of the key that a row is named by."""
     with contextlib.suppress(ValueError):
         if isinstance(key := from_json(name), dict):
-            return {column: isinstance(value, str) for column, value in key.items()}
-    return {}
+            return tuple((column, isinstance(value, str)) for column, value in key.items())
+    return ()
 
 
 def _marked(record: ConnectRecord, mark: Mapping[str, bytes]) -> ConnectRecord:
