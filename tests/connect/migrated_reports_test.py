@@ -1,5 +1,6 @@
 """A program stops before a change of its table that it cannot follow, and goes on after an edit."""
 
+import json
 import sqlite3
 from contextlib import closing
 from dataclasses import dataclass, make_dataclass
@@ -156,3 +157,36 @@ def test_a_class_reads_the_records_from_before_its_column(shop, caplog):
     shop.report("table", kind).run(until="end")
     assert shop.sums() == {"a": 4, "b": 2}
     assert "has no column" not in caplog.text
+
+
+def test_a_class_may_have_an_optional_field_that_the_table_never_had(shop, caplog):
+    kind = make_dataclass("Sale", [("shop", str), ("cents", int), ("note", str | None)])
+    program = shop.cluster.streams(shop.name, on_error="stop", application_server="off")
+    program.table(shop.sales, kind).to(shop.out)
+    program.run(until="end")
+    assert [row["note"] for row in shop.cluster.topic(shop.out).read().values] == [None] * 3
+    assert caplog.text.count("has no column 'note', so results get null") == 1
+
+
+def test_a_class_reads_a_field_that_a_transform_has_added(shop, caplog):
+    def with_region(record):
+        return record.replace(value=json.dumps(json.loads(record.value) | {"region": "KR"}))
+
+    (_, _, path), name = shop.database.execute("pragma database_list").fetchone(), uuid4().hex
+    shop.worker.create(name, SqliteSource(path, tables=["sales"]), transforms=[with_region])
+    shop.worker.wait_until_caught_up(timeout=PATIENCE)
+    shop.worker.delete(name)
+    program = shop.cluster.streams(shop.name, on_error="stop", application_server="off")
+    program.table(f"{name}.sales", make_dataclass("Sale", [("region", str)])).to(shop.out)
+    program.run(until="end")
+    assert shop.cluster.topic(shop.out).read().values == [{"region": "KR"}] * 3
+    assert "has no column" not in caplog.text
+
+
+def test_a_key_of_numbers_and_texts_is_not_taken_for_a_new_key(shop):
+    shop.rebuild("id primary key, shop text, cents integer")
+    shop.run("insert into sales values ('x', 'b', 0), ('y', 'b', 0)")
+    rows = "iif(id = 'x', 9, id), shop, cents"
+    shop.rebuild("id primary key, shop text, cents integer", rows)
+    (added,) = [row for row in shop.cluster.topic(shop.sales) if row.value and row["id"] == 9]
+    assert "resent" not in dict(added.headers)

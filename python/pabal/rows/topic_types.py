@@ -46,15 +46,19 @@ class TopicTypes:
 
 
 def describe(
-    clients: Clients, topic: str, registry: str | RegistryClient | None = None
+    clients: Clients,
+    topic: str,
+    registry: str | RegistryClient | None = None,
+    before: Mapping[int, int] | None = None,
 ) -> TopicTypes:
     """Return the types of a topic, which need not exist.
 
     They come from the newest record that declares them. A topic without values has those of its
-    subjects in the registry, or else those that its source has announced.
+    subjects in the registry, or else those that its source has announced. With ``before``,
+    only the records below these offsets of these partitions count.
     """
     translator = Translator(registry)
-    sample, ends = _newest_records(clients, topic)
+    sample, ends = _newest_records(clients, topic, before)
     found = []
     for record in sorted(sample, key=lambda one: (one.timestamp or 0, one.offset), reverse=True):
         if record.value is not None:
@@ -141,7 +145,9 @@ def _fields(row: Type) -> Columns:
     return {one.name: one.type for one in row.fields} if row.kind == "structure" else {"": row}
 
 
-def _newest_records(clients: Clients, topic: str) -> tuple[tuple[Record, ...], dict[int, int]]:
+def _newest_records(
+    clients: Clients, topic: str, before: Mapping[int, int] | None
+) -> tuple[tuple[Record, ...], dict[int, int]]:
     """Return the newest records of each partition, and its end offset."""
     try:
         count = len(clients.admin.describe_topic(topic).partitions)
@@ -153,6 +159,8 @@ def _newest_records(clients: Clients, topic: str) -> tuple[tuple[Record, ...], d
     with clients.consumer(fetch_max_wait_ms=10) as consumer:
         starts, ends = consumer.beginning_offsets(*partitions), consumer.end_offsets(*partitions)
         log_ends = {at.partition: end for at, end in ends.items()}
+        if before is not None:
+            ends = {at: before.get(at.partition, 0) for at in partitions}
         for depth in _DEPTHS:
             unread = {at for at in partitions if starts[at] < ends[at] and not _values(found[at])}
             if not unread or bytes_left <= 0:

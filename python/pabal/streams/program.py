@@ -34,7 +34,7 @@ from pabal.streams.live.topics import Preparation
 from pabal.streams.node import Node, checked_name
 from pabal.streams.offline import applying
 from pabal.streams.settings import checked_settings, merged_settings
-from pabal.streams.sources import Key, Reading, following_its_table, require_prefix
+from pabal.streams.sources import Describe, Key, Reading, following_its_table, require_prefix
 from pabal.streams.steps import Step, Steps
 from pabal.streams.stream import Stream
 from pabal.streams.table import Table
@@ -387,7 +387,7 @@ class Streams:
         on_failure: Callable[[_core.Failure], bool],
         sample_of: Callable[[Step], Sample] | None = None,
         list_topics: Callable[[], Iterable[str]] = tuple,
-        describe: Callable[[Step], topic_types.TopicTypes] | None = None,
+        describe: Describe | None = None,
     ) -> _core.Plan:
         if not steps:
             raise ValueError(
@@ -472,12 +472,12 @@ class Streams:
 
 
 def _described(
-    servers: Servers, settings: Mapping[str, Any], source: Step
+    servers: Servers, settings: Mapping[str, Any], source: Step, before: Mapping[int, int] | None
 ) -> topic_types.TopicTypes:
     """Look at a source's topic while the program runs, when the clients of its start are closed."""
     with Clients(servers, settings) as clients:
         registry = source.options["key_translator"].registry
-        return topic_types.describe(clients, source.options["topic"], registry)
+        return topic_types.describe(clients, source.options["topic"], registry, before)
 
 
 def preparation_of(program: Streams, clients: Clients) -> Preparation:

@@ -24,6 +24,8 @@ if TYPE_CHECKING:
     from pabal.registry_client import RegistryClient
 
 Key = str | Sequence[str] | Mapping[str, Any] | type
+# Looks at a source's topic: at its newest records, or those before some offsets.
+Describe = Callable[[Step, Mapping[int, int] | None], TopicTypes]
 
 OPAQUE_KEY = (Field("key", Type("bytes")),)
 # The members of Debezium's and JsonConverter's envelopes, besides "before" and "after".
@@ -151,12 +153,10 @@ def key_options(key: Schema, names_key: bool, translation: Translation) -> dict[
     }
 
 
-def following_its_table(
-    step: Step, used: frozenset[str], describe: Callable[[Step], TopicTypes] | None
-) -> Step:
+def following_its_table(step: Step, used: frozenset[str], describe: Describe | None) -> Step:
     """Return a step as it is, but a source with what it needs to notice changes of its table.
 
-    ``used`` are the columns on which results depend. ``describe`` looks at a source's topic.
+    ``used`` are the columns on which results depend.
     """
     translation: Translation | None = step.options.get("translator")
     if translation is None or not translation.reads_values:
@@ -165,13 +165,13 @@ def following_its_table(
         known = replace(translation.known_columns, used=used)
         translation = replace(translation, known_columns=known)
     if describe is not None:
-        table = _source_table(step, translation, used, partial(describe, step))
+        table = _source_table(step, translation, used, describe)
         translation = replace(translation, source_table=table)
     return replace(step, options={**step.options, "translator": translation})
 
 
 def _source_table(
-    source: Step, translation: Translation, used: frozenset[str], describe: Callable[[], TopicTypes]
+    source: Step, translation: Translation, used: frozenset[str], describe: Describe
 ) -> SourceTable:
     options, is_table = source.options, source.shape.is_table
     has_named_key = options["names_key"] and translation.key_deserializer is None
@@ -183,7 +183,7 @@ def _source_table(
         for name, has_default in (translation.class_fields or {}).items()
         if name in used or (is_table and name in required and not has_default)
     }
-    return SourceTable(options["topic"], is_table, key, fields, describe)
+    return SourceTable(options["topic"], is_table, key, fields, required, partial(describe, source))
 
 
 def _class_fields(kind: object) -> dict[str, bool] | None:

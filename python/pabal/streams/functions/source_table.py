@@ -32,7 +32,8 @@ class SourceTable:
     is_table: bool  # Otherwise it is read as a stream.
     key: tuple[str, ...]  # Empty unless the keys are read as named columns.
     fields: Mapping[str, bool]  # Those of its class that matter, and whether they have a default.
-    describe: Callable[[], TopicTypes]
+    required: Collection[str]  # The fields that cannot be null.
+    describe: Callable[[Mapping[int, int] | None], TopicTypes]
     _newest: TopicTypes = field(default=TopicTypes(), init=False)
     _reported: set[str] = field(default_factory=set[str], init=False)
 
@@ -50,7 +51,7 @@ class SourceTable:
         # Other streams may have events of several kinds, each with its own columns.
         is_of_table = self.is_table or changes.POSITION in headers
         if is_of_table and value is not None and columns.startswith(b"{"):
-            self._require_fields(types_in_header(columns), record)
+            self._require_fields(types_in_header(columns), value, record)
         # Only the sources for databases send all rows again when the key changes.
         if not self.key or changes.POSITION not in headers or changes.KEY_COLUMNS in headers:
             return message
@@ -65,20 +66,30 @@ class SourceTable:
             self._require_key(self._newest_since(record).key or ())
         return None if self.is_table else self._with_own_key(message)
 
-    def _require_fields(self, columns: Collection[str], record: Context) -> None:
+    def _require_fields(self, columns: Collection[str], value: bytes, record: Context) -> None:
         for name, has_default in self.fields.items():
             if name in columns or name in self._reported:
                 continue
+            # The header does not list a field that a transform has added.
+            if name in (_columns_of(value) or ()):
+                continue
             if name in (self._newest_since(record).columns or ()):
                 continue
-            if not has_default:
+            if not has_default and (name in self.required or self._had_column(name, record)):
                 raise ChangedTableError(
                     f"the column {name!r} of {self.topic} is gone, but its class has that field; "
                     "remove the field or give it a default, and start the program again"
                 )
             self._reported.add(name)
-            message = "%s has no column %r, so results get the default of that field of its class"
-            _log.warning(message, self.topic, name)
+            filling = "the default of" if has_default else "null for"
+            message = "%s has no column %r, so results get %s that field of its class"
+            _log.warning(message, self.topic, name, filling)
+
+    def _had_column(self, name: str, record: Context) -> bool:
+        """Look at the records before this one, and at the first of each other partition."""
+        before = dict.fromkeys(self._newest.ends, 1) | {record.partition or 0: record.offset or 0}
+        found = (dict(one.headers).get(changes.COLUMNS) for one in self._described(before).sample)
+        return any(name in (_columns_of(columns) or ()) for columns in found)
 
     def _refuse_new_key(self, key: Collection[str], delete: Context) -> None:
         """Stop before a repair's deletes empty the results, unless the old key has come back."""
@@ -108,19 +119,22 @@ class SourceTable:
     def _newest_since(self, record: Context) -> TopicTypes:
         """Return what the topic declared at some time after a record was written."""
         if (record.offset or 0) >= self._newest.ends.get(record.partition or 0, 0):
-            try:
-                self._newest = self.describe()
-            except (PabalError, OSError) as error:  # The record may be fine, so it must not fail.
-                raise ChangedTableError(
-                    f"{self.topic} has changed, and its newest records cannot be read: {error}"
-                ) from None
+            self._newest = self._described(None)
         return self._newest
 
+    def _described(self, before: Mapping[int, int] | None) -> TopicTypes:
+        try:
+            return self.describe(before)
+        except (PabalError, OSError) as error:  # The record may be fine, so it must not fail.
+            raise ChangedTableError(
+                f"{self.topic} has changed, and its other records cannot be read: {error}"
+            ) from None
 
-def _columns_of(key: bytes | None) -> set[str] | None:
-    """Return the columns of a key; None if it does not name them."""
-    if key is None:
+
+def _columns_of(data: bytes | None) -> set[str] | None:
+    """Return the columns of a key or a value; None if it does not name them."""
+    if data is None:
         return set()
     with contextlib.suppress(ValueError):
-        return set(from_json(key)) if key.startswith(b"{") else None
+        return set(from_json(data)) if data.startswith(b"{") else None
     return None
