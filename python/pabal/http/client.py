@@ -107,7 +107,7 @@ class HttpClient:
                 else "HTTP 401: it demands a token or a password"
             )
         try:
-            return status, parse(content)
+            return status, parse(bytes(content))
         except (ValueError, RecursionError):
             raise ConnectionError(f"HTTP {status} without JSON") from None
 
