@@ -307,10 +307,15 @@ void Brokers::apply(wire::MetadataResponse& response, bool all) {
         addresses_ = std::move(addresses);
     }
     if (all) {
-        std::erase_if(topics_, [&](const auto& current) {
-            return std::none_of(response.topics.begin(), response.topics.end(),
-                                [&](const auto& t) { return t.name == current.first; });
-        });
+        // A deleted topic keeps its id, or the next refresh would take it for new and create it.
+        for (auto& [name, topic] : topics_) {
+            const auto is_it = [&](const auto& listed) { return listed.name == topic.name; };
+            if (topic.error == ErrorCode::unknown_topic_or_partition ||
+                std::ranges::any_of(response.topics, is_it))
+                continue;
+            topic.error = ErrorCode::unknown_topic_or_partition;
+            topic.partitions.clear();
+        }
     }
     for (auto& update : response.topics) {
         if (!update.name) continue;
