@@ -99,7 +99,7 @@ class Cascades:
     def _is_copy(self, names: Sequence[Name], pending: Collection[Stored]) -> bool:
         """Return whether a table has got rows from a database source of pabal."""
         return any(
-            one.key_types and one.target_table == ".".join(name)
+            one.is_of_source and one.target_table == ".".join(name)
             for name in names
             for one in (*pending, *self._stored(name))
         )

@@ -53,7 +53,7 @@ class KeyHistory:
 def newest_key(offsets: Iterable[Stored]) -> KeyAt | None:
     """Return the key of the newest row that the partitions of a table have written."""
     known = [
-        KeyAt(from_json(one.key_types, "key_types"), one.key_timestamp or 0)
+        KeyAt(dict(from_json(one.key_types, "key_types")), one.key_timestamp or 0)
         for one in offsets
         if one.key_types
     ]

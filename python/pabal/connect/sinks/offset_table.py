@@ -26,11 +26,16 @@ class Stored(NamedTuple):
     next_offset: int
     topic_id: str | None = None
     target_table: str | None = None
-    # The key's columns, as JSON, and the timestamp of the newest row of a pabal source.
+    # The key's columns, as JSON, and the timestamp of the newest row of a source or a program.
     key_types: str | None = None
     key_timestamp: int | None = None
     # 1 if the table is known to have a row, else 0. None before the partition's first row.
     least_rows: int | None = None
+
+    @property
+    def is_of_source(self) -> bool:
+        """Whether a source sent the rows: its ``key_types`` are an object, a program's a list."""
+        return (self.key_types or "").startswith("{")
 
 
 class OffsetTable:

@@ -411,7 +411,8 @@ class SqlWriter:
             row = next((one for one in run[::-1] if one.key is not None and one.has_row), None)
             if row:
                 timestamp = max(row.timestamp, stored.key_timestamp or 0)
-                stored = stored._replace(key_types=to_json(row.key), key_timestamp=timestamp)
+                key = [*(row.key or {}).items()] if row.is_of_program else row.key
+                stored = stored._replace(key_types=to_json(key), key_timestamp=timestamp)
             offsets[at] = stored
         return offsets
 
