@@ -1,4 +1,4 @@
-"""The state of ``process`` says how far the end of a run has got, in the applications' format 5."""
+"""The state of ``process`` says how far the end of a run has got, in the applications' format 6."""
 
 from dataclasses import dataclass
 
