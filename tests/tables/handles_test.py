@@ -83,6 +83,7 @@ def test_a_read_refuses_a_deleted_topic(cluster: Cluster, topic: Topic, group: s
         for ranges in [None] if group else [None, {(topic.name, 0): range(1)}]:
             with pytest.raises(errors.UnknownTopicOrPartitionError, match="was deleted"):
                 consumer.read(ranges)
+        assert not consumer.poll(timeout=0.3)  # Meanwhile it refreshes its metadata.
         assert topic.name not in cluster.topics()
 
 
