@@ -10,7 +10,7 @@ from datetime import datetime, timedelta
 
 import pytest
 
-from pabal.streams import Streams, TestDriver, col, record, tumbling
+from pabal.streams import Streams, TestDriver, col, lit, record, tumbling
 from support.seed import SEED
 
 
@@ -117,6 +117,7 @@ def test_a_result_equals_its_query(query):
             rows = [tuple(row.values()) for row in written.values() if row is not None]
             assert Counter(rows) == Counter(database.execute(query))
 
+        compare()
         database.execute("insert into posts values (0, 0, null, 1, null)")
         test.send("posts", Post(0, 0, None, 1, None), key=0)
         for _ in range(25):
@@ -169,6 +170,19 @@ def test_names_tell_two_totals_and_two_joins_of_the_same_tables_apart():
         test.send("posts", Post(number, 1, "Bonn", number, None), key=number)
     assert (test.read("all")[-1], test.read("liked")[-1]) == ({"n": 2}, {"n": 1})
     assert test.read("liked_pairs") == [{"id": 1}]
+
+
+def test_a_total_of_no_rows_is_written_once_and_can_be_joined():
+    blog = Streams("blog")
+    liked = blog.table("posts", Post, key="id").filter(col("likes") > 0)
+    total = liked.select(n=col("id").len(), most=col("likes").max())
+    total.to("total")
+    blog.stream("people", Person).join(total, left_on=lit("all_rows")).select("n").to("seen")
+    test = TestDriver(blog, partitions=3, seed=SEED, crashes=True)
+    test.send("posts", Post(1, 1, "Bonn", 0, None), key=1)
+    test.send("people", Person(1, "Bonn"))
+    test.finish()
+    assert (test.read("total"), test.read("seen")) == ([{"n": 0, "most": None}], [{"n": 0}])
 
 
 def minutes(blog):

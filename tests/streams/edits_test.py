@@ -271,6 +271,25 @@ def test_a_program_stops_at_a_type_that_it_cannot_follow(table, types, row, mess
     assert table.total() == 10 + float(row["price"])
 
 
+def test_a_total_has_a_row_although_no_record_reaches_it(cluster):
+    topic = cluster.create_topic(uuid4().hex, partitions=3, compact=True)
+
+    def count(least):
+        program = cluster.streams(f"{topic.name}.report")
+        large = program.table(topic.name, int).filter(col("value") >= least)
+        large.select(n=col("value").len()).to(f"{topic.name}.out")
+        return program
+
+    with count(0).start() as running:
+        running.wait_until_caught_up(PATIENCE)
+        assert cluster.topic(f"{topic.name}.out").read().values == [{"n": 0}]
+    with cluster.producer() as producer:
+        producer.send(topic.name, "5", key="tea")
+    for least in (1, 9):
+        count(least).run(until="end")
+    assert [row["n"] for row in cluster.topic(f"{topic.name}.out").read().values] == [0, 1, 0]
+
+
 def test_a_program_stops_when_a_column_that_it_uses_is_gone(table):
     program = table.program()
     del table.types["price"]

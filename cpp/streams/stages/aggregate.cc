@@ -1,7 +1,7 @@
 // Aggregates without a window. The state has an entry 'r' + key for each key. The result is a table
 // with one update for each changed key and commit, or one for each row if a join needs its
 // versions. A group is deleted when the last row of an aggregated table has left it, or when its
-// time to live is over.
+// time to live is over. A total has its group even without rows.
 #include <algorithm>
 
 #include "streams/stages/expiry.h"
@@ -32,6 +32,9 @@ public:
     Progress advance(std::span<const Progress> inputs) override {
         if (expiry_) expire(expiry_->take_expired(inputs.front(), rows_per_pass()));
         if (expiry_ && expiry_->has_more()) context_.has_more = true;
+        // A run that stops at the end need not write a total of no rows before the real one.
+        if (may_lack_total_ && (!context_.options.stops_at_end || inputs.front().is_finished))
+            add_missing_total();
         if (yields_each_row()) return inputs.front();
         if (context_.is_flushing) yield_changes();
         return deferral_.behind(inputs.front(), !context_.is_flushing && !state_.changes().empty());
@@ -53,6 +56,29 @@ private:
         } else {
             update_entries(rows, state_.group(keys));
         }
+    }
+
+    // Invariant: report-equal-or-said.
+    void add_missing_total() {
+        may_lack_total_ = false;
+        std::vector<columns::RowError> ignored;  // Its key is a constant.
+        const columns::ColumnPtr key =
+            KeyMaker::of(aggregate_.key, input())->keys({1, {}}, KeyUse::group, arena(), &ignored);
+        if (context_.partition_for(input_topic(), key->texts[0]) != context_.id.partition) return;
+        Slot* slot = state_.slot(prefixed("r", key->texts[0], arena()));
+        if (slot->exists()) return;
+        reset(1);
+        move_time_to(0);  // Later steps must not take it for newer than a total of rows.
+        begin(0);
+        state_.put(slot, save(0));
+        if (yields_each_row()) yield_results(key->texts, latest());
+    }
+
+    // Returns the repartition topic that gathers the rows of a total.
+    std::size_t input_topic() const {
+        const Plan::Node* node = &node_;
+        while (!is_one_of<Receive>(node->step)) node = &plan().nodes[node->step.inputs[0]];
+        return node->topic;
     }
 
     std::vector<Life> lives_in(const Frame& rows) {
@@ -141,6 +167,7 @@ private:
 
     std::optional<Expiry> expiry_;
     Deferral deferral_;
+    bool may_lack_total_ = aggregate_.is_total;
 };
 
 }  // namespace

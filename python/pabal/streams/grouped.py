@@ -38,7 +38,7 @@ def as_table(node: Node) -> Table[Any]:
 
 
 def total_of(node: Node, columns: Columns, state: str | None) -> Node:
-    """Add the steps that aggregate all rows of a table into one row, which stays without rows."""
+    """Add the steps that aggregate all rows of a table into one, which even an empty one has."""
     key = [(_TOTAL, literal(_TOTAL))]
     options = {"window": None, "emits_updates": False, "is_total": True}
     aggregates = tuple(one.alias(name) for name, one in columns)

@@ -76,6 +76,10 @@ class Progress:
                     yield partial(_unanswered, index)
                 yield partial(_held, index, max((lane["time"] or 0 for lane in lanes), default=0))
                 yield partial(_uncommitted, _commit_counts(self._reports()))
+            elif node.kind == "aggregate" and node.label.startswith("total."):
+                # A total writes a row even if no record reaches it.
+                yield partial(_not_started, node.part)
+                yield partial(_uncommitted, _commit_counts(self._reports()))
 
     def _unread(self, ends: Offsets, reports: list[Report]) -> str | None:
         done = self._done(reports)
@@ -110,6 +114,11 @@ def _holds_rows(node: _core.PlanNode) -> bool:
 def _not_running(reports: list[Report]) -> str | None:
     state = reports[0]["state"]
     return None if state == "running" else f"it is still {state}"
+
+
+def _not_started(part: int, reports: list[Report]) -> str | None:
+    roles = {task["role"] for report in reports for task in report["tasks"] if task["part"] == part}
+    return "some of its tasks are still starting" if "restoring" in roles else None
 
 
 def _held(node: int, newest: int, reports: list[Report]) -> str | None:
