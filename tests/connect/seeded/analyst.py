@@ -19,6 +19,8 @@ from connect.seeded.script import ANALYST, CATCH_UP, Fault, Step
 from connect.seeded.targets import own_tables
 
 EQUAL, SAID, STOPPED = "equal", "only said", "stopped, and went on after an edit"
+EMPTY = f"{EQUAL}, without rows"
+_DRAFTS = 8  # How many reports the analyst tries, until one has rows.
 # What pabal may say instead of being equal, by reason. `{}` is the name of the report.
 _OF_OWN_TABLES = {
     "the user's primary key takes no null": r"null in \w+, which is in the primary key of table {}",
@@ -111,12 +113,18 @@ class Analyst:
         self._pipeline.catch_up_with("source")
         self._follow_tables()
         self._pipeline.catch_up_with("sink")
+        emptied = []
         with self._pipeline.target() as target:
             for slot in self._slots.values():
                 outcomes = [self._outcome(slot, topic, target) for topic in slot.outputs]
                 self._tally.update(outcomes)
                 if any(outcome.startswith(SAID) for outcome in outcomes):
                     slot.outputs = {}  # The user starts afresh, with other tables.
+                elif EMPTY in outcomes:  # It would probably stay so.
+                    emptied.append(slot)
+        for slot in emptied:
+            self._write(slot)
+            self._is_due = True
 
     def _follow_tables(self) -> None:
         """Lets the program catch up, with the edits and the one start that the tables call for."""
@@ -191,8 +199,7 @@ class Analyst:
             return
         random = Random(slot.shape)
         is_own = random.random() < 0.3 and self._pipeline.setup.target != "duckdb"
-        designer = Designer(self._application, tables, slot.place, slot.shape, slot.details)
-        reports = [designer.report(is_grouped=is_own)]
+        reports = [self._draft(slot, tables, is_grouped=is_own)]
         if is_own and random.random() < 0.5:
             reports.insert(0, reports[0].by_first_group())
         if is_own or slot.has_own_tables:
@@ -207,6 +214,19 @@ class Analyst:
                 for statement in own_tables(target, slot.outputs, random):
                     self._note(statement)
                     target.cursor().execute(statement)
+
+    def _draft(self, slot: Slot, tables: list[Table], *, is_grouped: bool) -> Report:
+        """Returns a report that has rows, if other details or another shape lead to one."""
+        for draft in range(_DRAFTS):
+            shape, details = slot.shape + "+" * (draft // 2), slot.details + "+" * draft
+            designer = Designer(self._application, tables, slot.place, shape, details)
+            report = designer.report(is_grouped=is_grouped)
+            if self._application.in_transaction or not self._is_empty(report):
+                break
+        return report
+
+    def _is_empty(self, report: Report) -> bool:
+        return not self._application.query(report.input_query or report.query)
 
     def _outputs(self) -> dict[str, Report]:
         return {name: one for slot in self._slots.values() for name, one in slot.outputs.items()}
@@ -234,10 +254,7 @@ class Analyst:
         report = slot.outputs[topic]
         rows = self._application.query(report.query)
         if (found := difference(rows, target, topic, list(report.kinds))) is None:
-            return EQUAL if rows else f"{EQUAL}, without rows"
-        is_of_nothing = report.input_query and not self._application.query(report.input_query)
-        if is_of_nothing and difference([], target, topic, list(report.kinds)) is None:
-            return "no row yet, as the manual says of a total of no rows"
+            return EMPTY if self._is_empty(report) else EQUAL
         patterns = _OF_OWN_TABLES if slot.has_own_tables else {}
         named = {reason: pattern.format(topic) for reason, pattern in patterns.items()}
         if reason := _reason(named, self._pipeline.log() + self._pipeline.rejections()):

@@ -13,6 +13,7 @@ from typing_extensions import Self
 
 from connect.seeded.application import INTEGER, TEXT, Application, Table
 from connect.seeded.generator import Author, Statements, action
+from connect.seeded.script import Step
 
 
 class Sqlite:
@@ -55,6 +56,11 @@ class SqliteApplication(Application):
     def session_settings(self, lock_timeout: int) -> list[str]:
         settings = [f"busy_timeout = {lock_timeout * 1000}", "synchronous = off"]
         return [f"pragma {setting}" for setting in (*settings, "foreign_keys = on")]
+
+    def rehearse(self, step: Step) -> bool:
+        """After a refused `begin`, a savepoint would open a transaction of its own."""
+        is_stray = step.text.startswith("savepoint") and step.actor not in self.in_transaction
+        return not is_stray and super().rehearse(step)
 
     def drop_database(self, name: str) -> None:
         Path(name).unlink()
