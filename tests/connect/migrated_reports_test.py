@@ -111,6 +111,31 @@ def test_a_table_stops_at_the_deletes_that_come_before_the_new_key(shop):
     assert shop.sums() == {"a": 30, "b": 5}
 
 
+def test_an_empty_table_with_a_key_replaces_one_without(shop):
+    with shop.cluster.admin() as admin:
+        admin.alter_configs("topic", shop.sales, {"cleanup.policy": "delete"})
+    shop.rebuild(COLUMNS)
+    shop.run("delete from sales where id = 1")
+    with pytest.raises(ValueError, match="its records have no keys"):
+        shop.report()
+    shop.run(f"drop table sales; create table sales ({COLUMNS}, {WIDER})")
+    program = shop.report()
+    program.run(until="end")
+    shop.run("insert into sales values (1, 'c', 7)")
+    program.run(until="end")
+    assert shop.sums() == {"c": 7}
+
+
+def test_a_program_knows_a_column_that_an_empty_table_has_got(shop):
+    shop.run("delete from sales; alter table sales drop cents")
+    shop.run("alter table sales add price integer")
+    program = shop.cluster.streams(shop.name, on_error="stop", application_server="off")
+    program.table(shop.sales).group_by("shop").agg(cents=col("price").sum()).to(shop.out)
+    shop.run("insert into sales values (1, 'c', 7)")
+    program.run(until="end")
+    assert shop.sums() == {"c": 7}
+
+
 def test_a_table_follows_a_key_that_has_come_back(shop):
     program = shop.report()
     for key in (WIDER, "primary key (cents)", "primary key (id)"):

@@ -89,6 +89,40 @@ def test_a_program_stops_for_a_changed_column_in_debeziums_format(worker, postgr
         program.run(until="end")
 
 
+@pytest.mark.parametrize("key", ["id, shop", "cents"])
+def test_a_program_stops_for_a_new_key_in_debeziums_format(worker, postgres, key):
+    (cluster, worker), name = worker, postgres.create_database()
+
+    def report(read):
+        program = cluster.streams(read, on_error="stop")
+        sales = getattr(program, read)(f"{name}.public.sales")
+        sales.group_by("shop").agg(col("cents").sum()).to(f"{read}_sums")
+        return program
+
+    def sums(read):
+        rows = cluster.topic(f"{read}_sums").read(latest=True).values
+        return {row["shop"]: row["cents"] for row in rows if row}
+
+    with postgres.connect(name) as shop:
+        shop.execute("create table sales (id int primary key, shop text, cents int)")
+        shop.execute("insert into sales values (1, 'a', 5), (2, 'a', 10)")
+        both = dict.fromkeys(("key_converter", "value_converter"), "json_with_schema")
+        worker.create(name, PostgresSource(postgres.dsn(name), format="debezium"), **both)
+        worker.wait_until_caught_up(timeout=PATIENCE)
+        program = report("table")
+        program.run(until="end")
+        shop.execute(f"alter table sales drop constraint sales_pkey, add primary key ({key})")
+        worker.wait_until_caught_up(timeout=PATIENCE)
+        shop.execute("insert into sales values (1, 'b', 1)")
+        worker.wait_until_caught_up(timeout=PATIENCE)
+    with pytest.raises(StreamsError, match=rf"is now \({key}\) instead of \(id\)"):
+        program.run(until="end")
+    assert sums("table") == {"a": 15}
+    for read in ("table", "stream"):
+        report(read).run(until="end")
+        assert sums(read) == {"a": 15, "b": 1}
+
+
 def test_rows_of_streams_neither_repeat_nor_replace_each_other(worker, database, tmp_path):
     cluster, worker = worker
     worker.create("db", SqliteSource(tmp_path / "shop.db", tables=["people"]))

@@ -230,7 +230,8 @@ private:
         std::vector<bool> is_kept(rows.row_count, true);
         for (const std::uint32_t row : foreign) is_kept[row] = false;
         for (const std::uint32_t index : outcome.sources) is_kept[foreign[index]] = true;
-        return filtered(std::move(rows), [&](std::uint32_t row) { return is_kept[row]; });
+        rows = filtered(std::move(rows), [&](std::uint32_t row) { return is_kept[row]; });
+        return without_resent(std::move(rows));  // Debezium's operation is in a header only now.
     }
 
     Frame with_read_keys(Frame rows) {

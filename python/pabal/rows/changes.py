@@ -36,6 +36,7 @@ DELETE: Final = b"delete"
 OPERATIONS: Final = (SNAPSHOT, INSERT, UPDATE, DELETE)
 
 NULL_KEY: Final = "\N{SYMBOL FOR NULL}"  # The key of a program's group whose only column is null.
+DEBEZIUM_VERSION: Final = "pabal"  # The `source.version` of the envelopes that pabal writes.
 
 # The settings of a table's topic. One large row would hold up all changes behind it.
 TOPIC_CONFIG: Final = {"max.message.bytes": 16 << 20}

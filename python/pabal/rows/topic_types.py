@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import chain
 from typing import TYPE_CHECKING, Any
 
 from pabal import errors
@@ -31,6 +32,7 @@ Columns = dict[str, Type]
 _DEPTHS = (8, 128, 2048)
 _SAMPLE_RECORDS = 8  # Of each partition.
 _MOST_BYTES = 64 << 20
+_MALFORMED = (ValueError, LookupError, TypeError, AttributeError)
 
 
 @dataclass(frozen=True)
@@ -43,6 +45,8 @@ class TopicTypes:
     sample: tuple[Record, ...] = ()  # The newest committed records of each partition.
     is_key_bare: bool = False  # A header names the columns of the key, which is not an object.
     ends: Mapping[int, int] = field(default_factory=dict[int, int])  # Offsets, by partition.
+    # A database source of pabal writes it, so all rows are sent again when the key changes.
+    is_repaired: bool = False
 
 
 def describe(
@@ -54,30 +58,57 @@ def describe(
     """Return the types of a topic, which need not exist.
 
     They come from the newest record that declares them. A topic without values has those of its
-    subjects in the registry, or else those that its source has announced. With ``before``,
-    only the records below these offsets of these partitions count.
+    subjects in the registry, or else those that its source has announced, as does the topic of a
+    table that was emptied and then altered. With ``before``, only the records below these offsets
+    of these partitions count.
     """
     translator = Translator(registry)
-    sample, ends = _newest_records(clients, topic, before)
+    logs, ends = _newest_records(clients, topic, before)
+    sample = tuple(record for log in logs for record in (_values(log) or log)[-_SAMPLE_RECORDS:])
     found = []
-    for record in sorted(sample, key=lambda one: (one.timestamp or 0, one.offset), reverse=True):
-        if record.value is not None:
-            with contextlib.suppress(ValueError, LookupError, TypeError, AttributeError):
-                found.append(_of_record(record, translator))
+    for record in sorted(_values(sample), key=_position, reverse=True):
+        with contextlib.suppress(*_MALFORMED):
+            found.append(_of_record(record, translator))
+    is_repaired = any(one.is_repaired for one in found)
     if not found and registry is not None:
         found += _of_subjects(topic, translator)
     is_unknown = not _values(sample) and not any(one.columns for one in found)
-    if is_unknown and (announced := announced_columns.read(clients, topic)):
-        columns = _typed(announced.columns)
-        key = {name: columns[name] for name in announced.key if name in columns} or None
-        found.append(TopicTypes(columns or None, key, announced.format != "json"))
+    if is_unknown:
+        found += _announced(clients, topic)
+    elif is_repaired and _looks_empty(logs, translator):
+        # No record shows the columns or the key that a table has got while it was empty.
+        announced = _announced(clients, topic)
+        found[:0] = [one for one in announced if one.columns and _form(one) != _form(found[0])]
     best = next((one for one in found if one.columns), None)
     key = best.key if best else next((one.key for one in found if one.key), None)
     needs_translation = any(one.needs_translation for one in found)
     is_key_bare = any(one.is_key_bare for one in found)
-    return TopicTypes(
-        best.columns if best else None, key, needs_translation, sample, is_key_bare, ends
-    )
+    columns = best.columns if best else None
+    return TopicTypes(columns, key, needs_translation, sample, is_key_bare, ends, is_repaired)
+
+
+def _announced(clients: Clients, topic: str) -> list[TopicTypes]:
+    if (announced := announced_columns.read(clients, topic)) is None:
+        return []
+    columns = _typed(announced.columns)
+    key = {name: columns[name] for name in announced.key if name in columns} or None
+    return [TopicTypes(columns or None, key, announced.format != "json")]
+
+
+def _looks_empty(logs: Sequence[Sequence[Record]], translator: Translator) -> bool:
+    """Return whether the last record of each key is a delete."""
+    last = {one.key: one for one in sorted(chain.from_iterable(logs), key=_position)}
+    with contextlib.suppress(*_MALFORMED):
+        return all(translator(None, one.value, one.headers)[1] is None for one in last.values())
+    return False
+
+
+def _form(types: TopicTypes) -> tuple[dict[str, str], set[str]]:
+    return {name: one.kind for name, one in (types.columns or {}).items()}, set(types.key or ())
+
+
+def _position(record: Record) -> tuple[int, int]:
+    return record.timestamp or 0, record.offset
 
 
 def _typed(names: Mapping[str, str]) -> Columns:
@@ -99,7 +130,10 @@ def _of_record(record: Record, translator: Translator) -> TopicTypes:
     if names and columns and columns.keys() >= set(names):
         key_types = {name: columns[name] for name in names}
     needs_translation = is_foreign or is_foreign_key or is_debezium(value)
-    return TopicTypes(columns, key_types, needs_translation, (), is_key_bare)
+    is_repaired = changes.POSITION in headers or (
+        is_debezium(value) and value["source"].get("version") == changes.DEBEZIUM_VERSION
+    )
+    return TopicTypes(columns, key_types, needs_translation, (), is_key_bare, {}, is_repaired)
 
 
 def _document(
@@ -147,12 +181,12 @@ def _fields(row: Type) -> Columns:
 
 def _newest_records(
     clients: Clients, topic: str, before: Mapping[int, int] | None
-) -> tuple[tuple[Record, ...], dict[int, int]]:
+) -> tuple[list[list[Record]], dict[int, int]]:
     """Return the newest records of each partition, and its end offset."""
     try:
         count = len(clients.admin.describe_topic(topic).partitions)
     except errors.UnknownTopicOrPartitionError:
-        return (), {}
+        return [], {}
     partitions = [TopicPartition(topic, index) for index in range(count)]
     found: dict[TopicPartition, list[Record]] = {partition: [] for partition in partitions}
     bytes_left = _MOST_BYTES
@@ -171,8 +205,7 @@ def _newest_records(
                 if (bytes_left := bytes_left - len(record.value or b"")) <= 0:
                     break
             ends |= {at: offsets.start for at, offsets in ranges.items()}
-    newest = (sorted(_values(one) or one, key=lambda r: r.offset) for one in found.values())
-    return tuple(record for records in newest for record in records[-_SAMPLE_RECORDS:]), log_ends
+    return [sorted(log, key=lambda one: one.offset) for log in found.values()], log_ends
 
 
 def _values(records: Sequence[Record]) -> list[Record]:

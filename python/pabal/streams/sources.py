@@ -81,7 +81,7 @@ class Reading:
                 f"the columns of {self.topic} are not known, because none of its records declares "
                 f"them; pass a class after the topic, or {reason}"
             )
-        if is_table and found.sample and all(record.key is None for record in found.sample):
+        if is_table and _is_keyless(found):
             raise ValueError(
                 f"{self.topic} cannot be read as a table, because its records have no keys; give "
                 "the database's table a primary key, or read the topic as a stream"
@@ -106,6 +106,7 @@ class Reading:
             self.key_deserializer,
             known if self.kind is None else None,
             _class_fields(self.kind),
+            is_key_given=self.key is not None,
         )
         which = "new_columns" if translation.reads_values else "foreign"
         return rows, {
@@ -140,6 +141,14 @@ class Reading:
         if declared.format == "json":
             return _fields({field.name: field.type for field in declared.schema}), True
         return _fields({"": declared.schema[0].type}), False
+
+
+def _is_keyless(found: TopicTypes) -> bool:
+    if found.key or not found.sample:
+        return False
+    lacks_key = [record.key is None for record in found.sample]
+    # A database's table may have had a key earlier.
+    return any(lacks_key) if found.is_repaired else all(lacks_key)
 
 
 def key_options(key: Schema, names_key: bool, translation: Translation) -> dict[str, Any]:
@@ -183,7 +192,10 @@ def _source_table(
         for name, has_default in (translation.class_fields or {}).items()
         if name in used or (is_table and name in required and not has_default)
     }
-    return SourceTable(options["topic"], is_table, key, fields, required, partial(describe, source))
+    topic, is_key_given = options["topic"], translation.is_key_given
+    return SourceTable(
+        topic, is_table, key, is_key_given, fields, required, partial(describe, source)
+    )
 
 
 def _class_fields(kind: object) -> dict[str, bool] | None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import logging
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Mapping, Set
 from dataclasses import dataclass, field
 
 from pabal.errors import PabalError
@@ -31,6 +31,7 @@ class SourceTable:
     topic: str
     is_table: bool  # Otherwise it is read as a stream.
     key: tuple[str, ...]  # Empty unless the keys are read as named columns.
+    is_key_given: bool  # Otherwise it was taken from the topic.
     fields: Mapping[str, bool]  # Those of its class that matter, and whether they have a default.
     required: Collection[str]  # The fields that cannot be null.
     describe: Callable[[Mapping[int, int] | None], TopicTypes]
@@ -52,19 +53,26 @@ class SourceTable:
         is_of_table = self.is_table or changes.POSITION in headers
         if is_of_table and value is not None and columns.startswith(b"{"):
             self._require_fields(types_in_header(columns), value, record)
-        # Only the sources for databases send all rows again when the key changes.
-        if not self.key or changes.POSITION not in headers or changes.KEY_COLUMNS in headers:
+        if not self.key or changes.KEY_COLUMNS in headers:
             return message
         names = _columns_of(key)
         if names is None or (key is None and not self.is_table):
             return message
         if names == set(self.key):
-            if value is None and changes.RESENT in headers:
+            if self.is_table and value is None and _is_rekeyed(headers):
                 self._refuse_new_key(changes.names_in(headers, changes.RESENT), record)
+            return message
+        if changes.POSITION not in headers and not self._may_have_had_key(names, record):
             return message
         if value is not None:
             self._require_key(self._newest_since(record).key or ())
         return None if self.is_table else self._with_own_key(message)
+
+    def _may_have_had_key(self, names: Set[str], record: Context) -> bool:
+        """Return whether other columns in the key of a foreign record mean that it has changed."""
+        if self.is_key_given and names > set(self.key):  # Routes add a field to Debezium's keys.
+            return False
+        return (self._newest if self._newest.ends else self._newest_since(record)).is_repaired
 
     def _require_fields(self, columns: Collection[str], value: bytes, record: Context) -> None:
         for name, has_default in self.fields.items():
@@ -96,7 +104,10 @@ class SourceTable:
         newest = self._newest_since(delete)
         at = delete.timestamp.timestamp() * 1000
         has_later_row = any(
-            one.value is not None and (one.timestamp or 0) > round(at) for one in newest.sample
+            one.value is not None
+            and (one.timestamp or 0) > round(at)
+            and not _is_rekeyed(dict(one.headers))  # Debezium's deletes have values.
+            for one in newest.sample
         )
         self._require_key((newest.key or ()) if has_later_row else key)
 
@@ -129,6 +140,11 @@ class SourceTable:
             raise ChangedTableError(
                 f"{self.topic} has changed, and its other records cannot be read: {error}"
             ) from None
+
+
+def _is_rekeyed(headers: Mapping[str, bytes | None]) -> bool:
+    """Return whether a repair deletes a row in order to send it with another key."""
+    return (headers.get(changes.RESENT) or b"").startswith(b"[")
 
 
 def _columns_of(data: bytes | None) -> set[str] | None:

@@ -37,6 +37,7 @@ class Translation:
     known_columns: KnownColumns | None = None
     class_fields: Mapping[str, bool] | None = None  # Otherwise whether each field has a default.
     source_table: SourceTable | None = None  # Only in a plan for a cluster.
+    is_key_given: bool = False  # By the argument `key`.
 
     columns = (Field("value", Type("bytes")),)
     record_columns = RECORD_COLUMNS

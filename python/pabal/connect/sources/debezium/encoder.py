@@ -32,6 +32,7 @@ from pabal.connect.sources.rows import (
     legal_topic,
 )
 from pabal.rows.announced_columns import Announcement
+from pabal.rows.changes import DEBEZIUM_VERSION
 from pabal.rows.connect_json import fields_of, type_of
 
 _json = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
@@ -292,7 +293,7 @@ def _source(
     server: str, origin: Mapping[str, object], transaction: Transaction, is_snapshot: bool
 ) -> dict[str, object]:
     return {
-        "version": "pabal",
+        "version": DEBEZIUM_VERSION,
         "name": server,
         "snapshot": "true" if is_snapshot else "false",
         "sequence": None,
