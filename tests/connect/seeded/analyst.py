@@ -119,7 +119,8 @@ class Analyst:
                 outcomes = [self._outcome(slot, topic, target) for topic in slot.outputs]
                 self._tally.update(outcomes)
                 if any(outcome.startswith(SAID) for outcome in outcomes):
-                    slot.outputs = {}  # The user starts afresh, with other tables.
+                    # The user starts afresh, with another report and other tables.
+                    slot.outputs, slot.shape = {}, f"{slot.shape}-"
                 elif EMPTY in outcomes:  # It would probably stay so.
                     emptied.append(slot)
         for slot in emptied:
@@ -235,7 +236,7 @@ class Analyst:
         outputs, pipeline = self._outputs(), self._pipeline
         lines = [
             "from pabal.streams import Streams, col, concat_str, lit, when",
-            f"program = Streams('reports', servers={pipeline.servers!r})",
+            f"program = Streams('reports', servers={pipeline.servers!r}, commit_interval_ms=20)",
         ]
         for name in sorted({name for report in outputs.values() for name in report.tables}):
             topic = self._application.topic_of(name)
