@@ -40,7 +40,9 @@ def test_what_was_written_since_a_fail_over_is_not_removed_unasked(run, tokyo, l
     link.fail_over()
     with tokyo.producer(transactional_id="till") as producer, producer.transaction():
         producer.send("orders", b"open", partition=1).result()
-        with pytest.raises(LinkError, match="would remove 1 record that only this cluster has"):
+        with pytest.raises(
+            LinkError, match=r"would remove 1 record that only.*--save-to.*--discard"
+        ):
             link.resume(truncate=True)
     send(tokyo, "a", "b")
     for words in ("resume source --truncate", "resume source --truncate --skip --topics orders"):

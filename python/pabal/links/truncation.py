@@ -84,8 +84,8 @@ def refuse_loss(lost: LostRecords, cause: str) -> None:
         records = counted(len(lost), "record", commas=True)
         places = [f"{count:,} in {name_of(one)}" for one, count in lost.counts.items()]
         raise LinkError(
-            f"{cause.format(records)}: {listed(places, ', ')}; give a folder to save them to, or "
-            "discard them"
+            f"{cause.format(records)}: {listed(places, ', ')}; save them to a folder with "
+            "save_to (--save-to), or give them up with discard=True (--discard)"
         )
 
 
