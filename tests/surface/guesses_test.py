@@ -18,7 +18,7 @@ from pabal._base.guesses import guiding
 from pabal._base.habits import LINES
 from pabal.command.parser import CommandParser
 from pabal.connect import ConfigError
-from pabal.streams import col
+from pabal.streams import Running, col
 from pabal.tables import Row
 
 GUESSES = {
@@ -98,6 +98,11 @@ GUESSES = {
     "flow.sink_delta": 'mode="upsert"',
     "flow.group_by_dynamic": ".window(tumbling(",
     "program.table('orders', int).write_database": "SqliteSink(",
+    "program.table('prices', int).collect": ".to_polars(latest=True)",
+    "flow.group_by('value').len": ".agg(rows=pabal.streams.len())",
+    "flow.group_by('value').sum": '.agg(col("cents").sum())',
+    "program.wait_until_caught_up": "running = program.start(); running.wait_until_caught_up()",
+    "program.stop": "running.stop()",
     # Python would accept these, with a misleading result.
     "topic.retention_ms = 5": 'topic.config["retention.ms"]',
     "group.offset = 0": "group.reset(",
@@ -206,13 +211,14 @@ def test_async_with_points_to_the_asyncio_client(names: dict[str, Any]) -> None:
 
 
 def test_the_lines_fit_the_signatures(names: dict[str, Any]) -> None:
+    stand_ins = {"job": object.__new__(pabal.Job), "running": object.__new__(Running)}
     for line in (line for lines in LINES.values() for line in lines):
         for node in ast.walk(ast.parse(line)):
             if isinstance(node, ast.Call) and re.fullmatch(r"[\w.]+", ast.unparse(node.func)):
                 owner, _, name = ast.unparse(node.func).rpartition(".")
                 if owner in ("", "duckdb"):  # Not a part of pabal's classes.
                     continue
-                found = eval(owner, {**names, "job": object.__new__(pabal.Job)})
+                found = eval(owner, {**names, **stand_ins})
                 # The instance of a producer has a native `send`, without a signature.
                 is_module = inspect.ismodule(found)
                 function = getattr(found if is_module else type(found), name)

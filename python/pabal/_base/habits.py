@@ -63,8 +63,10 @@ _FLOW = {
     _SINK.format('ParquetSink("files")'): "sink_parquet write_parquet",
     'flow.to("out")': "sink write to_topic output",
     'flow.group_by("shop")': "groupby group_by_key",
-    "flow.head(5)": "collect show to_polars to_pandas",
+    "flow.head(5)": "show",
 }
+_COLLECT = 'flow.to("out"); program.run(until="end"); cluster.topic("out").to_polars({})'
+_FRAMES = "collect to_polars to_pandas to_arrow"
 
 # By class or method: the right line, and the attributes or keywords that are guesses at it.
 LINES = {
@@ -294,14 +296,26 @@ LINES = {
     "Streams": {
         "program.run(cluster)": "bootstrap_servers",
         'program.stream("orders")': "topic source dataframe",
+        "running = program.start(); running.wait_until_caught_up()": "wait_until_caught_up wait",
+        "running = program.start(); running.stop()": "stop close shutdown",
+        "running = program.start(); running.lag()": "lag",
     },
     "Stream": {
         **_FLOW,
+        _COLLECT.format(""): _FRAMES,
         'flow.group_by("shop").window(tumbling(minutes=1))': (
             "window group_by_dynamic rolling resample windowed_by"
         ),
     },
-    "Table": {**_FLOW, 'flow.select(total=col("cents").sum())': "agg sum"},
+    "Table": {
+        **_FLOW,
+        _COLLECT.format("latest=True"): _FRAMES,
+        'flow.select(total=col("cents").sum())': "agg sum",
+    },
+    "Grouped": {
+        'flow.group_by("shop").agg(rows=pabal.streams.len())': "len count size",
+        'flow.group_by("shop").agg(col("cents").sum())': "sum mean min max aggregate",
+    },
     "Queue": {
         'cluster.topic("mails").write([{"to": "ann"}])': "put enqueue send add push submit write",
         "queue.run(function, until_empty=True)": "work process consume start",

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, cast
 
 from pabal._base.duration import Duration
+from pabal._base.guesses import guiding
 from pabal.rows.column_types import hidden
 from pabal.streams.expressions.expr import Expr, IntoExpr, column, literal
 from pabal.streams.expressions.outputs import Aggregation, named_expressions, split_aggregates
@@ -73,6 +74,7 @@ def _with_fixed_values(
     return node, key, aggregations
 
 
+@guiding()
 class _Groups(Generic[T]):
     def __init__(self, node: Node, key: Columns, label: str, window: Mapping[str, Any]) -> None:
         self._node = node
