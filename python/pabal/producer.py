@@ -524,6 +524,8 @@ class Producer(Connected):
     def flush(self, timeout: Duration | None = None) -> None:
         """Send all waiting batches, and wait until their records are delivered.
 
+        It then waits for the callbacks of their futures, for five seconds at most.
+
         Parameters
         ----------
         timeout : str, timedelta or float, optional
@@ -545,7 +547,10 @@ class Producer(Connected):
         True
         """
         limit = None if timeout is None else seconds(timeout, "timeout")
-        raise_failures(self._flushed(limit))
+        deadline = None if limit is None else monotonic() + limit
+        failures = self._flushed(limit)
+        self._callbacks.catch_up(deadline)
+        raise_failures(failures)
 
     def _flushed(self, limit: float | None) -> Sequence[tuple[str, int, int, str, int]]:
         """Wait for all deliveries, and return those that failed."""

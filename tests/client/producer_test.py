@@ -252,6 +252,34 @@ def test_callbacks_run_in_a_python_thread(servers: str) -> None:
         assert called[-1] == (-1, "now")
 
 
+def test_flush_waits_for_callbacks(cluster: pabal.Cluster) -> None:
+    topic = cluster.create_topic(fresh(), partitions=1)
+    called: list[int] = []
+    with cluster.producer(linger="1m") as producer:
+
+        def callback(done: pabal.producer.DeliveryFuture) -> None:
+            producer.flush()  # It must not wait for itself.
+            topic.read()  # Slower than the return from flush.
+            called.append(done.result().offset)
+
+        for offset in range(3):
+            producer.send(topic, b"v").add_done_callback(callback)
+            producer.flush()
+            assert called[offset:] == [offset]
+
+
+def test_flush_gives_up_on_a_blocked_callback(
+    cluster: pabal.Cluster, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("pabal._client.callbacks._LONGEST_CALLBACK", 0.01)
+    has_flushed = threading.Event()
+    with cluster.producer(linger="1m") as producer:
+        producer.send(fresh(), b"v").add_done_callback(lambda _: has_flushed.wait())
+        producer.flush()
+        has_flushed.set()
+        assert "flush() stopped waiting for the callbacks" in caplog.text
+
+
 def test_many_records_share_their_headers(cluster: pabal.Cluster) -> None:
     topic = fresh()
     with cluster.producer(partitioner=lambda *_: 0) as producer:

@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
+import logging
 import os
 import selectors
+import socket
 import threading
 import weakref
+from collections import deque
 from contextlib import ExitStack
 
 from pabal import _core
+from pabal._base.real_time import time_until
 
 __all__ = ["CallbackThread"]
 
-# How long closing waits for running callbacks.
+# How long flushing and closing wait for callbacks, which may need a lock that their caller holds.
 _LONGEST_CALLBACK = 5.0
 
 
@@ -22,6 +26,30 @@ class CallbackThread:
     def __init__(self, core: _core.Producer) -> None:
         self._core = weakref.ref(core)
         self._thread: threading.Thread | None = None
+        self._bell: socket.socket | None = None  # Wakes the thread.
+        self._waiting: deque[threading.Event] = deque()
+
+    def catch_up(self, deadline: float | None) -> None:
+        """Wait until the callbacks of all deliveries that have ended have run."""
+        if self._bell is None or self._thread is threading.current_thread():
+            return
+        limit = _LONGEST_CALLBACK
+        if deadline is not None:
+            limit = min(limit, time_until(deadline))
+        if limit <= 0:
+            return
+        has_run = threading.Event()
+        self._waiting.append(has_run)
+        try:
+            self._bell.send(b"\0")
+        except BlockingIOError:
+            pass  # The thread has not read the earlier bytes yet, so it will wake.
+        except OSError:
+            return  # The producer was closed, which has run the callbacks.
+        if not has_run.wait(limit):
+            logging.getLogger("pabal").warning(
+                "flush() stopped waiting for the callbacks of delivered records after %.3g s", limit
+            )
 
     def join(self) -> None:
         # The interpreter must not exit while a callback runs.
@@ -34,11 +62,15 @@ class CallbackThread:
             return
         opened = ExitStack()
         try:
+            opened.callback(self._release_all)
+            bell, rung = (opened.enter_context(one) for one in socket.socketpair())
+            bell.setblocking(False)
             # A duplicate, because the producer may close its descriptor at any time.
             descriptor = os.dup(core.descriptor)
             opened.callback(os.close, descriptor)
             selector = opened.enter_context(selectors.DefaultSelector())
             selector.register(descriptor, selectors.EVENT_READ)
+            selector.register(rung, selectors.EVENT_READ, rung)
             thread = threading.Thread(
                 target=self._run, args=(selector, opened), name="pabal-callbacks", daemon=True
             )
@@ -47,14 +79,23 @@ class CallbackThread:
             opened.close()
             core.set_hook(self.start)  # The next callback tries again.
             raise
-        self._thread = thread
+        self._thread, self._bell = thread, bell
 
     def _run(self, selector: selectors.BaseSelector, opened: ExitStack) -> None:
         with opened:
             while True:
-                selector.select()
+                for key, _ in selector.select():
+                    if key.data is not None:
+                        key.data.recv(4096)
+                waiting = len(self._waiting)  # Later ones need another drain.
                 core = self._core()
                 if core is None or core.stopped:
                     return
                 core.drain()
                 del core
+                for _ in range(waiting):
+                    self._waiting.popleft().set()
+
+    def _release_all(self) -> None:
+        while self._waiting:
+            self._waiting.popleft().set()
