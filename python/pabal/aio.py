@@ -38,7 +38,7 @@ from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address, ClusterHandle
 from pabal._base.real_time import monotonic, time_until
-from pabal._client.poller import LONGEST_END, Batch, Poller
+from pabal._client.poller import LONGEST_END, Batch, Poller, first_offsets
 from pabal._client.ranges import RangeReader, Ranges
 from pabal._core import ArrowBatch, DeliveryFuture, Record, RecordMetadata
 from pabal.descriptions import OffsetAndMetadata
@@ -241,10 +241,21 @@ class Producer(_Client[blocking_producer.Producer]):
     send_many = _awaited(blocking_producer.Producer.send_many)
     send_arrow = _awaited(blocking_producer.Producer.send_arrow)
     partitions_for = _awaited(blocking_producer.Producer.partitions_for)
-    flush = _awaited(blocking_producer.Producer.flush)
     begin_transaction = _awaited(blocking_producer.Producer.begin_transaction)
     commit_transaction = _awaited(blocking_producer.Producer.commit_transaction)
     abort_transaction = _awaited(blocking_producer.Producer.abort_transaction)
+
+    async def flush(self, timeout: Duration | None = None) -> None:
+        """Send all waiting batches, and wait until their futures are done.
+
+        See `pabal.Producer.flush`.
+        """
+        try:
+            await self._call(self._blocking.flush, timeout)
+        finally:
+            if self._watched is not None and threading.get_ident() == self._thread:
+                self._core.drain()
+                await asyncio.sleep(0)  # The loop runs the callbacks of these futures.
 
     def transaction(self, timeout: Duration = 60.0) -> Transaction:
         """Commit all records that ``async with producer.transaction():`` sends, or none of them.
@@ -377,11 +388,7 @@ class _Attempt:
         got = polled.result()
         if len(got) == 0 or self._poller.is_closed:
             return
-        if isinstance(got, list):
-            rows = [(record.topic, record.partition, record.offset) for record in got]
-        else:
-            rows = [row[:3] for row in got.head(len(got))]
-        self._poller.rewind({(topic, partition): at for topic, partition, at in reversed(rows)})
+        self._poller.rewind(first_offsets(got))
 
 
 class Consumer(_Client[blocking_consumer.Consumer]):
@@ -513,6 +520,15 @@ class Consumer(_Client[blocking_consumer.Consumer]):
     async def __aenter__(self) -> Self:
         await self._begin()
         return self
+
+    async def __aexit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        self._poller.note_exit(error)
+        await self.close()
 
     async def _begin(self) -> None:
         topics, self._topics = self._topics, ()

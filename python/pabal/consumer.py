@@ -610,7 +610,7 @@ class Consumer(Connected):
         positions = self._poller.positions() if offsets is None else positions_of(offsets)
         # Lost partitions have no positions any more; the core reports that as an error.
         if positions or (self._poller.has_lost_partitions() and not self._poller.in_listener):
-            self._poller.commits.commit(positions, time_until(deadline), wait=waits)
+            self._poller.commit(positions, time_until(deadline), wait=waits)
 
     def committed(
         self, partition: Partition, *, timeout: Duration = 30.0
@@ -639,6 +639,8 @@ class Consumer(Connected):
         """Leave the group and close the consumer. With automatic commits, commit first.
 
         It waits for the brokers for ``timeout`` seconds at most. Closing it again has no effect.
+        If an exception ends the consumer's ``with`` block, the last record of a loop, or the last
+        batch of `poll`, is not committed.
         """
         limit = seconds(timeout, "timeout")
         if self._poller.is_closed:
@@ -652,6 +654,7 @@ class Consumer(Connected):
             self._poller.commits.finish(time_until(deadline))
         finally:
             self._poller.ahead.clear()
+            self._poller.in_hand = ()
             self._security.close()
             self._core.stop(_BRIEF if self._group is None else max(_BRIEF, time_until(deadline)))
 
@@ -664,6 +667,7 @@ class Consumer(Connected):
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
+        self._poller.note_exit(error)
         if kind is None:
             self.close()
             return

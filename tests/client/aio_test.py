@@ -182,3 +182,16 @@ def test_connectors_are_loaded_on_first_use() -> None:
         from pabal.aio import Worker
     """
     subprocess.run([sys.executable, "-c", program], check=True)
+
+
+def test_flush_waits_for_callbacks(cluster: pabal.Cluster) -> None:
+    async def main() -> None:
+        topic = fresh()
+        called: list[object] = []
+        async with cluster.aio.producer(linger="1m") as producer:
+            for count in range(1, 21):
+                (await producer.send(topic, b"v")).add_done_callback(called.append)
+                await producer.flush()
+                assert len(called) == count
+
+    asyncio.run(main())

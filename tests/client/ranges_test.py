@@ -321,3 +321,34 @@ def test_asyncio_loses_nothing_when_it_is_cancelled(cluster: pabal.Cluster) -> N
 
     asyncio.run(main())
     assert offsets(seen) == list(range(6))
+
+
+def test_a_misspelled_topic_is_pointed_out(
+    cluster: pabal.Cluster, caplog: pytest.LogCaptureFixture
+) -> None:
+    cluster.create_topic("invoices").write(["tea"])
+    for topic in ("invoices", "unlike.any.other", "invoces"):
+        with cluster.consumer(topic) as consumer:
+            assert len([*consumer.read(), *consumer.read()]) == (topic == "invoices")
+    assert caplog.messages == [
+        "read() found nothing in topic invoces, which this consumer may have created; "
+        "did you mean invoices?"
+    ]
+
+
+def test_a_member_of_a_group_learns_of_a_misspelled_topic(
+    cluster: pabal.Cluster, caplog: pytest.LogCaptureFixture
+) -> None:
+    cluster.create_topic("receipts")
+    cluster.create_topic("tips").write(["tea"])
+    hint = "there is no topic reciepts; did you mean receipts?"
+    with cluster.consumer(
+        "tips", "reciepts", group=fresh(), allow_auto_create_topics=False
+    ) as consumer:
+        assert len(list(consumer.read())) == 1
+        assert caplog.messages == [f"read() has left out a topic: {hint}"]
+
+        consumer.subscribe("reciepts")
+        eventually(lambda: not (consumer.poll(0.01) or consumer.assignment()), "nothing revoked")
+        with pytest.raises(TimeoutError, match=hint):
+            consumer.read(timeout=1)

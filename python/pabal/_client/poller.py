@@ -59,6 +59,11 @@ class Poller:
         self.in_listener = False
         # Records that an iteration polled but has not yielded. They count as unread.
         self.ahead: deque[Record] = deque()
+        # The record or batch that the user got last. It is finished when they ask for more.
+        self.in_hand: Sequence[Record] | ArrowBatch = ()
+        # The offsets that the user has committed or sought since the last poll.
+        self._chosen: dict[Partition, int] = {}
+        self._has_failed = False
         # Partitions whose position the user has not chosen by a setting, a seek or a poll.
         self.unplaced: set[Partition] = set()
         # The positions of the current read, and the finished partitions that it keeps paused.
@@ -86,6 +91,8 @@ class Poller:
             self.unplaced.clear()
             got = self.fetch(poll, min(time_until(deadline), _FOLLOW_SECONDS), most)
             if len(got) > 0:
+                if self.group is not None:  # A copy, because the user may change the list.
+                    self.in_hand = tuple(got) if isinstance(got, list) else got
                 return got
             self.follow()
             if not self.rebalance() and (self.is_closed or monotonic() >= deadline):
@@ -121,9 +128,11 @@ class Poller:
     def fetched(self) -> Iterator[Record]:
         """Yield the records that an iteration has polled, unless their topics change meanwhile."""
         while self.ahead:
-            yield self.ahead.popleft()
+            self.in_hand = (record := self.ahead.popleft(),)
+            yield record
             if self.follower.pending and not self.is_closed:
                 self.follow()
+        self.in_hand = ()
 
     def await_new_partitions(self) -> None:
         """Give the group a moment to assign the partitions that were just added."""
@@ -157,7 +166,7 @@ class Poller:
             self.hand_back()
         if self.held:
             self.hold(set())
-        self.reached = {}
+        self.in_hand, self._chosen, self.reached = (), {}, {}
         self.is_reading = False
         self.follow()
 
@@ -182,8 +191,14 @@ class Poller:
             )
         self.core.seek(partition, at, reset_to)
         self.unplaced.discard(partition)
+        self._chosen[partition] = at
         if partition in self.reached:
             self.reached[partition] = at
+
+    def commit(self, positions: list[Position], limit: float, *, wait: bool) -> None:
+        """Commit positions for the user."""
+        self.commits.commit(positions, limit, wait=wait)
+        self._chosen.update({(topic, index): at for topic, index, at, _, _ in positions})
 
     def pause(self, partitions: list[Partition], is_paused: bool) -> None:
         """Pause or resume partitions for the user."""
@@ -288,16 +303,37 @@ class Poller:
             positions = [one for one in self.positions() if (one[0], one[1]) in given]
             self.commits.commit_last(positions, limit)
 
+    def note_exit(self, error: BaseException | None) -> None:
+        """Note how a ``with`` block has ended. After a failure, `release` leaves out `in_hand`."""
+        is_success = isinstance(error, SystemExit) and not error.code
+        self._has_failed = not (error is None or is_success or isinstance(error, GeneratorExit))
+
+    def _take_back(self) -> None:
+        """Go back to the records in hand, but not behind a commit or a seek of the user."""
+        self.hand_back()
+        positions = {(topic, index): at for topic, index, at, _ in self.core.positions()}
+        self.rewind(
+            {
+                one: min(positions[one], max(first, self._chosen.get(one, 0)))
+                for one, first in first_offsets(self.in_hand).items()
+                if one in positions
+            }
+        )
+
     def release(self, limit: float) -> None:
         """Commit the positions, and report the partitions as revoked."""
+        if self._has_failed and self.group is not None:
+            self._take_back()
         given = self.core.assignment()
         self._commit_last(given, limit)
         if self.subscription.joins_group and given:
             self._notify("revoked", given)
 
 
-def first_offsets(records: Iterable[Record]) -> dict[Partition, int]:
+def first_offsets(records: Iterable[Record] | ArrowBatch) -> dict[Partition, int]:
     """Return the offset of the first of these records in each partition."""
+    if isinstance(records, ArrowBatch):
+        return {(row[0], row[1]): row[2] for row in reversed(records.head(len(records)))}
     # A copy, because another asyncio task may iterate.
     return {(one.topic, one.partition): one.offset for one in reversed(tuple(records))}
 

@@ -66,7 +66,10 @@ class RangeReader:
         """Yield the records of the last `advance`."""
         poller = self._poller
         while poller.ahead and poller.reached is self._reached:
-            yield poller.ahead.popleft()
+            poller.in_hand = (record := poller.ahead.popleft(),)
+            yield record
+        if poller.reached is self._reached:
+            poller.in_hand = ()
 
     def all_fetched(self) -> list[Record]:
         """Return the same records at once."""
@@ -85,6 +88,8 @@ class RangeReader:
         unread = self._reached.keys() - self._core.paused()
         if not (unread or self.is_joining):
             self.close()
+            if missing := self._poller.subscription.missing_topic():
+                logging.getLogger("pabal").warning("read() has left out a topic: %s", missing)
             return False
         if self._idle_seconds >= self._timeout:
             raise TimeoutError(self._core.outages.explain(self._obstacle(unread)))
@@ -142,6 +147,8 @@ class RangeReader:
         unplaced = [one for one in new if one in poller.unplaced]
         starts, ends = self._extents(list({*new}.difference(self._stops).union(unplaced)))
         self._stops = ends | self._stops
+        written = {topic for (topic, _), stop in self._stops.items() if stop > 0}
+        poller.subscription.warn_of_misspellings({topic for topic, _ in ends} - written)
         if unplaced and poller.group is not None:
             committed = self._core.committed(unplaced, self._request_seconds)
             unplaced = [row[:2] for row in committed if row[2] < starts[row[:2]]]
@@ -233,7 +240,9 @@ class RangeReader:
     def _obstacle(self, unread: set[Partition]) -> str:
         late = f"read() made no progress for {self._timeout:g} s"
         if not unread:
-            return f"{late}: group {self._poller.group} has assigned no partition to this consumer"
+            late += f": group {self._poller.group} has assigned no partition to this consumer"
+            missing = self._poller.subscription.missing_topic()
+            return late if missing is None else f"{late}, and {missing}"
         topic, index = first = min(unread)
         at = self._reached[first]
         late += f": {topic}-{index} is at offset {at} of {self._stops[first]}"

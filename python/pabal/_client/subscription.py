@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+import logging
 import re
 from collections.abc import Mapping
 from typing import Any
 
-from pabal import _core
+from pabal import _core, errors
 from pabal._base.arguments import LOG_START, short_text
+from pabal._base.guesses import did_you_mean
 from pabal._base.real_time import monotonic
 
 __all__ = ["Subscription"]
+
+# One wrong letter in a name of four.
+_MISSPELLING_LIKENESS = 0.75
 
 
 class Subscription:
@@ -21,11 +26,13 @@ class Subscription:
         self._has_group: bool = options["group_id"] is not None
         self._is_classic: bool = options["group_protocol"] == "classic"
         self._may_fall_back: bool = options["may_fall_back"]
+        self._creates_topics: bool = options["allow_auto_create_topics"]
         self._call_seconds: float = options["default_api_timeout_ms"] / 1000
         self._match_seconds: float = options["metadata_max_age_ms"] / 1000
         self._names: list[str] = []  # With a pattern: those that matched it last.
         self._pattern: str | re.Pattern[str] | None = None
         self._next_match = 0.0
+        self._spell_checked: set[str] = set()
         # When to check whether any broker answers, if the group is not joined by then.
         self._check_after = monotonic() + self._call_seconds
 
@@ -92,6 +99,40 @@ class Subscription:
         if not self._has_group and self._pattern is None:
             for name in self._names:
                 self.resize(name, self._core.partitions(name, limit))
+
+    def warn_of_misspellings(self, empty: set[str]) -> None:
+        """Warn once of each named topic that is empty, if another topic has a similar name.
+
+        The brokers create a topic when a consumer names it, and do not report that they have.
+        """
+        if not self._creates_topics or self._pattern is not None:
+            return
+        if suspects := empty.intersection(self._names) - self._spell_checked:
+            self._spell_checked |= suspects
+            others = (self._existing() or set[str]()).difference(self._names)
+            for topic in sorted(suspects):
+                if way := did_you_mean(topic, others, _MISSPELLING_LIKENESS):
+                    logging.getLogger("pabal").warning(
+                        "read() found nothing in topic %s, which this consumer may have created%s",
+                        *(topic, way),
+                    )
+
+    def missing_topic(self) -> str | None:
+        """Describe a topic that a member of a group has named, but that does not exist."""
+        unassigned = self.named_topics() - {topic for topic, _ in self._core.assignment()}
+        if not (self.joins_group and unassigned and self._core.member()[1] > 0):
+            return None
+        existing = self._existing()
+        if existing is None or unassigned <= existing:
+            return None
+        topic = min(unassigned - existing)
+        return f"there is no topic {topic}{did_you_mean(topic, existing)}"
+
+    def _existing(self) -> set[str] | None:
+        try:
+            return set(self._core.topics())
+        except (errors.KafkaError, TimeoutError):
+            return None  # A hint is not worth failing for.
 
     def drop(self, topic: str) -> None:
         """Stop reading a deleted topic, if only the pattern has asked for it."""
