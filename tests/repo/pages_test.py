@@ -154,6 +154,19 @@ def test_the_index_lists_every_page() -> None:
     assert {str(path.relative_to(DOCS)) for path in paths} - listed == set()
 
 
+def test_the_readme_quotes_the_measured_figures() -> None:
+    def figures(text: str, unit: str) -> set[str]:
+        return set(re.findall(rf"\d[\d.]*(?: to [\d.]+)? {unit}\b", " ".join(text.split())))
+
+    readme = prose(ROOT / "README.md")
+    headline = read_page("reference/performance").split("\n\n")[1]
+    assert set() < figures(readme, "times") <= figures(headline, "times")
+    start = re.findall(
+        r"^\| start until.*", read_page("reference/feature-performance"), re.MULTILINE
+    )
+    assert figures(readme, "m?s") == figures(start[0], "m?s")
+
+
 def test_links_lead_somewhere() -> None:
     broken = []
     for path in (ROOT / "README.md", *DOCS.rglob("*.md"), *ROOT.glob("notebooks/*.ipynb")):
