@@ -7,8 +7,10 @@ aborted records, or to records that compaction has removed.
 from __future__ import annotations
 
 import logging
+from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
+from operator import attrgetter
 from typing import Any
 
 from pabal import errors
@@ -219,16 +221,22 @@ class RangeReader:
 
         The core has applied ``auto_offset_reset`` there, which may skip the remaining records too.
         """
-        polled: dict[Partition, list[int]] = defaultdict(list)
-        for record in records:
-            polled[record.topic, record.partition].append(record.offset)
+        polled: dict[Partition, list[Record]] = defaultdict(list)
+        if len(moved) == 1:
+            polled[min(moved)] = records
+        else:
+            for record in records:
+                polled[record.topic, record.partition].append(record)
         # The log start that came with the records is too old if the core has jumped after them,
         # by more than one marker.
-        jumped = [one for one, at in moved.items() if not polled[one] or at > polled[one][-1] + 2]
+        jumped = [
+            one for one, at in moved.items() if not polled[one] or at > polled[one][-1].offset + 2
+        ]
         starts = {one: self._core.state(one)[3] for one in moved} | self._listed(jumped, LOG_START)
         cuts = {}
         for one, start in starts.items():
-            unread = max((at + 1 for at in polled[one] if at < start), default=self._reached[one])
+            count = bisect_left(polled[one], start, key=attrgetter("offset"))
+            unread = polled[one][count - 1].offset + 1 if count else self._reached[one]
             if unread < start <= moved[one] and unread < self._stops[one]:
                 cuts[one] = start
                 logging.getLogger("pabal").warning(
