@@ -59,6 +59,7 @@ PYBIND11_MODULE(_core, module) {
     pabal::bindings::bind_plan(module);
     pabal::bindings::bind_driver(module);
     pabal::bindings::bind_application(module);
+    pabal::bindings::bind_key_comparison(module);
 #endif
 }
 #undef PyInit__core

@@ -24,6 +24,7 @@ void bind_share_consumer(pybind11::module_& module);
 void bind_producer(pybind11::module_& module);
 void bind_plan(pybind11::module_& module);
 void bind_driver(pybind11::module_& module);
+void bind_key_comparison(pybind11::module_& module);
 
 // Casts a function with other parameters than PyCFunction for use in a PyMethodDef.
 template <class Function>

@@ -11,7 +11,7 @@ from pabal.streams.live.clients import Clients
 @pytest.mark.parametrize("seed", [1, 2])
 def test_a_sweep_that_is_interrupted_is_finished_by_the_next(cluster, monkeypatch, seed):
     monkeypatch.setattr(sweep, "_BYTES_PER_KEY", 32 << 20)  # Memory for 16 keys.
-    monkeypatch.setattr(sweep, "_RANGE_OFFSETS", 32)
+    monkeypatch.setattr(sweep, "_BUFFERED_BYTES_PER_KEY", 32)
     chance, name = random.Random(seed), f"swept-{seed}"
     topic = cluster.create_topic(name, partitions=3)
     keys = [None, b"", *(b"%d" % number for number in range(100))]

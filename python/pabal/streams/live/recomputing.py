@@ -213,7 +213,10 @@ class Recomputation:
                     return
                 rows = itertools.chain([first], stale)
                 may_delete = output.is_own and not self._is_shared(topic)
-                count = write_deletions(self._clients, rows) if may_delete else sum(map(len, rows))
+                if may_delete:
+                    count = write_deletions(self._clients, rows)
+                else:
+                    count = sum(len(one.keys) for bucket in rows for one in bucket)
         amount = counted(count, "row", commas=True)
         if may_delete:
             _log.info("%s has deleted %s from %s", self._id, amount, topic)
@@ -221,7 +224,7 @@ class Recomputation:
             _log.warning(
                 "%s has %s that %s does not compute, such as the key %r; they stay, because "
                 "another writer may have written them",
-                *(topic, amount, self._id, first[0].key),
+                *(topic, amount, self._id, first[0].keys[0]),
             )
 
     def _is_shared(self, topic: str) -> bool:

@@ -1,14 +1,11 @@
-"""Lists that may not fit in memory."""
+"""Bytes that may not fit in memory."""
 
 from __future__ import annotations
 
 import contextlib
-import marshal
 import sqlite3
 from collections import defaultdict
-from collections.abc import Generator, Iterator, Sequence
-from itertools import chain
-from typing import Any
+from collections.abc import Generator, Iterator, Mapping
 
 from pabal.streams.reports import StreamsError
 
@@ -20,55 +17,37 @@ _TABLES = """
     create index places on pages (name, bucket);
     begin;
 """
-_FORMAT = 2  # Later formats of `marshal` look for repeated objects, which doubles the time.
 
 
 class Spill:
-    """Named groups of numbered buckets, which hold bytes or numbers.
-
-    Attributes
-    ----------
-    capacity : int
-        The number of items at which those in memory are written to the file.
-    """
+    """Named groups of numbered buckets, which hold bytes. ``capacity`` bytes stay in memory."""
 
     def __init__(self, file: sqlite3.Connection, capacity: int) -> None:
-        self.capacity = capacity
+        self._capacity = capacity
         self._file = file
-        self._held: dict[str, defaultdict[int | None, list[Any]]] = {}
-        self._held_count = 0
+        self._held: defaultdict[tuple[str, int], bytearray] = defaultdict(bytearray)
+        self._held_bytes = 0
         file.executescript(_TABLES)
 
-    def add(self, name: str, buckets: Sequence[int | None], items: Sequence[object]) -> None:
-        """Append each item to its bucket, unless that is None."""
-        pages = self._held.setdefault(name, defaultdict(list))
-        for bucket, item in zip(buckets, items, strict=True):
-            pages[bucket].append(item)
-        pages.pop(None, None)
-        self._held_count += len(items)
-        if self._held_count >= self.capacity:
+    def add(self, name: str, pages: Mapping[int, bytes]) -> None:
+        """Append each page to its bucket."""
+        for bucket, page in pages.items():
+            self._held[name, bucket] += page
+        self._held_bytes += sum(map(len, pages.values()))
+        if self._held_bytes >= self._capacity:
             self._write()
 
-    def buckets(self, name: str) -> list[int]:
-        """Return the buckets that have items, in ascending order."""
+    def pages(self, name: str, bucket: int) -> Iterator[bytes]:
+        """Return the pages of a bucket in their order, some of them joined."""
         self._write()
-        query = "select distinct bucket from pages where name = ? order by bucket"
-        return [bucket for (bucket,) in self._file.execute(query, (name,))]
-
-    def items(self, name: str, bucket: int) -> Iterator[Any]:
-        """Return the items of a bucket in the order in which they were added."""
-        if name in self._held:
-            self._write()
         query = "select page from pages where name = ? and bucket = ? order by rowid"
-        pages = self._file.execute(query, (name, bucket))
-        return chain.from_iterable(marshal.loads(page) for (page,) in pages)
+        return (page for (page,) in self._file.execute(query, (name, bucket)))
 
     def _write(self) -> None:
-        for name, pages in self._held.items():
-            # Each page is freed while it is still in the processor's cache.
-            rows = ((name, one, marshal.dumps(pages.pop(one), _FORMAT)) for one in [*pages])
-            self._file.executemany("insert into pages values (?, ?, ?)", rows)
-        self._held, self._held_count = {}, 0
+        rows = ((*place, page) for place, page in self._held.items())
+        self._file.executemany("insert into pages values (?, ?, ?)", rows)
+        self._held.clear()
+        self._held_bytes = 0
 
 
 @contextlib.contextmanager
