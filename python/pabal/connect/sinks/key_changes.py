@@ -15,7 +15,6 @@ from typing import NamedTuple
 from pabal.connect.sinks.database import Table
 from pabal.connect.sinks.offset_table import Stored
 from pabal.connect.sinks.row_changes import Key, Message
-from pabal.rows.json_values import from_json
 
 
 class KeyAt(NamedTuple):
@@ -52,11 +51,7 @@ class KeyHistory:
 
 def newest_key(offsets: Iterable[Stored]) -> KeyAt | None:
     """Return the key of the newest row that the partitions of a table have written."""
-    known = [
-        KeyAt(dict(from_json(one.key_types, "key_types")), one.key_timestamp or 0)
-        for one in offsets
-        if one.key_types
-    ]
+    known = [KeyAt(key, one.key_timestamp or 0) for one in offsets if (key := one.key) is not None]
     return max(known, key=lambda one: one.timestamp, default=None)
 
 

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import logging
+from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from pabal.connect.sinks.database import Database, Rows
 from pabal.records import TopicPartition
+from pabal.rows.json_values import from_json, to_json
 
 _NAME = "_pabal_offsets"
 _KEY = {"connector": "text", "topic": "text", "topic_partition": "int32"}
@@ -26,15 +28,31 @@ class Stored(NamedTuple):
     next_offset: int
     topic_id: str | None = None
     target_table: str | None = None
-    # The key's columns, as JSON, and the timestamp of the newest row of a source or a program.
+    # The key and the timestamp of the newest row of a source or a program; see `with_key`.
     key_types: str | None = None
     key_timestamp: int | None = None
     # 1 if the table is known to have a row, else 0. None before the partition's first row.
     least_rows: int | None = None
 
+    def with_key(self, key: Mapping[str, str], timestamp: int, *, is_of_source: bool) -> Stored:
+        """Return a copy that knows of a further row, whose key has these columns and types.
+
+        A source's key is stored as a JSON object and a program's as a list of pairs. A column for
+        the writer would be missing in tables that the sink may not alter.
+        """
+        return self._replace(
+            key_types=to_json(key if is_of_source else [*key.items()]),
+            key_timestamp=max(timestamp, self.key_timestamp or 0),
+        )
+
+    @property
+    def key(self) -> dict[str, str] | None:
+        """The columns and types of the newest row's key, if they are known."""
+        return dict(from_json(self.key_types, "key_types")) if self.key_types else None
+
     @property
     def is_of_source(self) -> bool:
-        """Whether a source sent the rows: its ``key_types`` are an object, a program's a list."""
+        """Whether a source sent the newest row."""
         return (self.key_types or "").startswith("{")
 
 

@@ -21,7 +21,6 @@ from pabal.connect.sinks.targets import Fenced, blocking
 from pabal.connect.sinks.wait_limit import Patience
 from pabal.connect.tasks.blocked_topics import Blocked
 from pabal.records import TopicPartition
-from pabal.rows.json_values import to_json
 
 # The offsets of all that write a table, as `OffsetTable.of_table` has them, and the table.
 _Look = tuple[list[tuple[str, str, Stored]], Table | None]
@@ -410,9 +409,8 @@ class SqlWriter:
                 stored = old._replace(next_offset=stored.next_offset)
             row = next((one for one in run[::-1] if one.key is not None and one.has_row), None)
             if row:
-                timestamp = max(row.timestamp, stored.key_timestamp or 0)
-                key = [*(row.key or {}).items()] if row.is_of_program else row.key
-                stored = stored._replace(key_types=to_json(key), key_timestamp=timestamp)
+                key, is_of_source = row.key or {}, not row.is_of_program
+                stored = stored.with_key(key, row.timestamp, is_of_source=is_of_source)
             offsets[at] = stored
         return offsets
 
