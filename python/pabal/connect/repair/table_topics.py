@@ -12,9 +12,9 @@ from typing import Any
 
 from pabal.connect.source_items import Offset, SourceBatch
 
-__all__ = ["ALL_ROWS", "Origin", "Replacement", "SnapshotRequest", "TableTopics", "stamped"]
+__all__ = ["ALL_ROWS", "Item", "Origin", "Replacement", "SnapshotRequest", "TableTopics", "stamped"]
 
-Item = Offset[Any] | SourceBatch[Any]
+Item = Offset[Any] | SourceBatch[Any] | None  # None asks for a commit.
 
 
 @dataclass(frozen=True)
@@ -70,7 +70,8 @@ class Replacement:
 def stamped(items: Iterable[Item], offset: Callable[[], object]) -> Iterator[Item]:
     """Yield the items of a `Replacement`, each with the source's offset at that moment."""
     for item in items:
-        item.offset = offset()
+        if item is not None:
+            item.offset = offset()
         yield item
 
 

@@ -77,7 +77,7 @@ class LiveTopics(TableTopics):
         if not (is_live or is_partial) and self.is_empty(origin.topic):
             return Replacement()
         topics = self._destinations(origin.topic)
-        comparison = Comparison(self._task, self.pipeline, origin, topics, request)
+        comparison = Comparison(self._task, self.pipeline, origin, topics, request, self._claims)
         if is_live:
             self.live.append(comparison)
         return comparison
