@@ -10,6 +10,7 @@ import pytest
 
 import pabal
 from pabal.connect import SqliteSource
+from pabal.connect.repair.row_ledger import Ledger
 from pabal.streams import StreamsError, col
 from streams.live import BROKERS, PATIENCE
 
@@ -152,6 +153,28 @@ def test_a_stream_does_not_count_rows_again_that_get_another_key(shop, definitio
     shop.run("insert into sales values (4, 'b', 1)")
     shop.report("stream").run(until="end")
     assert shop.sums() == {"a": 30, "b": 6}
+
+
+def test_a_stream_does_not_count_them_after_a_crash_that_follows_the_deletes(shop, monkeypatch):
+    def crash(_):
+        monkeypatch.undo()
+        raise ConnectionError("the process ends here")
+
+    monkeypatch.setattr(Ledger, "kept", crash)
+    shop.rebuild(f"{COLUMNS}, {WIDER}")
+    assert Ledger.kept is not crash
+    # The rows that the next repair finds are new again.
+    shop.rebuild(f"{COLUMNS}, {WIDER}", "4, 'b', 1 union select *")
+    shop.report("stream").run(until="end")
+    assert shop.sums() == {"a": 30, "b": 6}
+
+
+def test_a_program_names_a_column_that_it_groups_against_its_collation(shop, caplog):
+    shop.report().run(until="end")
+    assert "collation" not in caplog.text
+    shop.rebuild("id integer primary key, shop text collate nocase, cents integer")
+    shop.report().run(until="end")
+    assert f"agg(cents) compares the column 'shop' of {shop.sales} by its bytes" in caplog.text
 
 
 @pytest.mark.parametrize(("read", "annotation"), [("table", int | None), ("stream", int)])

@@ -252,3 +252,11 @@ def test_indexed_columns_that_ignore_case_are_named(
     database.query("create table t (code char(2) primary key, note text)")
     reader.read()
     assert re.search(r"stream programs compare \w+\.t\.code as plain text", caplog.text)
+
+
+def test_collations_are_described(database: Any, reader: Reader) -> None:
+    database.query(
+        "create table t (id int primary key, a text, b text collate utf8mb4_bin,"
+        "c text collate latin1_general_cs, d enum('x'), e blob)"
+    )
+    assert {"a": "loose", "c": "sorting"} in reader.collations()

@@ -180,3 +180,13 @@ def test_columns_that_programs_compare_otherwise_are_named(shop, caplog):
     )
     shop.start()
     assert "stream programs compare public.t.l, public.t.a, public.t.c as plain text" in caplog.text
+
+
+def test_collations_are_described(shop):
+    shop.run(
+        "create collation any_case (provider = icu, locale = 'und', deterministic = false);"
+        'alter table t add a text collate any_case, add b text collate "und-x-icu", add c text,'
+        'add d text collate "C"'
+    )
+    reader = Reader(PostgresSource(shop.source["dsn"]), shop.name)
+    assert reader.collations() == [{"a": "loose", "b": "sorting"}]

@@ -84,6 +84,12 @@ class Reader:
                             break
             self.status = source.status()
 
+    def collations(self) -> list[dict[str, str]]:
+        """Returns the collations of each table."""
+        with closing(self.instance()) as source:
+            source.open()
+            return [table.collations for table in source._find_tables().values()]
+
     def read_singly(self) -> list[Sent]:
         """Returns the records up to the current end, with a restart after each."""
         return [record for records in iter(lambda: self.read(1), []) for record in records]

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from typing import Literal
 
 from pabal import errors
 from pabal.internal_topics import creation
@@ -12,9 +13,13 @@ from pabal.internal_topics.clients import Clients
 from pabal.internal_topics.table import Table, Values, latest_values
 from pabal.rows.json_values import from_json, to_json
 
-__all__ = ["TOPIC", "Announcement", "read", "write"]
+__all__ = ["TOPIC", "Announcement", "Collation", "read", "write"]
 
 TOPIC = "_pabal_columns"  # Compacted. The key is the name of a topic.
+
+# How a database compares a column's texts, unless by their bytes. With "sorting" only their order
+# differs; with "loose", texts with different bytes may be equal too.
+Collation = Literal["sorting", "loose"]
 
 
 @dataclass(frozen=True)
@@ -24,6 +29,7 @@ class Announcement:
     columns: Mapping[str, str]  # The names of their types.
     key: Sequence[str]
     format: str = "json"  # Or "debezium", or the name of a converter.
+    collations: Mapping[str, Collation] = field(default_factory=dict[str, Collation])
 
 
 def write(clients: Clients, announcements: Mapping[str, Announcement]) -> None:
@@ -49,5 +55,6 @@ def read(clients: Clients, topic: str) -> Announcement | None:
     ):
         if value := table.read(clients.timeout).get(topic.encode()):
             fields = from_json(value, f"the record for {topic} in {TOPIC}")
-            return Announcement(fields["columns"], fields["key"], fields["format"])
+            collations = fields.get("collations", {})  # Earlier versions stored none.
+            return Announcement(fields["columns"], fields["key"], fields["format"], collations)
     return None

@@ -12,11 +12,12 @@ from pabal._base.arguments import either, flag, topic_name
 from pabal._base.duration import Duration
 from pabal._base.guesses import guiding
 from pabal._base.plurals import counted
-from pabal.rows import topic_types
+from pabal.rows import announced_columns, topic_types
 from pabal.rows.row_types import RowType, row_type
 from pabal.serializers import Deserializer, Format
 from pabal.streams import description, drawing
 from pabal.streams.destinations import with_existing_topics
+from pabal.streams.collations import collation_warnings
 from pabal.streams.digests import digests_of
 from pabal.streams.expressions.expr import Expr, column_or_literal
 from pabal.streams.failures import FailureHandler, OnError
@@ -408,7 +409,8 @@ class Streams:
         handler = failures or FailureHandler(self)
         describe = partial(_described, clients.servers, clients.given)
         plan = self._plan(steps, handler, sample_of, clients.admin.list_topics, describe)
-        return Defined(plan, digests_of(steps))
+        warnings = collation_warnings(steps, partial(announced_columns.read, clients))
+        return Defined(plan, digests_of(steps), warnings)
 
     def _source(
         self,

@@ -180,9 +180,16 @@ class DatabaseSource(Source[LogOffset]):
             self.context.log.warning("%s", warning)
 
     def _announce(self, tables: Mapping[TableId, Table]) -> None:
-        changed = [table for each, table in tables.items() if self._announced.get(each) != table]
-        encoders = map(self._encoder, changed)
-        self.context._announce({encoder.topic: encoder.announcement for encoder in encoders})
+        changed = [
+            table
+            for each, table in tables.items()
+            if (old := self._announced.get(each)) is None
+            or (old, old.collations) != (table, table.collations)
+        ]
+        for table in changed:
+            encoder = self._encoder(table)
+            announcement = replace(encoder.announcement, collations=table.collations)
+            self.context._announce({encoder.topic: announcement})
         self._announced = tables
         self._note_own_orders(changed)
 

@@ -18,7 +18,7 @@ from typing import Protocol
 from pabal._core import JsonForm, JsonWriter, copy_to_json
 from pabal.connect.repair.table_topics import Origin
 from pabal.rows import changes
-from pabal.rows.announced_columns import Announcement
+from pabal.rows.announced_columns import Announcement, Collation
 
 TableId = int | str
 Row = list[str | None]
@@ -42,6 +42,8 @@ class Column:
     # The database does not compare its values as their texts: it ignores case or padding, or it is
     # an enum.
     has_own_order: bool = field(default=False, compare=False)
+    # Most texts have one, so only a program that compares this column warns of it.
+    collation: Collation | None = field(default=None, compare=False)
 
 
 @dataclass(frozen=True)
@@ -57,6 +59,11 @@ class Table:
 
     def __str__(self) -> str:
         return f"{self.schema}.{self.name}"
+
+    @property
+    def collations(self) -> dict[str, Collation]:
+        """The collations of the columns that have one."""
+        return {one.name: one.collation for one in self.columns if one.collation}
 
 
 @dataclass(slots=True)

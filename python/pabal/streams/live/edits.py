@@ -18,10 +18,11 @@ __all__ = ["Branch", "Defined", "Edit"]
 
 @dataclass(frozen=True)
 class Defined:
-    """A plan, with the digest of each step of its program."""
+    """A plan, with the digest of each step of its program, and the warnings for its start."""
 
     plan: _core.Plan
     digests: Sequence[str]
+    warnings: Sequence[str]
 
 
 class Branch:

@@ -9,6 +9,7 @@ from pabal.connect.drivers import quoted
 from pabal.connect.drivers.mysql import pymysql
 from pabal.connect.sources.mysql.connection import Connection, error_code
 from pabal.connect.sources.rows import Column, Table, in_key_order
+from pabal.rows.announced_columns import Collation
 
 Name = tuple[str, str]  # Of a database and a table.
 
@@ -139,9 +140,16 @@ def describe(connection: Connection, schema: str, table: str) -> Table:
             scale=int(scale),
             nullable=nullable == "YES",
         )
+        kind = None if declared in ("enum", "set") else _kind_of_collation(collation)
         # Nearly all texts ignore case. Those with an index are the ones that queries join on.
-        is_loose = bool(index) and collation.endswith("_ci") and declared not in ("enum", "set")
-        columns.append(replace(found, has_own_order=is_loose))
+        is_joined = bool(index) and kind == "loose"
+        columns.append(replace(found, has_own_order=is_joined, collation=kind))
         if index == "PRI":  # Without a primary key, a unique one takes its place.
             key[int(places.get(name, len(columns)))] = name
     return Table(schema, table, tuple(columns), in_key_order(key))
+
+
+def _kind_of_collation(name: str) -> Collation | None:
+    if not name or name.endswith("_bin"):
+        return None
+    return "loose" if name.endswith(("_ci", "_ai_cs")) else "sorting"

@@ -69,6 +69,20 @@ _OWN_COMPARISONS = """
                 <> array_agg(enumlabel order by enumlabel)
             from pg_enum where enumtypid in (atttypid, typbasetype)))
 """
+# The locales C and POSIX, and the provider `builtin`, order texts by their bytes. Version 14 has no
+# `datlocprovider`.
+_COLLATIONS = """
+    select attrelid, attname, case when is_loose then 'loose' else 'sorting' end
+    from pg_attribute join pg_type t on t.oid = atttypid join pg_collation c on c.oid = attcollation
+        join pg_database d on datname = current_database(), lateral (select
+            not collisdeterministic or typoutput::text ~ 'citextout$',
+            case collprovider when 'd' then coalesce(to_jsonb(d) ->> 'datlocprovider', 'c')
+                else collprovider::text end,
+            case collprovider when 'd' then datcollate else collcollate end
+        ) as rules (is_loose, provider, locale)
+    where attrelid = any(%s::oid[]) and attnum > 0 and (
+        is_loose or provider = 'i' or (provider = 'c' and locale !~ '^(C|POSIX)($|[.])'))
+"""
 _OLDEST_WRITER = """
     select format('the end of a transaction of process %s in database %s, open since %s',
         pid, datname, coalesce(date_trunc('second', xact_start)::text, 'an unknown time')),
@@ -150,12 +164,14 @@ class Catalog:
         own_types = list({row[2] for row in rows if row[2] >= _FIRST_USER_OID})
         type_versions = dict(self.connection.execute(_TYPE_VERSIONS, [own_types]).fetchall())
         special = set(self.connection.execute(_OWN_COMPARISONS, [list(by_oid)]))
+        collated = self.connection.execute(_COLLATIONS, [list(by_oid)])
+        collations = {(oid, name): kind for oid, name, kind in collated}
         for oid, name, type_oid, modifier, nullable, place, number in rows:
             if name not in by_oid[oid].unsent_columns:
                 column = self._column(name, type_oid, modifier, nullable)
                 version = f"{number} {type_oid} {type_versions.get(type_oid)}"
                 column = replace(column, version=version, has_own_order=(oid, name) in special)
-                columns[oid].append(column)
+                columns[oid].append(replace(column, collation=collations.get((oid, name))))
                 if place is not None:
                     keys[oid][place] = name
         return {

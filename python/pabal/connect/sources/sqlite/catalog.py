@@ -9,8 +9,17 @@ from itertools import pairwise
 
 from pabal.connect.drivers import quoted
 from pabal.connect.drivers.sqlite import affinity
+from pabal.rows.announced_columns import Collation
 
-__all__ = ["SqliteTable", "UniqueIndex", "describe", "has_equal_keys", "obstacle", "table_names"]
+__all__ = [
+    "SqliteTable",
+    "UniqueIndex",
+    "collations",
+    "describe",
+    "has_equal_keys",
+    "obstacle",
+    "table_names",
+]
 
 _TOKEN = re.compile(
     r"""--[^\n]*|/\*.*?(?:\*/|$)|x?(?:'[^']*')+|(?:"[^"]*")+|(?:`[^`]*`)+|\[[^]]*]"""
@@ -112,6 +121,26 @@ def obstacle(database: sqlite3.Connection, table: SqliteTable) -> str:
             raise
         return f"it needs a function or collation of the application ({error}): leave it out"
     return ""
+
+
+def collations(database: sqlite3.Connection, table: SqliteTable) -> dict[str, Collation]:
+    """Return the columns that are not compared by their bytes, which no pragma tells."""
+    if "collate" not in table.definition.lower():
+        return {}
+    return {name: "loose" for name in table.types if _is_loose(database, table.name, name)}
+
+
+def _is_loose(database: sqlite3.Connection, table: str, column: str) -> bool:
+    """A union compares its rows by the collation of its first query."""
+    texts = ["a", "A", "a "]
+    first = f"select {quoted(column)} from {quoted(table)} where 0"
+    try:
+        rows = database.execute(first + " union select ?" * len(texts), texts)
+    except sqlite3.OperationalError as error:
+        if "collation" not in str(error):
+            raise
+        return True  # The application defines it.
+    return len(rows.fetchall()) < len(texts)
 
 
 def has_equal_keys(database: sqlite3.Connection, table: SqliteTable) -> bool:

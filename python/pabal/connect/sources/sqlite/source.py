@@ -351,13 +351,19 @@ class SqliteSource(PollingSource[ChangeOffset]):
                 self._check_offset(offset)
             self._followed = log.follow(tables, self.topic or self.topic_prefix or "")
             version = self._schema_version()
+            announcements = {
+                self._topic(one.name): Announcement(
+                    one.types, one.key, collations=catalog.collations(self._database, one)
+                )
+                for one in tables
+            }
         self._followed_version, self._with_null_keys = version, set(self._followed)
         for number, layout in log.layouts.items():
             topic = self._topic(layout.table) if layout.types else ""
             self._encoders[number] = ChangeEncoder(layout, topic, self.context.name)
             # In a topic for all tables, the records of another one may have no key.
             self.context._topics.watch(topic, has_key=bool(layout.key) and not self.topic)
-        self.context._announce({self._topic(t.name): Announcement(t.types, t.key) for t in tables})
+        self.context._announce(announcements)
 
 
 def _text_or_bytes(data: bytes) -> str | bytes:
