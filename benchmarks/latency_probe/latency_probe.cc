@@ -1,10 +1,10 @@
 // Measures the latency from a producer's send to a consumer's poll with pabal's own client. One
 // thread sends at a fixed rate and never waits for responses, another polls. Each record contains
-// its number and the time at which it was sent.
+// its number and the time at which it was due, from which its latency counts.
 //
-// latency_probe BOOTSTRAP TOPIC PARTITIONS RATE UNCOUNTED COUNTED; the last two are numbers of
-// records. Prints "end-to-end p50 p99 p99.9 max" and "late p50 p99 p99.9 max", in microseconds.
-// "late" is how far the sender was behind its schedule, which is not part of the latency.
+// latency_probe BOOTSTRAP TOPIC PARTITIONS RATE VALUE_BYTES UNCOUNTED COUNTED; the last two are
+// numbers of records. Prints "end-to-end p50 p99 p99.9 max" and "late p50 p99 p99.9 max", in
+// microseconds. "late" is the part of the latency for which the sender was behind its schedule.
 #include <fmt/format.h>
 #include <sys/prctl.h>
 
@@ -22,7 +22,6 @@
 namespace pabal {
 namespace {
 
-constexpr std::size_t value_bytes = 100;
 constexpr Duration patience = Duration::seconds(30);
 
 struct Load {
@@ -30,6 +29,7 @@ struct Load {
     std::string topic;
     std::int32_t partitions = 0;
     std::int64_t rate = 0;  // Records per second.
+    std::size_t value_bytes = 0;
     std::size_t uncounted = 0;
     std::size_t counted = 0;
     std::size_t total() const { return uncounted + counted; }
@@ -37,7 +37,7 @@ struct Load {
 
 // The content of a record, written when it is sent.
 struct Stamp {
-    std::int64_t sent_nanoseconds = 0;
+    std::int64_t due_nanoseconds = 0;
     std::uint64_t number = 0;
 };
 
@@ -93,7 +93,7 @@ void receive(const Load& load, std::vector<std::int64_t>* taken) {
             for (client::RecordCursor cursor(slice); !cursor.at_end(); ++received) {
                 Stamp stamp;
                 std::memcpy(&stamp, cursor.next().value, sizeof stamp);
-                taken->at(stamp.number) = now - stamp.sent_nanoseconds;
+                taken->at(stamp.number) = now - stamp.due_nanoseconds;
             }
         }
     }
@@ -122,6 +122,7 @@ void send(const Load& load, std::vector<std::int64_t>* late) {
     embedded::Producer producer(options, collecting);
     auto& records = *producer.records();
     auto* topic = await_topic(load, &records);
+    std::vector<std::uint8_t> value(load.value_bytes);
     const auto began = now_nanoseconds();
     for (std::size_t number = 0; number < load.total(); ++number) {
         const auto due = began + static_cast<std::int64_t>(number) * 1'000'000'000 / load.rate;
@@ -131,9 +132,8 @@ void send(const Load& load, std::vector<std::int64_t>* late) {
             now = now_nanoseconds();
         }
         late->at(number) = now - due;
-        std::uint8_t value[value_bytes] = {};
-        const Stamp stamp{now, number};
-        std::memcpy(value, &stamp, sizeof stamp);
+        const Stamp stamp{due, number};
+        std::memcpy(value.data(), &stamp, sizeof stamp);
         const auto lock = records.lock();
         const auto partition = records.choose(lock, topic, std::nullopt);
         records.append(lock, &topic->lanes[static_cast<std::size_t>(partition.value())],
@@ -171,15 +171,19 @@ void print(const char* what, std::vector<std::int64_t> times, std::size_t uncoun
 }  // namespace pabal
 
 int main(int count, char** arguments) {
-    if (count != 7) pabal::fail("latency_probe BOOTSTRAP TOPIC PARTITIONS RATE UNCOUNTED COUNTED");
+    if (count != 8)
+        pabal::fail("latency_probe BOOTSTRAP TOPIC PARTITIONS RATE VALUE_BYTES UNCOUNTED COUNTED");
     pabal::Load load{arguments[1],
                      arguments[2],
                      std::atoi(arguments[3]),
                      std::atoll(arguments[4]),
                      static_cast<std::size_t>(std::atoll(arguments[5])),
-                     static_cast<std::size_t>(std::atoll(arguments[6]))};
+                     static_cast<std::size_t>(std::atoll(arguments[6])),
+                     static_cast<std::size_t>(std::atoll(arguments[7]))};
     if (load.partitions <= 0 || load.rate <= 0 || load.counted == 0)
         pabal::fail("the number of records must be positive");
+    if (load.value_bytes < sizeof(pabal::Stamp))
+        pabal::fail(fmt::format("a value needs at least {} bytes", sizeof(pabal::Stamp)));
     // The default timer slack would wake up a thread 50 µs late.
     prctl(PR_SET_TIMERSLACK, 1);
     std::vector<std::int64_t> taken(load.total());
