@@ -25,12 +25,11 @@ def produce_by_java(
     record_bytes: int,
     count: int,
     *,
-    rate: int = -1,
     properties: Sequence[str] = (),
 ) -> Produced | None:
     """Produces ``count`` equal records; returns None if Kafka is unavailable.
 
-    ``rate`` limits the records per second, and ``properties`` have the form ``name=value``.
+    The ``properties`` have the form ``name=value``.
     """
     try:
         kafka = KafkaReference()
@@ -42,7 +41,7 @@ def produce_by_java(
         with measured(*pids) as load:
             done = kafka.tool(
                 "org.apache.kafka.tools.ProducerPerformance",
-                *("--topic", topic, "--num-records", str(count), "--throughput", str(rate)),
+                *("--topic", topic, "--num-records", str(count), "--throughput", "-1"),
                 *("--payload-file", payload.name),
                 *("--producer-props", f"bootstrap.servers={bootstrap_servers}", "acks=all"),
                 *properties,

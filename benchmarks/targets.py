@@ -86,9 +86,11 @@ class Brokers:
 
     def _create(self, name: str, workload: Workload) -> dict[int, int]:
         """Returns the leader of each partition, once all of them have accepted a batch."""
-        config = {}
-        if retained := workload.retention_bytes:
-            config = {"retention.bytes": str(retained), "segment.bytes": str(retained)}
+        sizes = {
+            "retention.bytes": workload.retention_bytes,
+            "segment.bytes": workload.segment_bytes or workload.retention_bytes,
+        }
+        config = {setting: str(size) for setting, size in sizes.items() if size}
         with ExitStack() as stack:
             brokers = {
                 broker: stack.enter_context(Connection(port)) for broker, port in self.ports.items()

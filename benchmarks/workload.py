@@ -35,6 +35,7 @@ class Workload:
     catching_up: int = 0  # Readers that read the whole log again and again.
     groups: int = 0  # Tailing readers that commit their offsets every second; one broker only.
     retention_bytes: int = 0  # Of each partition; 0 keeps everything.
+    segment_bytes: int = 0  # 0 stands for `retention_bytes`, or else the broker's default.
 
     @property
     def batch(self) -> bytes:

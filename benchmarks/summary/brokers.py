@@ -14,6 +14,7 @@ from uuid import uuid4
 from benchmarks import clusters, servers
 from benchmarks.clients import LONGEST, send_by_confluent
 from benchmarks.java_producer import produce_by_java
+from benchmarks.latency import Probe, Schedule, java_probe
 from benchmarks.summary.turns import PABAL, Run, Sides, Stage, charged
 from benchmarks.targets import Brokers
 from benchmarks.workload import Workload
@@ -23,7 +24,12 @@ from support.kafka import FULL_SPEED, KafkaReference, free_ports
 KAFKA = "Kafka"
 RECORD_BYTES = 1024
 PARTITIONS = 6
-PACED_RATE = 5000
+# The load of the rows on latency. More requests would keep the cores busy with the client alone, so
+# large records fill the segment. Its size is that after which pabal syncs a partition. Kafka syncs
+# a full segment, so both sides sync the same bytes at the same point of a run.
+PACED_RATE = 1000
+PACED_RECORD_BYTES = 8192
+PACED_SEGMENT_BYTES = 64 << 20
 # Each run has a new topic, whose files are deleted at once.
 CONFIG = {"log.segment.delete.delay.ms": "100", "log.initial.task.delay.ms": "0"}
 # The collector's settings are those of Kafka's start script, and the heap starts at its full size.
@@ -49,9 +55,10 @@ class Side:
         return ",".join(f"127.0.0.1:{port}" for port in self.brokers.ports.values())
 
     @contextmanager
-    def topic(self) -> Iterator[str]:
+    def topic(self, partitions: int = PARTITIONS, segment_bytes: int = 0) -> Iterator[str]:
         """Gives a new topic with a replica on each broker, and deletes it afterwards."""
-        workload = Workload(partitions=PARTITIONS, replicas=len(self.brokers.ports))
+        replicas = len(self.brokers.ports)
+        workload = Workload(partitions=partitions, replicas=replicas, segment_bytes=segment_bytes)
         with self.brokers.topic(workload) as topic:
             yield topic.name
 
@@ -95,16 +102,12 @@ def three_brokers(stage: Stage) -> dict[str, Side]:
     return sides
 
 
-def java_producer(
-    side: Side, topic: str, count: int, *, rate: int = -1, tls: bool = False
-) -> float:
-    """Runs ``kafka-producer-perf-test``. At a fixed rate, there is no throughput to compare."""
+def java_producer(side: Side, topic: str, count: int, *, tls: bool = False) -> float:
+    """Runs ``kafka-producer-perf-test`` at full speed."""
     properties = side.tls_properties if tls else ()
-    produced = produce_by_java(
-        side.address, (), topic, RECORD_BYTES, count, rate=rate, properties=properties
-    )
+    produced = produce_by_java(side.address, (), topic, RECORD_BYTES, count, properties=properties)
     assert produced, "the Java producer needs Java and Kafka's jars"
-    return produced.records_per_second if rate < 0 else 0
+    return produced.records_per_second
 
 
 def java_consumer(side: Side, topic: str, count: int, *, fetch_bytes: int = 0) -> float:
@@ -166,6 +169,27 @@ def producing(start: Start, client: Client, stage: Stage, count: int) -> Sides:
     def measure(side: Side) -> Run:
         with side.topic() as topic:
             return _measure(client, side, topic, count)
+
+    return {name: partial(measure, side) for name, side in stage.shared(start).items()}
+
+
+def _probe(stage: Stage) -> Probe:
+    return stage.enter_context(java_probe())
+
+
+def paced(start: Start, stage: Stage, count: int) -> Sides:
+    """Each run sends records through a new topic at a fixed rate. Both sides share the client."""
+    probe, uncounted = stage.shared(_probe), count // 5
+
+    def measure(side: Side) -> Run:
+        with side.topic(1, PACED_SEGMENT_BYTES) as topic, charged(*side.brokers.pids) as run:
+            schedule = Schedule(
+                side.address, topic, 1, PACED_RATE, PACED_RECORD_BYTES, uncounted, count
+            )
+            delays = probe(schedule).end_to_end
+        run.cost = run.cpu_seconds / ((uncounted + count) * PACED_RECORD_BYTES / 1e9)
+        run.p50, run.p99, run.p999 = delays["p50"], delays["p99"], delays["p99.9"]
+        return run
 
     return {name: partial(measure, side) for name, side in stage.shared(start).items()}
 

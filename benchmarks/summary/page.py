@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import chain
 from pathlib import Path
 from statistics import median
 
@@ -16,6 +17,7 @@ from benchmarks.summary.turns import PABAL, WARM_SHARE, Run, compiler_share
 
 TEMPLATE = Path(__file__).with_name("template.txt")
 LABELS = {"rate": "throughput", "cost": "processor time"}
+PERCENTILES = {"p50": "p50", "p99": "p99", "p999": "p99.9"}
 MARGIN = 1.1  # Two runs of the same program differ by about this factor.
 
 
@@ -38,7 +40,7 @@ class Result:
         return compiler_share(self.runs.get(self.peer, ()))
 
     def own(self, figure: str) -> float:
-        """The median of pabal's ``rate`` or ``cost``."""
+        """The median of one of pabal's figures, a field of `Run`."""
         return median(float(getattr(run, figure)) for run in self.runs[PABAL])
 
     def ratios(self, figure: str) -> list[float]:
@@ -55,23 +57,27 @@ class Result:
             return "ahead"
         return "behind" if max(gains) < 1 and median(gains) <= 1 / MARGIN else "inconclusive"
 
-    def cells(self) -> list[str]:
-        """Throughput and processor time, each with its ratio, and the compiler's share."""
+    def cells(self, figures: Iterable[str] = LABELS) -> list[str]:
+        """These figures, each with its ratio, and the compiler's share."""
         cells = []
-        for figure, unit in (("rate", 1000), ("cost", 1)):
-            ratios = self.ratios(figure)
-            cells.append(number(self.own(figure) / unit) if self.own(figure) else "")
+        for figure in figures:
+            own, ratios = self.own(figure), self.ratios(figure)
+            cells.append(number(own / 1000 if figure == "rate" else own) if own else "")
             cells.append(f"**{_short(median(ratios))}** ({_span(ratios)})" if ratios else "")
         has_compiler = self.compiler_share or self.peer == KAFKA
         return [*cells, _percent(self.compiler_share) if has_compiler else ""]
 
     def line(self) -> str:
         """The row as it is printed while the others are measured."""
-        labels = ("thousand records/s", "ratio", "processor time", "ratio", "compiler")
-        named = (
-            f"{label} {cell}" for label, cell in zip(labels, self.cells(), strict=True) if cell
-        )
+        labels = ("thousand records/s", "ratio", "processor time", "ratio", *_latency_columns())
+        cells = self.cells([*LABELS, *PERCENTILES])
+        named = (f"{label} {cell}" for label, cell in zip(labels, cells, strict=True) if cell)
         return f"{self.name}: {', '.join(named).replace('**', '')}"
+
+
+def _latency_columns() -> list[str]:
+    pairs = ((f"{label} ms", "ratio") for label in PERCENTILES.values())
+    return [*chain.from_iterable(pairs), "compiler"]
 
 
 def _short(ratio: float) -> str:
@@ -91,14 +97,16 @@ def _headline(brokers: Sequence[Result]) -> str:
     if not warm:
         return "These figures contain no comparison with a warm Apache Kafka."
 
-    def medians(figure: str, results: Sequence[Result]) -> list[float]:
-        return [median(ratios) for result in results if (ratios := result.ratios(figure))]
+    def span(figure: str) -> str:
+        medians = [median(ratios) for result in warm if (ratios := result.ratios(figure))]
+        return _span(medians).replace("-", "to") if medians else ""
 
-    costs, rates = medians("cost", warm), medians("rate", warm)
     text = "With real clients, pabal's brokers need "
-    text += f"**{_span(costs).replace('-', 'to')} times the processor time** of a warm Kafka's"
-    if rates:
-        text += f", at **{_span(rates).replace('-', 'to')} times the throughput**"
+    text += f"**{span('cost')} times the processor time** of a warm Kafka's"
+    if rates := span("rate"):
+        text += f", at **{rates} times the throughput**"
+    if tails := span("p99"):
+        text += f". At a fixed rate, they have **{tails} times the p99 latency**"
     return f"{text}."
 
 
@@ -117,7 +125,7 @@ def _shortfalls(results: Sequence[Result]) -> Iterator[str]:
     for result in results:
         parts = [
             f"{result.verdict(figure)} in {label} ({_short(median(ratios))})"
-            for figure, label in LABELS.items()
+            for figure, label in (LABELS | PERCENTILES).items()
             if (ratios := result.ratios(figure)) and result.verdict(figure) != "ahead"
         ]
         if parts:
@@ -152,6 +160,10 @@ def write(path: Path, results: Sequence[Result], conditions: str) -> None:
         brokers=table(
             ("load", "1,000 records/s", "ratio", "processor s/GB", "ratio", "compiler"),
             ([result.name, *result.cells()] for result in (*brokers, *limit)),
+        ),
+        latency=table(
+            ("load", *_latency_columns()),
+            ([result.name, *result.cells(PERCENTILES)] for result in brokers if result.own("p99")),
         ),
         warmth_of_brokers=_warmth(brokers),
         warmth_of_others=_warmth(others),

@@ -28,6 +28,7 @@ from benchmarks.summary.brokers import (
     java_consumer,
     java_producer,
     one_broker,
+    paced,
     producing,
     three_brokers,
 )
@@ -36,6 +37,8 @@ from ecosystem.kafka_connect import DEBEZIUM_VERSION
 from support.kafka import VERSION
 
 BACKLOG_COUNT = 2_000_000
+PACED = f"{PACED_RATE:,} records/s"
+PACED_COUNT = 10 * PACED_RATE  # Enough to fill a segment.
 
 
 @dataclass(frozen=True)
@@ -65,10 +68,9 @@ ROWS = {
         "one", partial(consuming, confluent_consumer, BACKLOG_COUNT), 400_000, 65
     ),
     "Java producer, TLS": Row("one", partial(_one, partial(java_producer, tls=True)), 400_000, 105),
+    f"1 replica, {PACED}": Row("one", partial(paced, one_broker), PACED_COUNT, 150),
     "3 replicas, full speed": Row("three", partial(_three, java_producer), 400_000, 360),
-    f"3 replicas, {PACED_RATE:,} records/s": Row(
-        "three", partial(_three, partial(java_producer, rate=PACED_RATE)), 10 * PACED_RATE, 110
-    ),
+    f"3 replicas, {PACED}": Row("three", partial(paced, three_brokers), PACED_COUNT, 200),
 }
 
 

@@ -27,6 +27,10 @@ class Run:
     cost: float = 0.0  # Processor seconds per GB, or per million records.
     cpu_seconds: float = 0.0
     compiler_seconds: float = 0.0  # A part of `cpu_seconds`.
+    # Milliseconds from send to receipt; 0 if the row does not compare latency.
+    p50: float = 0.0
+    p99: float = 0.0
+    p999: float = 0.0
 
 
 Sides = Mapping[str, Callable[[], Run]]  # By name: `PABAL`, and at most one other.
@@ -81,9 +85,10 @@ def compare(sides: Sides, count: int, deadline: float) -> dict[str, list[Run]]:
         began = time.monotonic()
         run = sides[name]()
         durations[name] = time.monotonic() - began
+        tail = f", p99 {number(run.p99)} ms" if run.p99 else ""
         print(
             f"  {purpose}, {name}: {durations[name]:.0f} s, rate {number(run.rate)}, "
-            f"cost {number(run.cost)}, compiler {compiler_share([run]):.0%}",
+            f"cost {number(run.cost)}, compiler {compiler_share([run]):.0%}{tail}",
             file=sys.stderr,
         )
         return run

@@ -73,6 +73,44 @@ def test_the_summary_names_shortfalls_and_a_cold_kafka(tmp_path: Path) -> None:
     assert sorted(path.name for path in (tmp_path / "docs").iterdir()) == ["speed.md", "speed.svg"]
 
 
+def test_the_summary_compares_each_percentile_of_the_latency(tmp_path: Path) -> None:
+    def runs(*tails: float, p50: float, compiling: float = 0) -> list[dict[str, float]]:
+        same = {"cost": p50, "cpu_seconds": 1, "compiler_seconds": compiling, "p50": p50}
+        return [{**same, "p99": tail, "p999": 10 * p50} for tail in tails]
+
+    rows = {
+        "Java producer": {"pabal": [{"rate": 2, "cost": 1}], "Kafka": [{"rate": 1, "cost": 2}]},
+        "1 replica, 1,000 records/s": {
+            "pabal": runs(2, 3, 4, p50=1),
+            "Kafka": runs(8, 6, 5, p50=2),
+        },
+        "3 replicas, 1,000 records/s": {
+            "pabal": runs(9, 9, 9, p50=2),
+            "Kafka": runs(6, 6, 6, p50=2, compiling=0.2),
+        },
+    }
+    (tmp_path / "summary.json").write_text(json.dumps({"conditions": "a test", "rows": rows}))
+    run_benchmarks("page", "--output", tmp_path, "--page", tmp_path / "speed.md")
+    page = " ".join((tmp_path / "speed.md").read_text(encoding="utf-8").split())
+    latency = page[page.index("## Latency") : page.index("## Clients")]
+    assert "records/s | 1 | **0.50** (0.50 - 0.50) | 3 | **0.50** (0.25 - 0.80) | 10 |" in latency
+    assert "| 20 | **1.00** (1.00 - 1.00) | 20.0% † |" in latency
+    assert "Java producer |" not in latency
+    assert "**0.50 to 0.50 times the p99 latency**" in page
+    assert "inconclusive in p50 (1.00), behind in p99 (1.50), inconclusive in p99.9 (1.00)." in page
+    assert "*1 replica, 1,000 records/s*" not in page
+
+
+@pytest.mark.exhaustive
+@pytest.mark.usefixtures("kafka")
+def test_the_java_client_measures_the_latency_of_the_summary(tmp_path: Path) -> None:
+    options = ("--no-kafka", "--runs", "1", "--records", "200", "--output", tmp_path)
+    run_benchmarks("summary", "--cell", "3 replicas, 1,000", "--resume", *options)
+    saved = json.loads((tmp_path / "summary.json").read_text(encoding="utf-8"))
+    (run,) = saved["rows"]["3 replicas, 1,000 records/s"]["pabal"]
+    assert 0 < run["p50"] <= run["p99"] <= run["p999"]
+
+
 @pytest.mark.exhaustive
 def test_the_page_is_measured_and_can_be_drawn_again(tmp_path: Path) -> None:
     """The raw client fails at any error code for its produce, fetch and commit requests."""
