@@ -198,6 +198,12 @@ class Source(Connector, ABC, Generic[OffsetT]):
         yield None before waiting, and wait for less than a second.
         """
 
+    def _read_gathered(
+        self, offset: OffsetT | None
+    ) -> Iterator[SourceItem[OffsetT]] | AsyncIterator[SourceItem[OffsetT]]:
+        """Like `read`, for a caller that also takes `Gathered` records."""
+        return self.read(offset)
+
     def partitions(self) -> Sequence[Part] | Awaitable[Sequence[Part]]:
         """Return the parts that can be read independently, e.g. ``[{"table": "orders"}]``.
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from typing import Generic, TypeAlias, TypeVar
 
-__all__ = ["Headers", "Offset", "OffsetT", "SourceBatch", "SourceRecord"]
+__all__ = ["Gathered", "Headers", "Offset", "OffsetT", "SourceBatch", "SourceRecord"]
 
 OffsetT = TypeVar("OffsetT")
 Headers = Mapping[str, bytes | str | None] | Sequence[tuple[str, bytes | str | None]]
@@ -60,6 +60,14 @@ class Offset(Generic[OffsetT]):
     """Yielded by a source that has nothing to send, but has read up to this offset."""
 
     offset: OffsetT
+
+
+@dataclass(slots=True)
+class Gathered(Offset[OffsetT]):
+    """Consecutive records of a log and the offset after the last, which cost less as one item."""
+
+    # For each changed row: its topic, and the key, value and headers of its records.
+    rows: Sequence[tuple[str, Sequence[tuple[str | None, str | bytes | None, Headers | None]]]]
 
 
 SourceItem: TypeAlias = SourceRecord[OffsetT] | SourceBatch[OffsetT] | Offset[OffsetT] | None

@@ -7,13 +7,14 @@ gap nor an overlap. `Copier` takes that one and all later ones.
 from __future__ import annotations
 
 from abc import abstractmethod
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import closing
 from dataclasses import dataclass
 from typing import Any
 
 from pabal._base import real_time
-from pabal.connect.api import ConfigError, Offset, SourceRecord
+from pabal.connect.api import ConfigError, Offset, SourceItem, SourceRecord
+from pabal.connect.source_items import Gathered
 from pabal.connect.sources.copier import Copier
 from pabal.connect.sources.database_source import (
     DatabaseSource,
@@ -41,6 +42,7 @@ BATCH_BYTES = 128 << 10  # Of the rows in one batch of a snapshot.
 RESNAPSHOT = "copy the tables again with --resnapshot, or by resetting the connector's offsets"
 _LINGER = 0.02  # Seconds. Without it, each small transaction would get a commit of its own.
 _IDLE_OFFSET_INTERVAL = 1.0  # Seconds between two offsets that have no records.
+_GATHERED_ROWS = 50  # The objects of many more would keep the garbage collector busy.
 
 
 class LogLost(ConfigError):
@@ -68,6 +70,10 @@ class LogSource(DatabaseSource):
         self._next_report = 0.0
         self._awaited: Any = None  # The latest mark of `end`, until it is reached.
         self._copier = Copier(self)  # Each call of `read` makes a new one.
+        # If set, `_records` keeps its result, and `_follow` has to `_flush` before each yield.
+        self._gathers = False
+        self._gathered: list[tuple[str, Sequence[Message]]] = []
+        self._gathered_offset: LogOffset = {}  # After the last of these.
 
     @abstractmethod
     def _resume(self, offset: LogOffset) -> LogOffset:
@@ -97,11 +103,15 @@ class LogSource(DatabaseSource):
             yield from self._copier.start()
             with closing(self._follow()) as items:
                 previous = None
-                for item in items:
-                    yield item
-                    if item is None and isinstance(previous, SourceRecord):
-                        self.context.stopping.wait(_LINGER)
-                    previous = item
+                try:
+                    for item in items:
+                        yield item
+                        if item is None and isinstance(previous, (SourceRecord, Gathered)):
+                            self.context.stopping.wait(_LINGER)
+                        previous = item
+                except Exception:
+                    yield from self._flush()  # The changes before the failure are still sent.
+                    raise
 
     def end(self) -> str:
         self._copier.hurry()
@@ -121,12 +131,16 @@ class LogSource(DatabaseSource):
 
     def _records(
         self, row: int, topic: str, messages: Sequence[Message]
-    ) -> list[SourceRecord[LogOffset]]:
+    ) -> Iterable[SourceItem[LogOffset]]:
         """Return the unsent records of a transaction's row, counted from 0; advance the offset."""
         offset = self._offset
         if row < offset["row"]:
             return []
         skipped, offset["row"], offset["record"] = offset["record"], row + 1, 0
+        if self._gathers and messages and not skipped:
+            self._gathered.append((topic, messages))
+            self._gathered_offset = offset.copy()
+            return () if len(self._gathered) < _GATHERED_ROWS else self._flush()
         if len(messages) == 1 and not skipped:  # The usual case, which is worth a shortcut.
             key, value, headers = messages[0]
             return [SourceRecord(topic, value, key, offset=offset.copy(), headers=headers)]
@@ -138,6 +152,12 @@ class LogSource(DatabaseSource):
                     after.update(row=row, record=count)
                 records.append(SourceRecord(topic, value, key, offset=after, headers=headers))
         return records
+
+    def _flush(self) -> Items:
+        """Yield the records that `_records` has gathered."""
+        if self._gathered:
+            rows, self._gathered = self._gathered, []
+            yield Gathered(self._gathered_offset, rows)
 
     def _is_report_due(self) -> bool:
         """Return whether to yield `_report`. Without it, changes of other tables hold the log."""

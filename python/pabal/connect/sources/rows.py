@@ -166,8 +166,11 @@ class RowEncoder:
         transaction: Transaction,
         unchanged: Sequence[int] = (),
     ) -> list[Message]:
-        messages: list[Message] = []
         key = self._key.of_row(after) if self._key and after else None
+        if after and not before and not unchanged:  # The usual case, which is worth a shortcut.
+            operation = changes.INSERT if before is None else changes.UPDATE
+            return [(key, self._value.of_row(after), self._headers(operation, transaction))]
+        messages: list[Message] = []
         if before:
             old_key = self._key.of_row(before) if self._key else None
             if old_key is None or old_key != key:
@@ -192,7 +195,7 @@ class RowEncoder:
             self._table_header,
             self._columns_header,
             (changes.POSITION, transaction.position),
-            (changes.TIME, b"%d" % (transaction.time // 1000)),
+            (changes.TIME, f"{transaction.time // 1000}"),
             *self._signature,
         ]
 

@@ -20,6 +20,7 @@ from pabal.connect.config.error import TopicRefused
 from pabal.connect.config.options import MAX_TASKS
 from pabal.connect.entries import Entry, plan
 from pabal.connect.offsets import OwnedPart
+from pabal.connect.source_items import Gathered, Headers
 from pabal.connect.tasks.calls import Caller
 from pabal.connect.tasks.pipeline import Converted, records_of
 from pabal.connect.tasks.source_topics import LiveTopics
@@ -111,8 +112,10 @@ class _Reader:
 
     def read(self, offset: object) -> None:
         """Run `Source.read` until it returns, or the task has to pause or stop."""
-        task = self._task
-        items = self._call.iterate(self._source.read(offset), lambda: task.should_run)
+        task, source = self._task, self._source
+        # Transforms may be slow, so a commit has to be possible after each record.
+        read = source.read if task.definition.options.transforms else source._read_gathered
+        items = self._call.iterate(read(offset), lambda: task.should_run)
         with contextlib.closing(items):
             while (is_idle := self._send_some(items)) is not None:
                 self._settle(is_idle=is_idle)
@@ -285,6 +288,8 @@ class _Sender:
                     self._add_record(item)
                 elif isinstance(item, SourceBatch):
                     self._add_batch(item)
+                elif isinstance(item, Gathered):
+                    self._add_gathered(item)
                 elif isinstance(item, Converted):
                     self._origin = item.topic
                     self._send_all(item.records)
@@ -309,38 +314,51 @@ class _Sender:
     def _add_record(self, item: SourceRecord[Any]) -> None:
         self._origin = item.topic
         if self._pipeline.is_empty and not self._live_topics.live:
-            self._send(item, encoded(item.value), encoded(item.key))
+            value, key = encoded(item.value), encoded(item.key)
+            self._send(item.topic, value, key, item.headers, item.timestamp, item.partition)
         else:
             records = [result for one in records_of(item) for result in self._pipeline(one)]
             self._live_topics.note_changes(self._origin, records)
             self._send_all(records)
 
+    def _add_gathered(self, item: Gathered[Any]) -> None:
+        is_direct = self._pipeline.is_empty and not self._live_topics.live
+        for topic, records in item.rows:
+            self._origin = topic
+            for key, value, headers in records:
+                if is_direct:
+                    data = value.encode() if isinstance(value, str) else value
+                    self._send(topic, data, None if key is None else key.encode(), headers)
+                else:
+                    self._add_record(SourceRecord(topic, value, key, offset=None, headers=headers))
+
     def _send_all(self, records: Sequence[ConnectRecord]) -> None:
         self._live_topics.note_routes(self._origin, records)
-        for record in records:
-            self._send(record, record.value, record.key)
+        for one in records:
+            self._send(one.topic, one.value, one.key, one.headers, one.timestamp, one.partition)
 
     def _send(
-        self, record: SourceRecord[Any] | ConnectRecord, value: bytes | None, key: bytes | None
+        self,
+        topic: str,
+        value: bytes | None,
+        key: bytes | None,
+        headers: Headers | None,
+        timestamp: int | None = None,
+        partition: int | None = None,
     ) -> None:
-        if record.topic not in self._topics:
-            self._use(record.topic)
-        size, partition = len(value or b"") + len(key or b""), record.partition
+        if topic not in self._topics:
+            self._use(topic)
+        size = len(value or b"") + len(key or b"")
         if size > self._largest[0]:
             self._largest = size, self._origin
         if key is None and partition is None:
-            partition = self._partition_without_key(record.topic)
+            partition = self._partition_without_key(topic)
         self._send_natively(
-            record.topic,
-            value,
-            key=key,
-            headers=record.headers,
-            timestamp=record.timestamp,
-            partition=partition,
+            topic, value, key=key, headers=headers, timestamp=timestamp, partition=partition
         )
         self._records += 1
         self._bytes += size
-        self._timestamp = record.timestamp
+        self._timestamp = timestamp
 
     def _add_batch(self, batch: SourceBatch[Any]) -> None:
         topic, headers, values = batch.topic, header_list(batch.headers), _all_encoded(batch.values)

@@ -20,8 +20,9 @@ _BODY = KIND + 1
 _NEW, _FULL = b"Nf"
 _EPOCH = 946_684_800_000_000  # PostgreSQL counts microseconds from the year 2000.
 _uint32 = Struct("!I").unpack_from
-_begin = Struct("!QqI").unpack_from
-_commit = Struct("!9xQ").unpack_from
+_table_oid = Struct(f"!{_BODY}xI").unpack_from
+_begin = Struct(f"!{_BODY}xQqI").unpack_from
+_commit = Struct(f"!{_BODY}x9xQ").unpack_from
 _column_type = Struct("!Ii").unpack_from
 _keepalive = Struct("!xQ8x?").unpack_from
 _status = Struct("!cQQQq?").pack
@@ -51,7 +52,8 @@ def parse_lsn(text: str) -> int:
 
 def format_lsn(lsn: int) -> str:
     """Return a position in the log as PostgreSQL prints it."""
-    return "%X/%X" % (lsn >> 32, lsn & 0xFFFFFFFF)  # noqa: UP031 - faster than an f-string
+    # Each transaction needs it, and this takes half the time of an f-string.
+    return ("%x/%x" % (lsn >> 32, lsn & 0xFFFFFFFF)).upper()  # noqa: UP031
 
 
 def status_update(lsn: int, wants_reply: bool) -> bytes:
@@ -66,13 +68,13 @@ def keepalive(message: bytes) -> tuple[int, bool]:
 
 def begin(message: bytes) -> tuple[int, int, int]:
     """Return the LSN of a transaction's commit, its time in microseconds since 1970, and its id."""
-    lsn, time, xid = _begin(message, _BODY)
+    lsn, time, xid = _begin(message)
     return lsn, time + _EPOCH, xid
 
 
 def commit(message: bytes) -> int:
     """Return the LSN after a transaction."""
-    lsn: int = _commit(message, _BODY)[0]
+    lsn: int = _commit(message)[0]
     return lsn
 
 
@@ -96,14 +98,17 @@ def relation(message: bytes) -> Relation:
 
 def table_oid(message: bytes) -> int:
     """Return the table of an insert, an update or a delete."""
-    oid: int = _uint32(message, _BODY)[0]
+    oid: int = _table_oid(message)[0]
     return oid
 
 
 def change(message: bytes) -> tuple[Row | None, Row | None, list[int]]:
     """Return the old row, the new row and its missing columns, as `Encoder.change` takes them."""
     at = _BODY + 4
-    before: Row | None = None if message[KIND] == INSERT else []
+    if message[KIND] == INSERT:
+        after, unchanged, _ = pgoutput_row(message, at + 1)
+        return None, after, unchanged
+    before: Row = []
     if message[at] != _NEW:
         before, _, at = pgoutput_row(message, at + 1)
         if at == len(message):

@@ -189,6 +189,11 @@ class PostgresSource(LogSource):
             facts["waiting_for"] = f"{writer}, to take a snapshot"
         return self._status(facts, *warnings)
 
+    def _read_gathered(self, offset: LogOffset | None) -> Items:
+        # A subclass with its own `read` expects single records.
+        self._gathers = type(self).read is LogSource.read
+        return self.read(offset)
+
     def committed(self, offset: LogOffset) -> None:
         if self._stream:
             self._stream.acknowledge(offset["lsn"])
@@ -463,11 +468,18 @@ class PostgresSource(LogSource):
         was_sent = False  # The last row.
         described = 0  # The table of the last message, if that was its description.
         row = 0
+        checks_turn = True  # While records are gathered, one look at the clock serves a batch.
         for message in stream.messages():
-            if transaction is None and not expects_repeat and self._is_turn_due():
-                yield from copier.take_turn()
-            if message is None:
-                yield None
+            if checks_turn and transaction is None and not expects_repeat:
+                checks_turn = not self._gathers
+                if self._is_turn_due():
+                    yield from self._flush()
+                    yield from copier.take_turn()
+            if not message:
+                checks_turn = True
+                yield from self._flush()
+                if message is None:
+                    yield None
                 continue
             kind = message[0] if message[0] == pgoutput.KEEPALIVE else message[pgoutput.KIND]
             if kind in _ROW_CHANGES and transaction:
@@ -477,6 +489,7 @@ class PostgresSource(LogSource):
                 if encoder:
                     before, after, unchanged = pgoutput.change(message)
                     if unchanged and after and (before or needs_whole_rows):
+                        yield from self._flush()  # The query may wait for a lock.
                         unchanged = self._complete(oid, table, before or after, after, unchanged)
                     messages = encoder.change(before, after, transaction, unchanged)
                     if held is None:
@@ -498,6 +511,7 @@ class PostgresSource(LogSource):
                 offset["lsn"], offset["row"], transaction = pgoutput.commit(message), row, None
                 # Records carry the offset, but a server that never rests sends few keepalives.
                 if (self._awaited or not was_sent) and self._is_report_due():
+                    yield from self._flush()
                     yield self._report()
             elif kind == pgoutput.KEEPALIVE:
                 lsn, wants_reply = pgoutput.keepalive(message)
@@ -508,6 +522,7 @@ class PostgresSource(LogSource):
                         raise _diverged(offset)
                     offset["lsn"] = max(offset["lsn"], lsn)
                     if self._is_report_due():
+                        yield from self._flush()
                         yield self._report()
             elif kind == pgoutput.RELATION:
                 relation = pgoutput.relation(message)

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import itertools
 import math
-from collections.abc import Generator, Iterator
+from collections.abc import Generator, Iterable, Iterator
 
 from pabal._base.real_time import monotonic
 from pabal.connect.drivers import quoted
@@ -59,21 +60,26 @@ class Stream:
         self._is_started = True
 
     def messages(self) -> Iterator[bytes | None]:
-        """Yield the server's messages, and None before each wait."""
+        """Yield the server's messages, an empty one after each batch, and None before each wait."""
+        return itertools.chain.from_iterable(self._batches())
+
+    def _batches(self) -> Iterator[Iterable[bytes | None]]:
         while True:
             messages, has_ended = copy_data(self._connection)
+            if not (messages or has_ended):
+                yield [None]
+                # A busy server has sent more during the commit, and a look costs less than a wait.
+                messages, has_ended = copy_data(self._connection)
             self._is_started = not has_ended
             if messages:
                 self._unanswered_since = math.inf
-            yield from messages
+                yield [*messages, b""]
             if has_ended:
-                yield from finish(self._connection)
+                yield finish(self._connection)
                 raise ConnectionError("PostgreSQL ended the replication stream")
-            if not messages:
-                yield None
-                if not receive(self._connection):
-                    self._unanswered_since = min(self._unanswered_since, monotonic())
-                    self.acknowledge(wants_reply=True)
+            if not messages and not receive(self._connection):
+                self._unanswered_since = min(self._unanswered_since, monotonic())
+                self.acknowledge(wants_reply=True)
 
     def acknowledge(self, lsn: int = 0, *, wants_reply: bool = False) -> None:
         """Let the server discard the log before ``lsn``. Also shows that this end is alive."""
