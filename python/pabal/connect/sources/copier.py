@@ -84,6 +84,8 @@ class Copier:
         self._copies: dict[TableId, _Copy] = {}
         self._round: Items | None = None
         self._goal: int | None = None
+        self._listed: object = None  # The offset's ``tables`` that `_followed` was made from.
+        self._followed: frozenset[TableId] = frozenset()
 
     @property
     def _offset(self) -> dict[str, Any]:
@@ -178,8 +180,11 @@ class Copier:
 
     def follows(self, table: TableId) -> bool:
         """Return whether the changes of a table may be needed."""
+        listed = self._offset["tables"]
+        if listed is not self._listed:  # MySQL's source asks for each statement.
+            self._listed, self._followed = listed, frozenset(listed)
         copy = self._copies.get(table)
-        return table in self._offset["tables"] or bool(copy and not copy.is_outdated)
+        return table in self._followed or bool(copy and not copy.is_outdated)
 
     def mark_stale(self, each: TableId, reason: str, *, keeps_rows: bool = False) -> bool:
         """Note that rows have changed without the log, and return whether they will be repaired."""
