@@ -74,7 +74,12 @@ io::Task<Dispatch::Answer> Dispatch::handle(Call* call) {
         co_await usage.charge(answered.reply.size());
         if (exchange->add_throttle_time()) answered.reply = encoded(*call);
     }
-    account(*call, answered.reply.size());
+    const Duration taken = account(*call, answered.reply.size());
+    if (call->note) {
+        FaultHook* hook = context_->faults;
+        hook->log_produce(*call, taken);
+        if (!hook->faults().empty()) co_await hook->send_back(&call->request, &answered);
+    }
     co_return answered;
 }
 
@@ -203,7 +208,7 @@ io::Task<Dispatch::Answer> Dispatch::unknown_api_versions(const Call* call) cons
     co_return answer;
 }
 
-void Dispatch::account(const Call& call, std::size_t reply_bytes) {
+Duration Dispatch::account(const Call& call, std::size_t reply_bytes) {
     Row& row = *call.row;
     const RequestContext& request = call.request;
     Duration taken = context_->clock.now() - request.received;
@@ -232,6 +237,7 @@ void Dispatch::account(const Call& call, std::size_t reply_bytes) {
                                         {"microseconds", taken.to_nanoseconds() / 1000},
                                         {"error", error_name(request.first_error)}});
     }
+    return taken;
 }
 
 }  // namespace pabal::broker

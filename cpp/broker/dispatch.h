@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -12,6 +13,7 @@
 #include "base/result.h"
 #include "base/rope.h"
 #include "broker/context.h"
+#include "broker/faults/produce_note.h"
 #include "broker/request.h"
 #include "io/task.h"
 
@@ -58,6 +60,8 @@ public:
         std::size_t body_position = 0;
         Row* row = nullptr;  // Null for ApiVersions in an unsupported version.
         std::unique_ptr<Exchange> exchange;  // Null until the request is decoded.
+        // Set by FaultHook if it leaves a Produce to `handle`, which then has it logged.
+        std::optional<ProduceNote> note;
         // Returns whether the connection's next request may start before this one is answered.
         bool pipelined() const;
     };
@@ -78,8 +82,8 @@ private:
     Answer answer(const Call& call) const;
     io::Task<Answer> reject_malformed(Call* call, std::string why);
     io::Task<Answer> unknown_api_versions(const Call* call) const;
-    // Counts the request in the metrics.
-    void account(const Call& call, std::size_t reply_bytes);
+    // Counts the request in the metrics, and returns how long it took.
+    Duration account(const Call& call, std::size_t reply_bytes);
 
     Context* context_;
     std::vector<std::unique_ptr<Row>> rows_;  // By API key; null for APIs that are not served.

@@ -61,16 +61,20 @@ void get_value(ByteView* bytes, Value* value) {
 }
 
 template <class Value>
-Bytes bytes_of(const Value& value) {
+[[gnu::flatten]] std::size_t size_of_value(const Value& value) {
     std::size_t size_bytes = 0;
     put_value(value, [&](const void*, std::size_t size) { size_bytes += size; });
-    Buffer buffer(size_bytes);
-    std::uint8_t* at = buffer.data();
+    return size_bytes;
+}
+
+// Flattened, so that a field of a fixed size takes one store.
+template <class Value>
+[[gnu::flatten]] void write_value(const Value& value, void* into) {
+    auto* at = static_cast<std::uint8_t*>(into);
     put_value(value, [&](const void* data, std::size_t size) {
         std::memcpy(at, data, size);
         at += size;
     });
-    return Bytes(std::move(buffer));
 }
 
 template <class Value>
@@ -83,15 +87,21 @@ Value value_of(ByteView bytes) {
 }  // namespace
 
 Bytes encode_faults(const std::vector<broker::Fault>& faults) {
-    return bytes_of(faults);
+    Buffer buffer(size_of_value(faults));
+    write_value(faults, buffer.data());
+    return Bytes(std::move(buffer));
 }
 
 std::vector<broker::Fault> decode_faults(ByteView bytes) {
     return value_of<std::vector<broker::Fault>>(bytes);
 }
 
-Bytes encode_request(const broker::LoggedRequest& request) {
-    return bytes_of(request);
+std::size_t encoded_size(const broker::LoggedRequest& request) {
+    return size_of_value(request);
+}
+
+void encode_request(const broker::LoggedRequest& request, void* into) {
+    write_value(request, into);
 }
 
 broker::LoggedRequest decode_request(ByteView bytes) {

@@ -2,6 +2,7 @@
 // format has no versions.
 #pragma once
 
+#include <cstddef>
 #include <vector>
 
 #include "base/bytes.h"
@@ -13,7 +14,9 @@ namespace pabal::embedded {
 Bytes encode_faults(const std::vector<broker::Fault>& faults);
 std::vector<broker::Fault> decode_faults(ByteView bytes);
 
-Bytes encode_request(const broker::LoggedRequest& request);
+std::size_t encoded_size(const broker::LoggedRequest& request);
+// `into` has room for `encoded_size(request)` bytes.
+void encode_request(const broker::LoggedRequest& request, void* into);
 broker::LoggedRequest decode_request(ByteView bytes);
 
 }  // namespace pabal::embedded

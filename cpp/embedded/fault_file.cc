@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <cerrno>
 #include <cstring>
@@ -25,6 +26,8 @@ constexpr std::size_t table_bytes = 256 << 10;
 constexpr std::size_t counts_size = 8192;
 constexpr std::size_t log_words = 1 << 20;  // 8 MiB: about 100,000 requests.
 constexpr std::size_t word_bytes = sizeof(std::uint64_t);
+constexpr std::size_t line_words = 8;  // Of a cache line.
+constexpr std::size_t small_entry_words = 64;
 
 // Marks an entry of the log as complete. Its position is part of it, so that neither an older entry
 // nor the content of another is taken for one.
@@ -187,18 +190,24 @@ const broker::Subjects& FaultFile::subjects_of(std::int16_t api) const {
 }
 
 void FaultFile::log(const broker::LoggedRequest& request) {
-    const Bytes bytes = encode_request(request);
-    const std::size_t size = words_for(bytes.size());
+    const std::size_t size_bytes = encoded_size(request);
+    const std::size_t size = words_for(size_bytes);
+    std::array<std::uint64_t, small_entry_words> small;
+    std::vector<std::uint64_t> large(size > small.size() ? size : 0);
+    std::uint64_t* words = large.empty() ? small.data() : large.data();
+    words[size - 1] = 0;
+    encode_request(request, words);
+
+    Content& content = *content_;
     // An entry that is larger than the log overwrites its own start, and so counts as lost.
-    const std::uint64_t position = content_->log_end.fetch_add(2 + size);
-    content_->log_word(position + 1).store(bytes.size(), std::memory_order_relaxed);
-    for (std::size_t index = 0; index < size; ++index) {
-        std::uint64_t word = 0;
-        const std::size_t at = index * word_bytes;
-        std::memcpy(&word, bytes.data() + at, std::min(word_bytes, bytes.size() - at));
-        content_->log_word(position + 2 + index).store(word, std::memory_order_relaxed);
-    }
-    content_->log_word(position).store(seal_of(position), std::memory_order_release);
+    const std::uint64_t position = content.log_end.fetch_add(2 + size);
+    content.log_word(position + 1).store(size_bytes, std::memory_order_relaxed);
+    for (std::size_t index = 0; index < size; ++index)
+        content.log_word(position + 2 + index).store(words[index], std::memory_order_relaxed);
+    content.log_word(position).store(seal_of(position), std::memory_order_release);
+    // The log is larger than the caches, so the next entry would wait for memory.
+    for (const std::size_t ahead : {line_words, 2 * line_words})
+        __builtin_prefetch(&content.log_word(position + 2 + size + ahead), 1);
 }
 
 FaultFile::Mark FaultFile::log_end() const {

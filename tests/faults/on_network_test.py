@@ -33,6 +33,22 @@ def test_a_cut_holds_the_requests_of_one_broker_until_it_ends(three):
     assert ends(three) == [1, 0, 0]
 
 
+def test_a_cut_holds_the_response_to_a_produce_that_came_before_it():
+    with pabal.Cluster(2, config={"broker.session.timeout.ms": 600_000}) as two:
+        leader = two.create_topic("orders", 1, replication_factor=2).leader(0)
+        follower = two.broker(1 - leader.id)
+        with wire_to(two, leader.id) as wire:
+            follower.pause()
+            wire.post("produce", 9, acks=-1, timeout=60_000, topic_data=batches(("orders", 0)))
+            segments = "**/orders-0/*.log"
+            two.wait_until(lambda: any(f.stat().st_size for f in leader.directory.glob(segments)))
+            with two.cut_clients():
+                follower.resume()
+                two.wait_until(lambda: two.requests("Produce"))
+                assert not wire.has_answer(0.05)
+            wire.answer("produce", 9)
+
+
 def test_a_request_is_lost_if_its_connection_closes_during_a_cut(cluster):
     with cluster.cut_clients():
         with wire_to(cluster) as wire:

@@ -1,12 +1,13 @@
 """The log of an application's requests."""
 
 import time
+import uuid
 from contextlib import closing
 
 import confluent_kafka
 import pytest
 
-from faults.raw_requests import produce, wire_to
+from faults.raw_requests import batches, produce, wire_to
 from pabal import errors
 
 
@@ -47,6 +48,47 @@ def test_errors_of_the_broker_itself_are_shown(cluster):
     (request,) = cluster.requests()
     assert (request.error, request.fault) == (errors.UnknownTopicOrPartitionError, None)
     assert request.offsets == {("orders", 0): 0, ("absent", 0): None}
+
+
+def test_a_produce_has_the_same_entry_with_and_without_a_fault(cluster):
+    long = "a" * 249
+    cluster.create_topic(long, 1)
+    garbage = {"index": 1, "records": b"no batch"}
+    contents = [
+        batches(("orders", 0), ("orders", 1), (long, 0), ("bills", 1), ("absent", 0)),
+        batches(("bills", -1), ("bills", 7)),
+        [{"name": "orders", "partition_data": [garbage, {"index": 0, "records": None}]}],
+        [{"name": "bills", "partition_data": []}],
+        [],
+        batches(*(("bills", index) for index in range(100))),
+        batches(("orders", 1)),
+    ]
+    with wire_to(cluster) as wire:
+        ids = {
+            one["name"]: one["topic_id"] for one in wire.ask("metadata", 12, topics=None)["topics"]
+        }
+    ids["absent"] = uuid.UUID(int=7)
+
+    def entries():
+        cluster.clear_requests()
+        with wire_to(cluster) as wire:
+            for version, owner in [(3, None), (9, long), (13, None)]:
+                for topics in contents:
+                    data = [one | {"topic_id": ids[one["name"]]} for one in topics]
+                    fields = {"transactional_id": owner, "topic_data": data}
+                    wire.ask("produce", version, acks=-1, timeout=10_000, **fields)
+        return [
+            one._replace(
+                time=0, duration=0, offsets=[(at, n is None) for at, n in one.offsets.items()]
+            )
+            for one in cluster.requests("Produce")
+        ]
+
+    quick = entries()
+    with cluster.fail("ListGroups", error="CoordinatorNotAvailable"), wire_to(cluster) as other:
+        other.ask("list_groups", 0)
+        assert entries() == quick
+    assert [one.records for one in quick] == [5, 2, 0, 0, 0, 100, 1] * 3
 
 
 def test_a_long_poll_from_before_is_not_listed(cluster):

@@ -41,16 +41,30 @@ const std::vector<Fault>& FaultHook::faults() {
 
 io::Task<Dispatch::Answer> FaultHook::run(Dispatch::Call* call) {
     const RequestContext& request = call->request;
-    // A forwarded request has passed the hook of the client's broker.
-    bool is_spared = request.peer->is_forwarded || request.client_id == cluster_client_id;
-    if (is_node_client(request.client_id)) {
-        is_spared = std::ranges::none_of(faults(), [&](const Fault& fault) {
-            return fault.selects_nodes && fault.api == request.api_key;
-        });
-    } else if (!is_spared && request.peer->application != request.client_id) {
-        request.peer->application = request.client_id;
+    Peer& peer = *request.peer;
+    if (peer.application != request.client_id) {
+        if (is_node_client(request.client_id)) {
+            const bool is_selected = std::ranges::any_of(faults(), [&](const Fault& fault) {
+                return fault.selects_nodes && fault.api == request.api_key;
+            });
+            return is_selected ? run_with_faults(call) : context_->dispatch->handle(call);
+        }
+        // A forwarded request has passed the hook of the client's broker.
+        if (peer.is_forwarded || request.client_id == cluster_client_id)
+            return context_->dispatch->handle(call);
+        peer.application = request.client_id;
     }
-    return is_spared ? context_->dispatch->handle(call) : run_with_faults(call);
+    const bool is_produce = wire::ApiKey{request.api_key} == wire::ApiKey::produce;
+    if (!is_produce || !faults().empty() || !peer.refused_batches.empty())
+        return run_with_faults(call);
+    call->note.emplace(*call->exchange);
+    return context_->dispatch->handle(call);
+}
+
+void FaultHook::log_produce(const Dispatch::Call& call, Duration taken) {
+    call.note->describe(*context_, call.request, *call.exchange, &last_produce_);
+    last_produce_.duration = taken;
+    shared_->log(last_produce_);
 }
 
 io::Task<Dispatch::Answer> FaultHook::run_with_faults(Dispatch::Call* call) {
@@ -94,11 +108,7 @@ io::Task<Dispatch::Answer> FaultHook::run_with_faults(Dispatch::Call* call) {
         const Instant limit = context_->clock.now() + delay;
         co_await wait_for_end(request, fault, limit);
     }
-    if (!faults().empty()) {
-        const Instant sent = context_->clock.now();
-        const bool arrived = co_await cross_line(request, sent);
-        if (!arrived) answer.reply = Rope();
-    }
+    if (!faults().empty()) co_await send_back(request, &answer);
     if (logged.effect == FaultEffect::lose_response)
         answer = {Rope(), "a fault loses the response: " + plan.ending->text};
     co_return answer;
@@ -259,6 +269,12 @@ io::Task<void> FaultHook::carry_out(const Fault* fault, Connections* connections
         error = co_await context_->transactions->time_out(fault->transactional_id);
     }
     if (error == ErrorCode::none) shared_->count(fault->id);
+}
+
+io::Task<void> FaultHook::send_back(const RequestContext* request, Dispatch::Answer* answer) {
+    const Instant sent = context_->clock.now();
+    const bool arrived = co_await cross_line(request, sent);
+    if (!arrived) answer->reply = Rope();
 }
 
 io::Task<bool> FaultHook::cross_line(const RequestContext* request, Instant sent) {

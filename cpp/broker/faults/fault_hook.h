@@ -27,6 +27,10 @@ public:
     FaultHook(Context* context, SharedFaults* shared) : context_(context), shared_(shared) {}
 
     io::Task<Dispatch::Answer> run(Dispatch::Call* call);
+    // Logs a handled call that has a note.
+    void log_produce(const Dispatch::Call& call, Duration taken);
+    // Lets a response cross the line to its client, and drops it if the line is cut for good.
+    io::Task<void> send_back(const RequestContext* request, Dispatch::Answer* answer);
     // Reads the table if it has changed, and wakes the requests that wait for a fault to end.
     const std::vector<Fault>& faults();
     // Does this shard's part of a fault that happens once, and counts what it has hit.
@@ -68,6 +72,7 @@ private:
     std::uint64_t version_ = 0;
     std::vector<Fault> faults_;
     io::Condition changed_;
+    LoggedRequest last_produce_;  // Kept for its memory.
 };
 
 }  // namespace pabal::broker

@@ -1,21 +1,15 @@
 #include "broker/faults/logged_request.h"
 
-#include <algorithm>
+#include <functional>
 
 #include "broker/context.h"
+#include "broker/faults/produce_note.h"
 #include "broker/faults/subjects.h"
-#include "record/record_batch.h"
 #include "runtime/partitions/partitions.h"
 #include "wire/end_txn.h"
 
 namespace pabal::broker {
 namespace {
-
-std::int64_t record_count_of(const Rope& records) {
-    const Bytes bytes = records.flatten().value_or(Bytes());
-    const auto batch = record::RecordBatchView::parse(bytes.view());
-    return batch.ok() ? std::max(batch->record_count(), 0) : 0;
-}
 
 // The subjects of one group or topic follow each other.
 void add_name(std::string_view name, std::vector<std::string>* names) {
