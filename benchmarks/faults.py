@@ -17,7 +17,7 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 import pabal
-from benchmarks.load import loading
+from benchmarks.load import Clients, loading
 from benchmarks.raw import CORES
 from benchmarks.report import Report
 from benchmarks.request_cost import WORKLOADS
@@ -25,7 +25,8 @@ from benchmarks.targets import Brokers, pinned_pabal
 from benchmarks.workload import Workload
 
 EXAMPLES = Path(__file__).parents[1] / "docs" / "examples" / "bugs"
-TURNS = 5
+# Many short turns, because the speed of a shared machine changes by more than the hook costs.
+TURNS, WARM_UP_TURNS, TURN_SECONDS = 40, 4, 0.03
 
 
 def setting(report: Report) -> None:
@@ -52,12 +53,19 @@ def searching(report: Report) -> None:
         report.add(f"twenty rounds, {name}s, s", "pabal", seconds, "≤ 40")
 
 
-def microseconds(server: Brokers, workload: Workload) -> float:
-    """The server's processor time for a request."""
-    with loading(server, workload, CORES[:1]) as clients:
-        clients.measure(0.1)
-        figures = clients.measure(0.5).throughput()
+def microseconds(clients: Clients) -> float:
+    """The server's processor time for a request, during one turn."""
+    while not (figures := clients.measure(TURN_SECONDS).throughput())["requests"]:
+        continue  # The machine has stalled.
+    clients.pause()
     return figures["server_cores"] * 1e6 / figures["requests"]
+
+
+def turns(first: Brokers, second: Brokers, workload: Workload) -> list[tuple[float, float]]:
+    """The microseconds of both servers in each turn, after some turns that warm them up."""
+    with loading(first, workload, CORES[:1]) as one, loading(second, workload, CORES[:1]) as other:
+        pairs = [(microseconds(one), microseconds(other)) for _ in range(WARM_UP_TURNS + TURNS)]
+    return pairs[WARM_UP_TURNS:]
 
 
 def requests(report: Report) -> None:
@@ -67,11 +75,11 @@ def requests(report: Report) -> None:
         plain = stack.enter_context(pinned_pabal(CORES[:1]))
         hooked = stack.enter_context(pinned_pabal(CORES[:1], arguments=[f"--faults={file.name}"]))
         for name in ("one record", "one record, 64 in flight", "16 KB batch"):
-            for _ in range(TURNS):
-                without = microseconds(plain, WORKLOADS[name])
-                ratio = microseconds(hooked, WORKLOADS[name]) / without
+            for without, logged in turns(plain, hooked, WORKLOADS[name]):
                 report.add(f"{name}: µs without --faults", "pabal", without)
-                report.add(f"{name}: times that, with --faults", "pabal", ratio)
+                report.add(
+                    f"{name}: % more with --faults", "pabal", (logged / without - 1) * 100, "≤ 3"
+                )
 
 
 def run(runs: int) -> None:
