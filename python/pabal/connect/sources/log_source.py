@@ -132,7 +132,10 @@ class LogSource(DatabaseSource):
     def _records(
         self, row: int, topic: str, messages: Sequence[Message]
     ) -> Iterable[SourceItem[LogOffset]]:
-        """Return the unsent records of a transaction's row, counted from 0; advance the offset."""
+        """Return the unsent records of a transaction's row, counted from 0; advance the offset.
+
+        While records are gathered, it returns nothing until their group is full.
+        """
         offset = self._offset
         if row < offset["row"]:
             return []

@@ -154,6 +154,7 @@ class RowEncoder:
         self.announcement = Announcement(types, [name for name in types if name in table.key])
         self._table_header = (changes.TABLE, str(table).encode())
         self._columns_header = (changes.COLUMNS, changes.encode_columns(types))
+        self._milliseconds, self._time_header = 0, (changes.TIME, b"0")  # Of the last record.
 
     def snapshot(self, batch: Batch, transaction: Transaction) -> Messages:
         keys, values = keys_and_values(batch, self._key, self._value)
@@ -190,12 +191,15 @@ class RowEncoder:
         return messages
 
     def _headers(self, operation: bytes, transaction: Transaction) -> HeaderList:
+        if (milliseconds := transaction.time // 1000) != self._milliseconds:
+            self._milliseconds = milliseconds
+            self._time_header = (changes.TIME, b"%d" % milliseconds)
         return [
             (changes.OPERATION, operation),
             self._table_header,
             self._columns_header,
             (changes.POSITION, transaction.position),
-            (changes.TIME, f"{transaction.time // 1000}"),
+            self._time_header,
             *self._signature,
         ]
 

@@ -14,6 +14,7 @@ from pabal.connect.sources.rows import Row
 
 KEEPALIVE = ord("k")  # The first byte of a message that is not the plugin's.
 KIND = 25  # The index of the byte that tells the plugin's messages apart.
+TABLE = slice(KIND + 1, KIND + 5)  # The bytes that `table_oid` reads.
 BEGIN, COMMIT, RELATION, INSERT, UPDATE, DELETE, TRUNCATE, MESSAGE = b"BCRIUDTM"
 
 _BODY = KIND + 1

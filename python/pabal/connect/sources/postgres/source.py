@@ -24,6 +24,7 @@ from pabal._base import real_time
 from pabal.connect.api import ConfigError, require
 from pabal.connect.config.kafka_config import KafkaConnectConfig
 from pabal.connect.drivers.postgres import connect
+from pabal.connect.sources.copier import Route
 from pabal.connect.sources.debezium.config import postgres_settings
 from pabal.connect.sources.debezium.encoder import logical_message
 from pabal.connect.sources.log_source import (
@@ -464,6 +465,7 @@ class PostgresSource(LogSource):
         # database still has the history that the topics have.
         expects_repeat = offset["time"] is not None and offset["lsn"] == offset["commit"]
         tables: dict[int, Table] = {}
+        routes: dict[bytes, Route] = {}  # They hold until the next turn or description.
         transaction: Transaction | None = None
         was_sent = False  # The last row.
         described = 0  # The table of the last message, if that was its description.
@@ -475,6 +477,7 @@ class PostgresSource(LogSource):
                 if self._is_turn_due():
                     yield from self._flush()
                     yield from copier.take_turn()
+                    routes.clear()
             if not message:
                 checks_turn = True
                 yield from self._flush()
@@ -483,13 +486,16 @@ class PostgresSource(LogSource):
                 continue
             kind = message[0] if message[0] == pgoutput.KEEPALIVE else message[pgoutput.KIND]
             if kind in _ROW_CHANGES and transaction:
-                oid, described = pgoutput.table_oid(message), 0
-                table, encoder, held, needs_whole_rows = copier.route(oid, tables[oid])
-                was_sent = encoder is not None and held is None
+                if (route := routes.get(message[pgoutput.TABLE])) is None:
+                    oid = pgoutput.table_oid(message)
+                    route = routes[message[pgoutput.TABLE]] = copier.route(oid, tables[oid])
+                table, encoder, held, needs_whole_rows = route
+                was_sent, described = encoder is not None and held is None, 0
                 if encoder:
                     before, after, unchanged = pgoutput.change(message)
                     if unchanged and after and (before or needs_whole_rows):
                         yield from self._flush()  # The query may wait for a lock.
+                        oid = pgoutput.table_oid(message)
                         unchanged = self._complete(oid, table, before or after, after, unchanged)
                     messages = encoder.change(before, after, transaction, unchanged)
                     if held is None:
@@ -527,6 +533,7 @@ class PostgresSource(LogSource):
             elif kind == pgoutput.RELATION:
                 relation = pgoutput.relation(message)
                 oid = relation.oid
+                routes.clear()
                 tables[oid] = self._catalog.table_of(relation, self._last_seen.get(oid))
                 # A partition follows its root. It may have come and gone between two searches.
                 root = next((one for one in self._selected if one.oid == described), None)
