@@ -23,7 +23,8 @@ std::vector<SavedPartition> saved_state_of(const Context& context, streams::Task
         part.is_global ? -1 - static_cast<std::int32_t>(thread) : id.partition;
     std::vector<SavedPartition> saved;
     for (const std::size_t store : part.stores) {
-        saved.emplace_back(context.store, context.plan().stores[store].name, partition);
+        saved.emplace_back(context.store, context.scratch, context.plan().stores[store].name,
+                           partition);
     }
     return saved;
 }

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "application/board.h"
+#include "application/scratch_directory.h"
 #include "application/settings.h"
 #include "base/uuid.h"
 #include "client/named_partition.h"
@@ -35,6 +36,7 @@ struct Context {
     const Settings settings;
     const Uuid process;
     io::Store* const store;  // Null if the program has no state.
+    ScratchDirectory* const scratch;
     Board* const board;
     const Budget budget{settings};
 

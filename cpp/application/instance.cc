@@ -53,7 +53,7 @@ Instance::Instance(std::vector<io::Ports*> shards, streams::Layout layout, Setti
     : clock_(shards[0]->clock),
       directory_(std::move(directory)),
       context_{std::move(layout), without_topic_creation(std::move(settings)),
-               directory_->process(), directory_->store(), board},
+               directory_->process(), directory_->store(), directory_->scratch(), board},
       brokers_(shards[0], shards[0]->random.fork("membership"), context_.settings.brokers),
       member_(&clock_, &brokers_, member_options(context_), this),
       orphans_(&clock_, &brokers_, context_.plan().id),

@@ -18,10 +18,10 @@ IoStatus LocalState::save(const std::vector<Mark>& marks) {
 }
 
 IoStatus LocalState::shrink(std::size_t most_bytes, const std::vector<Mark>& marks) {
-    if (state_.evict(most_bytes)) return {};
+    if (state_.evict(most_bytes)) return status();
     PABAL_TRY(save(marks));
     state_.evict(most_bytes);
-    return {};
+    return status();
 }
 
 std::size_t fair_share(std::vector<std::size_t> sizes, std::size_t most_bytes) {

@@ -17,7 +17,7 @@ public:
 
     streams::State& state() { return state_; }
     std::size_t memory_bytes() const { return state_.memory_bytes(); }
-    // Returns the first error of a read.
+    // Returns the first error of a read or of a scratch file.
     const IoStatus& status() const { return saved_.status(); }
 
     // For these, all changes have to be committed, and `marks` say how far they reach.

@@ -14,8 +14,10 @@ bool Mark::fits(TopicId id, std::int64_t end_offset, WallTime now, Duration rete
 }
 
 // The marks come right before the state, so that a batch covers no keys of other partitions.
-SavedPartition::SavedPartition(io::Store* store, const std::string& name, std::int32_t partition)
+SavedPartition::SavedPartition(io::Store* store, ScratchDirectory* scratch, const std::string& name,
+                               std::int32_t partition)
     : store_(store),
+      scratch_(scratch),
       marks_key_(name + '\0' + std::to_string(partition) + '\0'),
       prefix_(marks_key_ + '\0') {}
 

@@ -4,11 +4,13 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "application/scratch_directory.h"
 #include "base/ids.h"
 #include "base/result.h"
 #include "base/time.h"
@@ -34,11 +36,15 @@ struct Mark {
 
 class SavedPartition final : public streams::SavedState {
 public:
-    SavedPartition(io::Store* store, const std::string& name, std::int32_t partition);
+    SavedPartition(io::Store* store, ScratchDirectory* scratch, const std::string& name,
+                   std::int32_t partition);
 
     void get(std::span<const std::string_view> keys, const Found& found) override;
     void scan(std::string_view prefix, std::string_view from, const Visit& visit) override;
-    // Returns the first error of those two.
+    std::unique_ptr<streams::ScratchFile> new_scratch_file() override {
+        return scratch_->new_file(&status_);
+    }
+    // Returns the first error of a read or of a scratch file.
     const IoStatus& status() const { return status_; }
 
     // Returns no marks if nothing is saved.
@@ -55,6 +61,7 @@ private:
     std::string key_of(std::string_view key) const;
 
     io::Store* store_;
+    ScratchDirectory* scratch_;
     std::string marks_key_;
     std::string prefix_;
     IoStatus status_;

@@ -22,6 +22,7 @@ Result<std::unique_ptr<StateDirectory>> StateDirectory::open(io::Ports* ports,
         PABAL_TRY_ASSIGN(directory->lock_, ports->disk.lock(path + "/.lock"));
         PABAL_TRY(directory->identify(application_id, ports->random.fork("process")));
         PABAL_TRY(directory->follow(history));
+        PABAL_TRY(directory->scratch_.clear());
         return needs_store ? directory->open_store(ports) : IoStatus();
     }();
     if (status.ok()) return directory;

@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 
+#include "application/scratch_directory.h"
 #include "base/result.h"
 #include "base/uuid.h"
 #include "io/ports.h"
@@ -23,19 +24,22 @@ public:
 
     const Uuid& process() const { return process_; }
     io::Store* store() { return store_.get(); }  // Null unless it is needed.
+    ScratchDirectory* scratch() { return &scratch_; }
 
     // Returns the member id that was stored last; empty if there is none.
     std::string member_id() const;
     void store_member_id(const std::string& id);
 
 private:
-    StateDirectory(io::Disk* disk, std::string path) : disk_(*disk), path_(std::move(path)) {}
+    StateDirectory(io::Disk* disk, std::string path)
+        : disk_(*disk), path_(std::move(path)), scratch_(disk, path_ + "/scratch") {}
     IoStatus identify(const std::string& application_id, Prng random);
     IoStatus follow(const std::string& history);
     IoStatus open_store(io::Ports* ports);
 
     io::Disk& disk_;
     const std::string path_;
+    ScratchDirectory scratch_;
     std::unique_ptr<io::DirectoryLock> lock_;
     Uuid process_;
     std::unique_ptr<io::Store> store_;

@@ -3,11 +3,27 @@
 
 #include <algorithm>
 #include <map>
+#include <memory>
 #include <string>
+#include <vector>
 
 #include "streams/state.h"
 
 namespace pabal::streams {
+
+class MemoryFile : public ScratchFile {
+public:
+    void read(std::size_t offset, MutableByteView into) override {
+        std::ranges::copy(ByteView(bytes).subspan(offset, into.size()), into.begin());
+    }
+    void write(std::size_t offset, ByteView piece) override {
+        bytes.resize(std::max(bytes.size(), offset + piece.size()));
+        std::ranges::copy(piece, MutableByteView(bytes).subspan(offset).begin());
+    }
+    void truncate(std::size_t size) override { bytes.resize(size); }
+
+    std::vector<std::uint8_t> bytes;
+};
 
 class MemoryState : public SavedState {
 public:
@@ -23,6 +39,10 @@ public:
              ++one) {
             if (!one->first.starts_with(prefix) || !visit(one->first, one->second)) return;
         }
+    }
+
+    std::unique_ptr<ScratchFile> new_scratch_file() override {
+        return std::make_unique<MemoryFile>();
     }
 
     void save(State* state) {

@@ -129,7 +129,7 @@ void SlotTable::sweep(std::size_t bytes, const Stays& stays, const std::function
         replace(swept);
     }
     follow();
-    if (8 * size_ < tags_.size()) rebuild(std::max(std::bit_ceil(2 * size_), fewest_buckets));
+    if (4 * size_ < tags_.size()) rebuild(std::max(std::bit_ceil(2 * size_), fewest_buckets));
 }
 
 // The copy has room for exactly its value, unless that is large and outside already.

@@ -61,6 +61,7 @@ private:
     bool is_unsaved_ : 1 = false;
     bool is_committed_ : 1 = false;  // The key existed at the last commit.
     bool is_on_disk_ : 1 = false;
+    bool is_copied_ : 1 = false;  // Unchanged since it came from `EvictedValues`.
 };
 
 class SlotTable {

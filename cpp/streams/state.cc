@@ -16,7 +16,7 @@ constexpr std::size_t keys_ahead = 8;
 }  // namespace
 
 State::State(SavedState* saved, bool is_queryable)
-    : saved_(*saved), is_queryable_(is_queryable), evicted_(saved) {}
+    : saved_(*saved), is_queryable_(is_queryable), evicted_(saved), copies_(saved) {}
 
 // --- Reading
 
@@ -37,6 +37,7 @@ std::vector<Slot*> State::look_up(std::span<const std::string_view> keys, bool a
     };
     std::vector<std::size_t> on_disk;
     std::vector<std::string_view> keys_on_disk;
+    std::vector<std::uint64_t> hashes_on_disk;
     for (std::size_t index = 0; index < keys.size(); ++index) {
         prefetch(std::span(hashes).subspan(index));
         if (keys[index].empty()) continue;
@@ -44,13 +45,15 @@ std::vector<Slot*> State::look_up(std::span<const std::string_view> keys, bool a
         if (found[index] == nullptr && evicted_.may_have(keys[index], hashes[index])) {
             on_disk.push_back(index);
             keys_on_disk.push_back(keys[index]);
+            hashes_on_disk.push_back(hashes[index]);
         } else {
             add_if_missing(index);
         }
     }
-    if (!on_disk.empty()) load(std::move(keys_on_disk));
-    for (const std::size_t index : on_disk) {
-        found[index] = slots_.find(keys[index], hashes[index]);
+    const std::vector<Slot*> loaded = load(keys_on_disk, hashes_on_disk);
+    for (std::size_t place = 0; const std::size_t index : on_disk) {
+        found[index] = loaded[place++];
+        if (found[index] == nullptr) found[index] = slots_.find(keys[index], hashes[index]);
         add_if_missing(index);
     }
     return found;
@@ -63,18 +66,40 @@ void State::prefetch(std::span<const std::uint64_t> hashes) const {
     slots_.prefetch_slot(hashes[keys_ahead]);
 }
 
-// Adds slots for those of the keys that are on the disk. None of them has a slot.
-void State::load(std::vector<std::string_view> keys) {
+// Adds slots for those of the keys that are on the disk. None of them has a slot. Returns the
+// slots of those that had a copy, and null for the others.
+std::vector<Slot*> State::load(std::span<const std::string_view> keys,
+                               std::span<const std::uint64_t> hashes) {
+    std::vector<Slot*> copied(keys.size());
+    copies_.get(keys, hashes, [&](std::size_t index, std::string_view value) {
+        Slot* found = slots_.find(keys[index], hashes[index]);
+        copied[index] = found != nullptr ? found : add_loaded(keys[index], hashes[index], value);
+        copied[index]->is_copied_ = true;
+    });
+    std::vector<std::string_view> others;
+    for (std::size_t index = 0; index < keys.size(); ++index) {
+        if (copied[index] == nullptr) others.push_back(keys[index]);
+    }
+    if (!others.empty()) load_saved(std::move(others));
+    return copied;
+}
+
+void State::load_saved(std::vector<std::string_view> keys) {
     sort_by_key(&keys, std::identity());
     keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
     std::size_t missed_count = keys.size();
     saved_.get(keys, [&](std::size_t index, std::string_view value) {
-        Slot* added = add_slot(keys[index], SlotTable::hash(keys[index]), value.size());
-        set_value(added, value);
-        added->is_committed_ = added->is_on_disk_ = true;
+        add_loaded(keys[index], SlotTable::hash(keys[index]), value);
         --missed_count;
     });
     evicted_.missed(missed_count);
+}
+
+Slot* State::add_loaded(std::string_view key, std::uint64_t hashed, std::string_view value) {
+    Slot* added = add_slot(key, hashed, value.size());
+    set_value(added, value);
+    added->is_committed_ = added->is_on_disk_ = true;
+    return added;
 }
 
 State::Groups State::group(std::span<const std::string_view> keys) {
@@ -194,6 +219,7 @@ void State::begin_change(Slot* slot) {
 // A null value removes the key.
 void State::set_value(Slot* slot, std::string_view value) {
     gone_count_ -= is_gone(*slot) ? 1 : 0;
+    slot->is_copied_ = false;
     if (value.data() == nullptr) {
         slots_.clear_value(slot);
     } else {
@@ -252,8 +278,10 @@ void State::erase_for_good(KeyRange range, std::span<const std::string_view> key
             erase(found);
         } else {
             erased_on_disk_.push_back(replaced_bytes_.copy(keys[index]));
+            copies_.erase(hashes[index]);
         }
     }
+    copies_.flush();
     if (erased_on_disk_.size() == count) return;
     const auto before = std::ranges::find(erased_ranges_, range.first, &KeyRange::end);
     if (before == erased_ranges_.end()) return erased_ranges_.push_back(std::move(range));
@@ -332,9 +360,12 @@ void State::save(const Write& write) {
 bool State::evict(std::size_t most_bytes) {
     ASSERT(changes_.empty(), "only committed state is evicted");
     evicted_.limit(most_bytes / 4);
+    // The filter and the index of the copies leave three eighths to the slots.
+    copies_.limit(most_bytes / 8 * 5 - std::min(evicted_.memory_bytes(), most_bytes / 2));
     // A slot that was used stays for one round.
     for (std::size_t left = 2 * slots_.log_bytes(); memory_bytes() > most_bytes && left > 0;) {
-        if (2 * unsaved_.size() > slots_.size()) return false;
+        // Moving unsaved slots costs less than merging many small saves on the disk.
+        if (4 * unsaved_.size() > 3 * slots_.size()) return false;
         const std::size_t most = slots_.log_bytes() / sweeps_per_round;
         const std::size_t bytes = std::clamp(memory_bytes() - most_bytes, most / 4, most) + 1;
         sweep(bytes, true);
@@ -359,12 +390,15 @@ void State::sweep(std::size_t bytes, bool evicts) {
     const auto stays = [&](Slot* slot, std::uint64_t hashed) {
         if (is_gone(*slot)) {
             --gone_count_;
+            copies_.erase(hashed);
             return false;
         }
         if (!evicts) return true;
         const bool is_needed = slot->is_used_ || slot->is_unsaved_;
         slot->is_used_ = false;
         if (is_needed) return true;
+        if (slot->is_copied_) return false;  // It was evicted before.
+        copies_.put(slot->key(), hashed, slot->value());
         evicted_.add_space(slot->key().front());
         evicted.push_back(hashed);
         return false;
@@ -374,10 +408,11 @@ void State::sweep(std::size_t bytes, bool evicts) {
         for (auto& [space, slots] : sorted_) slots.update();
     });
     evicted_.add(evicted, expected);
+    copies_.flush();
 }
 
 std::size_t State::memory_bytes() const {
-    std::size_t bytes = slots_.memory_bytes() + evicted_.memory_bytes();
+    std::size_t bytes = slots_.memory_bytes() + evicted_.memory_bytes() + copies_.memory_bytes();
     for (const auto& [space, slots] : sorted_) bytes += slots.memory_bytes();
     // Unsaved slots count twice, because a save sorts them.
     return bytes + (changes_.size() + 2 * unsaved_.size()) * sizeof(void*);

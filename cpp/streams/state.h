@@ -17,6 +17,7 @@
 #include "columns/arena.h"
 #include "columns/binary_parts.h"
 #include "streams/evicted_keys.h"
+#include "streams/evicted_values.h"
 #include "streams/record.h"
 #include "streams/saved_state.h"
 #include "streams/slot_table.h"
@@ -90,7 +91,10 @@ public:
 private:
     std::vector<Slot*> look_up(std::span<const std::string_view> keys, bool adds_missing);
     void prefetch(std::span<const std::uint64_t> hashes) const;
-    void load(std::vector<std::string_view> keys);
+    std::vector<Slot*> load(std::span<const std::string_view> keys,
+                            std::span<const std::uint64_t> hashes);
+    void load_saved(std::vector<std::string_view> keys);
+    Slot* add_loaded(std::string_view key, std::uint64_t hashed, std::string_view value);
     Slot* find_slot(std::string_view key, std::uint64_t hashed);
     Slot* add_slot(std::string_view key, std::uint64_t hashed, std::size_t value_bytes);
     std::size_t expected_bytes(std::string_view key) const;
@@ -111,6 +115,8 @@ private:
     const bool is_queryable_;
     SlotTable slots_;
     EvictedKeys evicted_;
+    // A key's copy may be outdated while the key has a slot, and is renewed when that is dropped.
+    EvictedValues copies_;
     std::map<char, SortedSlots> sorted_;                // The spaces that were scanned.
     std::array<std::uint16_t, 256> recent_bytes_ = {};  // By space: the size of recent values.
     std::vector<Slot*> changes_;

@@ -45,8 +45,8 @@ TEST_F(StateTest, a_directory_has_one_user_and_one_application) {
 
 TEST_F(StateTest, partitions_with_similar_names_do_not_mix) {
     const auto directory = open("shop").value();
-    SavedPartition one(directory->store(), "sums", 1);
-    SavedPartition other(directory->store(), "sums", 11);
+    SavedPartition one(directory->store(), directory->scratch(), "sums", 1);
+    SavedPartition other(directory->store(), directory->scratch(), "sums", 11);
     const std::vector<Mark> marks = {{TopicId(Uuid{{1}}), 17, WallTime{5}, "time"}};
     for (const SavedPartition& saved : {one, other}) {
         LocalState local(saved, false);
@@ -66,6 +66,31 @@ TEST_F(StateTest, partitions_with_similar_names_do_not_mix) {
     EXPECT_EQ(LocalState(one, false).state().get("kept"), std::nullopt);
     EXPECT_EQ(*other.marks(), marks);
     EXPECT_EQ(LocalState(other, false).state().get("kept"), "1");
+}
+
+TEST_F(StateTest, scratch_files_end_with_their_state_or_at_the_next_start) {
+    ASSERT_TRUE(ports.disk.make_directories("/state/scratch").ok());
+    ASSERT_TRUE(io::replace_file(ports.disk, "/state/scratch/1", "left by a crash").ok());
+    const auto directory = open("shop").value();
+    {
+        LocalState local({directory->store(), directory->scratch(), "sums", 0}, false);
+        local.state().put("key", "1");
+        local.state().committed();
+        ASSERT_TRUE(local.shrink(0, {}).ok());
+        EXPECT_EQ(ports.disk.list("/state/scratch")->size(), 1U);
+        EXPECT_EQ(local.state().get("key"), "1");
+    }
+    EXPECT_TRUE(ports.disk.list("/state/scratch")->empty());
+}
+
+TEST_F(StateTest, a_scratch_file_that_cannot_be_written_fails_the_state) {
+    const auto directory = open("shop").value();
+    ASSERT_TRUE(io::replace_file(ports.disk, "/state/scratch", "not a directory").ok());
+    LocalState local({directory->store(), directory->scratch(), "sums", 0}, false);
+    local.state().put("key", "1");
+    local.state().committed();
+    EXPECT_FALSE(local.shrink(0, {}).ok());
+    EXPECT_FALSE(local.status().ok());
 }
 
 TEST(FairShare, only_the_largest_states_shrink) {

@@ -23,6 +23,17 @@ Entries scanned(Scan scan) {
     return all;
 }
 
+// Reads the keys as one batch.
+void expect_values(const std::vector<std::string>& keys, const Entries& expected, State* state) {
+    const std::vector<std::string_view> views(keys.begin(), keys.end());
+    const std::vector<Slot*> found = state->find(views);
+    for (std::size_t index = 0; index < keys.size(); ++index) {
+        const bool exists = found[index] != nullptr && found[index]->exists();
+        ASSERT_EQ(exists, expected.contains(keys[index])) << keys[index];
+        ASSERT_TRUE(!exists || found[index]->value() == expected.at(keys[index])) << keys[index];
+    }
+}
+
 TEST(State, BehavesLikeAMapThroughCommitsSavesEvictionsAndCrashes) {
     for (std::uint64_t seed = 0; seed < 30; ++seed) {
         Prng random(seed);
@@ -31,8 +42,9 @@ TEST(State, BehavesLikeAMapThroughCommitsSavesEvictionsAndCrashes) {
         Entries current;
         Entries committed;
         Entries saved;
+        const auto any_key = [&] { return "r" + std::to_string(random.below(30 + 10 * seed)); };
         for (int step = 0; step < 1500; ++step) {
-            const std::string key = "r" + std::to_string(random.below(30 + 10 * seed));
+            const std::string key = any_key();
             const std::uint64_t choice = random.below(20);
             if (choice < 8) {
                 state->put(
@@ -44,6 +56,12 @@ TEST(State, BehavesLikeAMapThroughCommitsSavesEvictionsAndCrashes) {
                 current.erase(key);
             } else if (choice < 19) {
                 state->committed();
+                if (const std::string other = any_key(); random.chance(1, 4)) {
+                    Record restored{other};
+                    current.erase(other);
+                    if (random.chance(1, 2)) restored.value = current[other] = key;
+                    state->restore({&restored, 1});
+                }
                 committed = current;
                 if (choice >= 17) {
                     disk.save(&*state);
@@ -57,6 +75,9 @@ TEST(State, BehavesLikeAMapThroughCommitsSavesEvictionsAndCrashes) {
             ASSERT_EQ(state->get(key).has_value(), current.contains(key));
             ASSERT_EQ(state->get_committed(key).has_value(), committed.contains(key));
             if (!random.chance(1, 5)) continue;
+            std::vector<std::string> keys(random.below(20));
+            std::ranges::generate(keys, any_key);
+            ASSERT_NO_FATAL_FAILURE(expect_values(keys, current, &*state));
             ASSERT_EQ(scanned([&](auto visit) { state->scan("r", key, visit); }),
                       Entries(current.lower_bound(key), current.end()));
             ASSERT_EQ(scanned([&](auto visit) { state->scan_committed("r", "", visit); }),
@@ -96,7 +117,14 @@ public:
         MemoryState::get(keys, found);
     }
 
+    std::unique_ptr<ScratchFile> new_scratch_file() override {
+        auto created = std::make_unique<MemoryFile>();
+        file = created.get();
+        return created;
+    }
+
     std::size_t search_count = 0;
+    MemoryFile* file = nullptr;  // The latest one.
 };
 
 std::string numbered(int number) {
@@ -130,6 +158,73 @@ TEST(State, EvictionKeepsTheKeysInUseAndNewKeysRarelyReachTheDisk) {
     EXPECT_EQ(disk.search_count, 0U);
     add_keys(20'000, 40'000, &state);
     EXPECT_LT(disk.search_count, 400U);
+}
+
+class ManyKeys : public testing::Test {
+protected:
+    // Gives each key a new value, and saves and evicts as a task would.
+    void write_all(std::size_t most_bytes) {
+        for (int number = 0; number < key_count; ++number) {
+            const std::string key = numbered(number);
+            state.put(key, expected[key] = std::to_string(random.next()));
+            if (number % 500 != 499) continue;
+            state.committed();
+            disk.save(&state);
+            ASSERT_TRUE(state.evict(most_bytes));
+            ASSERT_LE(state.memory_bytes(), most_bytes);
+        }
+    }
+
+    // Returns how many of the keys had to be searched in the saved state.
+    std::size_t read(int first, int end) {
+        std::vector<std::string> keys;
+        for (int number = first; number < end; ++number) keys.push_back(numbered(number));
+        disk.search_count = 0;
+        expect_values(keys, expected, &state);
+        return disk.search_count;
+    }
+
+    static constexpr int key_count = 10'000;
+    Prng random{1};
+    CountingDisk disk;
+    State state{&disk, false};
+    Entries expected;
+};
+
+TEST_F(ManyKeys, EvictedOnesComeBackFromAFileThatDropsOldValues) {
+    for (int round = 0; round < 5; ++round) write_all(300'000);
+    EXPECT_LT(disk.file->bytes.size(), 2U * 48 * key_count + 5000);
+    EXPECT_LT(read(0, key_count), 10U);
+}
+
+TEST_F(ManyKeys, AnIndexThatIsFullKeepsTheNewest) {
+    for (int round = 0; round < 2; ++round) write_all(120'000);
+    EXPECT_LT(read(key_count - 3000, key_count), 10U);
+    EXPECT_EQ(read(0, 1000), 1000U);
+    read(0, key_count);
+}
+
+TEST_F(ManyKeys, ADamagedScratchFileChangesNoValue) {
+    const auto damage = [&] {
+        for (int count = 0; count < 500; ++count)
+            disk.file->bytes[random.below(disk.file->bytes.size())] ^= 1U;
+    };
+    write_all(300'000);
+    damage();
+    EXPECT_GT(read(0, key_count), 100U);
+    for (int round = 0; round < 3; ++round) write_all(300'000);
+    read(0, key_count);
+}
+
+TEST_F(ManyKeys, ARangeThatIsErasedLeavesNoCopies) {
+    write_all(300'000);
+    std::vector<std::string_view> keys;
+    for (const auto& [key, value] : expected) keys.emplace_back(key);
+    state.erase_for_good({"r", "s"}, keys);
+    state.committed();
+    disk.save(&state);
+    expected.clear();
+    read(0, key_count);
 }
 
 TEST(State, LearnsWhichKeysTheDiskHasAfterARestart) {

@@ -1,0 +1,52 @@
+// Copies of the small values that a `State` has evicted, each of which takes one read to get back.
+// They are appended to a scratch file, and found through an index in memory. This is only a cache:
+// the saved state has all these values, and answers for those that are missing here.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "streams/saved_state.h"
+#include "streams/scratch_index.h"
+
+namespace pabal::streams {
+
+class EvictedValues {
+public:
+    explicit EvictedValues(SavedState* saved) : saved_(*saved) {}
+
+    // Calls `found` for each key that has a copy, in any order. A key may be given more than once.
+    void get(std::span<const std::string_view> keys, std::span<const std::uint64_t> hashes,
+             const SavedState::Found& found);
+
+    // A series of these two ends with a call of `flush`.
+    void put(std::string_view key, std::uint64_t hashed, std::string_view value);
+    void erase(std::uint64_t hashed);
+    void flush();
+
+    std::size_t memory_bytes() const { return index_.memory_bytes(); }
+    // Limits the memory, and in proportion the file. The oldest copies give way to new ones.
+    void limit(std::size_t most_bytes);
+
+private:
+    using Place = ScratchIndex::Place;
+
+    void write();
+    void compact();
+
+    SavedState& saved_;
+    std::unique_ptr<ScratchFile> file_;  // Null while there is no copy.
+    std::size_t file_bytes_ = 0;
+    std::size_t most_file_bytes_ = 0;
+    ScratchIndex index_;
+    // The entries that the file lacks, and the changes that the index lacks.
+    std::vector<std::uint8_t> unwritten_;
+    std::vector<std::pair<std::uint64_t, Place>> unindexed_;
+};
+
+}  // namespace pabal::streams
