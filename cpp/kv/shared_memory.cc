@@ -93,9 +93,10 @@ rocksdb::Options options_within(std::size_t memory_bytes) {
     options.table_factory = tables_with(memory_bytes - 2 * options.write_buffer_size);
     options.max_open_files = 256;
     options.target_file_size_base = 64 << 20;
-    // Each save adds a file for each partition of each store, and those do not overlap.
+    // Each save adds a file for each partition of each store, and those do not overlap. Each merge
+    // of such files rewrites the next level, so it waits for many.
     options.max_bytes_for_level_base = std::uint64_t{1} << 30;
-    options.level0_file_num_compaction_trigger = 24;
+    options.level0_file_num_compaction_trigger = 48;
     options.level0_slowdown_writes_trigger = 96;
     options.level0_stop_writes_trigger = 128;
     return options;
