@@ -1,6 +1,6 @@
-// The Produce requests of one connection that are being appended on another shard. A request for
-// the same shard follows them without waiting for a round trip; any other one waits until they
-// have ended. Lives on the connection's shard, except for `arrivals`.
+// The Produce requests of one connection that are being appended on another shard, or that wait a
+// turn to share a write with the next ones. A request for the same shard follows them at once; any
+// other one waits until they have ended. Lives on the connection's shard, except for `arrivals`.
 #pragma once
 
 #include <cstddef>
@@ -28,7 +28,7 @@ public:
     void leave() {
         if (--request_count_ == 0 && waiter_) std::exchange(waiter_, nullptr)->open();
     }
-    // For use on the other shard, where the requests arrive in order but may suspend.
+    // For use on the lane's shard, where the requests arrive in order but may suspend.
     io::Turnstile* arrivals() { return &arrivals_; }
 
 private:

@@ -325,7 +325,7 @@ void Connection::read_long_frame() {
         Bytes whole(std::move(frame.content));
         const std::size_t length = frame.length, reserved_bytes = frame.reserved_bytes;
         long_frame_.reset();
-        large_frames_ = true;
+        large_frames_ = length > FrameBuffers::read_bytes / 2;
         take_frame(whole.slice(0, length), reserved_bytes, whole);
     } else if (read->end_of_stream) {
         end_of_stream_ = true;
@@ -421,6 +421,7 @@ void Connection::start_work() {
         };
         ++started_count_;
         ++running_count_;
+        work->call.request.is_followed = started_count_ < calls_.size() || !unparsed_.empty();
         io::detach(work_on(work));
     }
 }

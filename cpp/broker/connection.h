@@ -147,7 +147,7 @@ private:
     std::uint8_t prefix_[4] = {};    // The next frame's length, as far as it has arrived.
     std::size_t prefix_size_ = 0;
     std::optional<LongFrame> long_frame_;
-    bool large_frames_ = false;         // The last frame did not fit into the read buffer.
+    bool large_frames_ = false;         // The next frame will hardly fit into the read buffer.
     Bytes read_buffer_;                 // The latest read; released once unparsed_ is empty.
     Bytes unparsed_;                    // The rest of read_buffer_, not yet cut into frames.
     std::size_t since_turn_bytes_ = 0;  // Bytes read since other connections had a turn.

@@ -73,6 +73,7 @@ struct RequestContext {
     std::string client_id;       // Empty if the client sent none.
     Instant received;            // Link time at which the frame was complete.
     std::size_t size_bytes = 0;  // The frame's length.
+    bool is_followed = false;    // The connection has received more, at least in part.
     // Produce calls this when all its batches are in their logs, or in the connection's AppendLane.
     // The connection's next Produce then starts, while this one waits for its acknowledgements.
     std::function<void()> appended = [] {};

@@ -18,6 +18,45 @@
 #include "record/validation.h"
 
 namespace pabal::log {
+namespace {
+
+// The plan for a batch that begins at the offset `base`, except for its place in a file.
+PlannedAppend plan_at(const record::ValidatedBatch& batch, Offset base, LeaderEpoch epoch) {
+    const record::RecordBatchView view = batch.view();
+    PlannedAppend plan;
+    plan.appended.base_offset = base;
+    plan.appended.last_offset = base + batch.last_offset_delta;
+    if (batch.timestamp_type == record::TimestampType::log_append_time)
+        plan.appended.append_time = batch.max_timestamp;
+    if (batch.producer_id != no_producer_id || batch.control) {
+        plan.producer = producer_batch_of(view);
+        plan.producer.base_offset = base;
+        plan.producer.last_offset = plan.appended.last_offset;
+    }
+    plan.epoch = epoch;
+    plan.bytes = batch.bytes;
+    plan.prefix = record::patched_prefix(view, base, epoch);
+    return plan;
+}
+
+// Returns whether `producers` will accept a client's batch as new, once they know `earlier`. If in
+// doubt, the answer is no.
+bool is_next(const ProducerBatch& batch, std::span<const PlannedAppend> earlier,
+             const ProducerState* producers) {
+    if (batch.producer == no_producer_id) return true;
+    if (producers != nullptr && producers->duplicate_of(batch)) return false;
+    const auto is_own = [&](const PlannedAppend& plan) {
+        return plan.producer.producer == batch.producer;
+    };
+    const auto own = std::find_if(earlier.rbegin(), earlier.rend(), is_own);
+    if (own == earlier.rend())
+        return producers == nullptr || producers->check(batch, AppendOrigin::client).ok();
+    const ProducerBatch& last = own->producer;
+    return batch.epoch == last.epoch && batch.transactional == last.transactional &&
+           batch.base_sequence == std::int64_t{last.last_sequence} + 1;
+}
+
+}  // namespace
 
 Error PartitionLog::State::storage_error(const IoError& error) const {
     if (io::is_disk_failure(error)) disk_failure = error.message;
@@ -135,43 +174,33 @@ Result<PlannedAppend> PartitionLog::plan_append(const record::ValidatedBatch& ba
     State& log = *state_;
     if (!usable()) return Error{ErrorCode::kafka_storage_error, log.offline_reason};
 
-    const record::RecordBatchView view = batch.view();
-    const Offset base = log.log_end;  // Invariant: offsets-contiguous.
-    const Offset last = base + batch.last_offset_delta;
-    const WallTime append_time = batch.timestamp_type == record::TimestampType::log_append_time
-                                     ? batch.max_timestamp
-                                     : WallTime{};
-    PlannedAppend plan;
-    ProducerBatch& producer = plan.producer;
-    if (batch.producer_id != no_producer_id || batch.control) {
-        producer = producer_batch_of(view);
-        producer.base_offset = base;
-        producer.last_offset = last;
-        if (log.producers && producer.producer != no_producer_id) {
-            if (origin == AppendOrigin::client) {
-                // Invariant: no-duplicate-for-idempotent.
-                const auto duplicate = log.producers->duplicate_of(producer);
-                if (duplicate && !SABOTAGED("duplicate-is-not-known")) {
-                    REACHED("duplicate-is-answered");
-                    plan.appended = {duplicate->base_offset,
-                                     duplicate->last_offset,
-                                     WallTime{duplicate->timestamp},
-                                     log.log_start,
-                                     true,
-                                     false};
-                    return plan;
-                }
+    PlannedAppend plan = plan_at(batch, log.log_end, epoch);  // Invariant: offsets-contiguous.
+    plan.appended.log_start_offset = log.log_start;
+    if (log.producers && plan.producer.producer != no_producer_id) {
+        if (origin == AppendOrigin::client) {
+            // Invariant: no-duplicate-for-idempotent.
+            const auto duplicate = log.producers->duplicate_of(plan.producer);
+            if (duplicate && !SABOTAGED("duplicate-is-not-known")) {
+                REACHED("duplicate-is-answered");
+                plan.appended = {duplicate->base_offset,
+                                 duplicate->last_offset,
+                                 WallTime{duplicate->timestamp},
+                                 log.log_start,
+                                 true,
+                                 false};
+                plan.bytes = {};
+                return plan;
             }
-            PABAL_TRY(log.producers->check(producer, origin));
         }
+        PABAL_TRY(log.producers->check(plan.producer, origin));
     }
 
     if (auto status = log.sync_truncation(); !status.ok()) return log.storage_error(status.error());
     const std::int64_t size = static_cast<std::int64_t>(batch.bytes.size());
     bool rolled = false;
     {
-        auto must =
-            log.active().must_roll(size, last, batch.max_timestamp.milliseconds, log.config, now);
+        auto must = log.active().must_roll(size, plan.appended.last_offset,
+                                           batch.max_timestamp.milliseconds, log.config, now);
         if (!must.ok()) return log.storage_error(must.error());
         if (*must) {
             if (auto status = log.roll(now); !status.ok()) return log.storage_error(status.error());
@@ -181,14 +210,9 @@ Result<PlannedAppend> PartitionLog::plan_append(const record::ValidatedBatch& ba
 
     auto file = log.active().file();
     if (!file.ok()) return log.storage_error(file.error());
-    const bool flush_due =
-        rolled || log.unflushed_records + batch.record_count >= log.config.flush_messages;
-    plan.appended = {base, last, append_time, log.log_start, false, flush_due};
-    plan.epoch = epoch;
+    plan.appended.flush_is_due = rolled;
     plan.file = std::move(*file);
     plan.position = static_cast<std::uint64_t>(log.active().size());
-    plan.bytes = batch.bytes;
-    plan.prefix = record::patched_prefix(view, base, epoch);
     return plan;
 }
 
@@ -220,7 +244,58 @@ Result<AppendedBatch> PartitionLog::complete_append(const record::ValidatedBatch
         written->push_back({segment.base(), place.position, base, last + 1,
                             Bytes::copy_of(plan.prefix), batch.bytes.slice(plan.prefix.size())});
     }
-    return plan.appended;
+    AppendedBatch appended = plan.appended;
+    appended.flush_is_due |= log.unflushed_records >= log.config.flush_messages;
+    return appended;
+}
+
+std::vector<Result<AppendedBatch>> PartitionLog::append_together(
+    std::span<const record::ValidatedBatch> batches, LeaderEpoch epoch, WallTime now,
+    std::vector<WrittenBatches>* written) {
+    State& log = *state_;
+    auto first = plan_append(batches.front(), epoch, now, AppendOrigin::client);
+    if (!first.ok()) return {first.error()};
+    if (first->appended.duplicate) return {first->appended};
+
+    std::vector<PlannedAppend> plans;
+    plans.reserve(batches.size());
+    plans.push_back(std::move(*first));
+    Segment& segment = log.active();
+    for (const record::ValidatedBatch& batch : batches.subspan(1)) {
+        PlannedAppend plan = plan_at(batch, plans.back().appended.last_offset + 1, epoch);
+        plan.appended.log_start_offset = log.log_start;
+        plan.position = plans.back().position + plans.back().bytes.size();
+        const auto bytes = static_cast<std::int64_t>(plan.position + plan.bytes.size());
+        const bool fits =
+            segment.has_room(std::ssize(plans), bytes - segment.size(), plan.appended.last_offset,
+                             batch.max_timestamp.milliseconds, log.config, now);
+        if (!fits || !is_next(plan.producer, plans, log.producers.get())) break;
+        if (SABOTAGED("offset-is-repeated")) break;  // The plan would not match the log's end.
+        plans.push_back(std::move(plan));
+    }
+
+    std::vector<ByteView> pieces;
+    pieces.reserve(2 * plans.size());
+    for (const PlannedAppend& plan : plans) {
+        pieces.emplace_back(plan.prefix);
+        pieces.push_back(plan.bytes.subspan(plan.prefix.size()));
+    }
+    const IoStatus status = plans.front().file->write(plans.front().position, pieces);
+    std::vector<Result<AppendedBatch>> results;
+    results.reserve(plans.size());
+    for (std::size_t i = 0; i < plans.size() && (i == 0 || results.back().ok()); ++i)
+        results.push_back(complete_append(batches[i], plans[i], status, written));
+    if (plans.size() > 1) {
+        REACHED("batches-share-a-write");
+        if (!status.ok()) log.forget_partial_write();
+    }
+    return results;
+}
+
+void PartitionLog::State::forget_partial_write() {
+    if (!active().usable()) return;
+    begin_truncation();
+    (void)sync_truncation();
 }
 
 Result<Offset> PartitionLog::append_as_follower(const Bytes& batches, WallTime now,
@@ -294,11 +369,7 @@ Result<Offset> PartitionLog::append_as_follower(const Bytes& batches, WallTime n
             batches.view().subspan(pieces[first].position, static_cast<std::size_t>(bytes));
         if (auto status = segment.write({&piece, 1}, bytes); !status.ok()) {
             if (!segment.usable()) log.offline_reason = status.error().message;
-            // The part that was written and cut off again may have held whole batches.
-            if (segment.usable() && last - first > 1) {
-                log.begin_truncation();
-                (void)log.sync_truncation();
-            }
+            if (last - first > 1) log.forget_partial_write();
             return log.storage_error(status.error());
         }
         if (segment.size() == 0) log.new_names = true;

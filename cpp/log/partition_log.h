@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -241,6 +242,11 @@ public:
     Result<AppendedBatch> complete_append(const record::ValidatedBatch& batch,
                                           const PlannedAppend& plan, IoStatus status,
                                           std::vector<WrittenBatches>* written);
+    // Appends the first of some clients' batches, and those after it that can share its write.
+    // Returns their results, which are the same as from `append` for one after the other.
+    std::vector<Result<AppendedBatch>> append_together(
+        std::span<const record::ValidatedBatch> batches, LeaderEpoch epoch, WallTime now,
+        std::vector<WrittenBatches>* written);
     // Appends batches that already have offsets and leader epochs, as a follower and the metadata
     // log do. Returns the log end offset. Ignores a partial batch at the end. Errors:
     // corrupt_message, and offset_out_of_range if the first batch begins below the log end offset.

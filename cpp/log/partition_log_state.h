@@ -83,6 +83,9 @@ struct PartitionLog::State {
     IoStatus sync_truncation();
     // Notes that the removal is durable.
     void end_truncation();
+    // To be called after a write of several batches has failed. The part that was written and cut
+    // off again may hold whole batches, which a loss of power must not bring back.
+    void forget_partial_write();
 
     IoStatus write_epochs();
     IoStatus write_producer_snapshot();

@@ -73,6 +73,16 @@ IoResult<bool> Segment::must_roll(std::int64_t bytes, Offset last_offset,
     return config.segment_age >= Duration() && waited > limit.to_milliseconds();
 }
 
+bool Segment::has_room(std::int64_t earlier_count, std::int64_t bytes, Offset last_offset,
+                       std::int64_t max_timestamp, const LogConfig& config, WallTime now) {
+    if (size_ == 0) return false;  // Its age will depend on its first batch.
+    // Each batch adds at most one entry to an index, and the time index keeps one in reserve.
+    const auto entry_bytes = static_cast<std::int64_t>(TimeIndex::entry_size);
+    if (index_bytes() + (earlier_count + 3) * entry_bytes > config.segment_index_bytes) return false;
+    const auto must = must_roll(bytes, last_offset, max_timestamp, config, now);
+    return must.ok() && !*must;
+}
+
 IoResult<std::optional<std::int64_t>> Segment::first_timestamp() const {
     if (size_ > 0 && !first_timestamp_) {
         PABAL_TRY_ASSIGN(const auto log, file());

@@ -40,6 +40,8 @@ constexpr std::string_view admin_client_id = "__admin_client";
 struct Produced {
     std::optional<Bytes> records;
     PartitionResponse* response;
+    // Unless it is appended at once or refused; complete after Partition::append_waiting.
+    std::optional<runtime::AppendOutcome> outcome{};
 
     // The remaining fields are for a response that has to wait.
     bool waits = false;
@@ -130,7 +132,7 @@ public:
           message_(message),
           access_(context, request),
           acks_(static_cast<RequiredAcks>(message->acks)),
-          all_at_once_(request->peer->append_lane.is_empty()) {}
+          all_at_once_(request->peer->append_lane.is_empty() && !request->is_followed) {}
 
     // Gives each partition its place in the response, and adds those that need further steps to
     // `batches`.
@@ -185,22 +187,33 @@ public:
                 co_await turn;
             }
             runtime::Partition* partition = part.partition.get();
-            runtime::AppendOutcome outcome;
-            bool accepted = accept(participation, part);
-            if (accepted && partition->appends_at_once(*part.item.records)) {
-                outcome = partition->append(*part.item.records, acks_, allows_zstd());
-            } else if (accepted) {
-                const std::function<bool()> again = [&] {
-                    return accepted = accept(participation, part);
-                };
-                outcome = co_await partition->append_in_turns(*part.item.records, acks_,
-                                                              allows_zstd(), again);
+            if (!accept(participation, part)) continue;
+            const Bytes& records = *part.item.records;
+            runtime::AppendOutcome* outcome = &part.item.outcome.emplace();
+            since_turn_bytes += records.size() + runtime::batch_overhead_bytes;
+            if (partition->appends_at_once(records)) {
+                partition->append_soon(records, acks_, allows_zstd(), outcome);
+                continue;
             }
-            if (accepted) {
-                set_outcome(outcome, part.item.response);
-                since_turn_bytes += part.item.records->size() + runtime::batch_overhead_bytes;
-            }
-            note_wait(outcome, *partition, part.item);
+            bool accepted = true;
+            const std::function<bool()> again = [&] {
+                return accepted = accept(participation, part);
+            };
+            co_await partition->append_soon_in_turns(records, acks_, allows_zstd(), again, outcome);
+            if (!accepted) part.item.outcome.reset();
+        }
+        if (pass) {
+            // The requests behind this one add their batches, which then share its writes.
+            pass->leave();
+            io::Turn turn(context->clock);
+            co_await turn;
+        }
+        for (Batches::Part& part : parts) {
+            if (part.item.waits) continue;
+            part.partition->append_waiting();
+            if (part.item.outcome) set_outcome(*part.item.outcome, part.item.response);
+            note_wait(part.item.outcome.value_or(runtime::AppendOutcome()), *part.partition,
+                      part.item);
         }
     }
 
@@ -326,8 +339,10 @@ private:
     void note_wait(const runtime::AppendOutcome& outcome, runtime::Partition& partition,
                    Produced& batch) const {
         if (batch.has_gap()) {
-            batch.end = partition.log()->log_end_offset();
-            batch.waits = acks_ != RequiredAcks::none && partition.high_watermark() < batch.end;
+            const bool still_leads = partition.log() && partition.reign() == outcome.reign;
+            if (still_leads) batch.end = partition.log()->log_end_offset();
+            batch.waits = acks_ != RequiredAcks::none &&
+                          (!still_leads || partition.high_watermark() < batch.end);
         } else if (batch.response->error_code == ErrorCode::none) {
             batch.end = outcome.end_offset;
             batch.waits = partition.must_wait(outcome, acks_);
@@ -335,7 +350,7 @@ private:
         if (!batch.waits) return;
         batch.appended_to = partition.weak_from_this();
         batch.awaits_flush = outcome.awaits_flush;
-        batch.reign = partition.reign();
+        batch.reign = outcome.reign;
     }
 
     Context* context_;
@@ -358,7 +373,8 @@ io::Task<void> append_in_order(Context* context, RequestContext* request, const 
         co_await emptied.opened(Instant::never());
     }
     const auto shard = batches->only_shard();
-    const bool takes_lane = shard && *shard != context->siblings.here();
+    const bool takes_lane =
+        shard && (*shard != context->siblings.here() || request->is_followed || !lane.is_empty());
     io::Turnstile* arrivals = takes_lane ? lane.arrivals() : nullptr;
     const Batches::Work work = [produce, arrivals](io::ShardId there, auto parts) {
         return produce->append(there, parts, arrivals);

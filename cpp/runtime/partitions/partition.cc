@@ -145,7 +145,9 @@ bool Partition::must_wait(const AppendOutcome& appended, RequiredAcks acks) cons
     if (SABOTAGED("acknowledges-before-the-sync")) return false;
     if (appended.awaits_flush) return true;
     if (SABOTAGED("acknowledges-before-the-high-watermark")) return false;
-    return acks == RequiredAcks::all && high_watermark() < appended.end_offset;
+    // The high watermark of a later reign may cover other records.
+    return acks == RequiredAcks::all &&
+           (appended.reign != reign_ || high_watermark() < appended.end_offset);
 }
 
 io::Task<ErrorCode> Partition::acknowledged(Offset end, bool awaits_flush, std::uint32_t reign,

@@ -147,7 +147,16 @@ public:
     // CONCURRENT_TRANSACTIONS if `allowed` returns false right before the write.
     io::Task<AppendOutcome> append_in_turns(Bytes records, replication::RequiredAcks acks,
                                             bool zstd_allowed, std::function<bool()> allowed);
-    // Held by such an append during its write. Whatever else changes the end of a leader's log
+    // Like `append` and `append_in_turns`, but a small batch waits for `append_waiting`, which
+    // writes it together with those that arrive meanwhile, and only then sets `outcome`. The caller
+    // must call that function before it reads or destroys `outcome`.
+    void append_soon(const Bytes& records, replication::RequiredAcks acks, bool zstd_allowed,
+                     AppendOutcome* outcome);
+    io::Task<void> append_soon_in_turns(Bytes records, replication::RequiredAcks acks,
+                                        bool zstd_allowed, std::function<bool()> allowed,
+                                        AppendOutcome* outcome);
+    void append_waiting();
+    // Held by an append in turns during its write. Whatever else changes the end of a leader's log
     // passes through it, except in the coordinators' topics, where writes never suspend.
     io::Turnstile* writers() { return &writers_; }
     // Whether a transaction of this producer and epoch is open in this partition.
@@ -320,14 +329,23 @@ private:
         Offset flushed{0};
     };
 
+    struct WaitingBatch {
+        record::ValidatedBatch batch;
+        replication::RequiredAcks acks;
+        std::uint32_t reign;
+        AppendOutcome* outcome;
+    };
+
     replication::LogBounds bounds() const;
     bool satisfied(const Waiter& waiter) const;
     bool has_room_for(const Bytes& batches);
     Error no_room() const;
     AppendOutcome append_validated(const record::ValidatedBatch& batch, log::AppendOrigin origin,
                                    WallTime now);
+    void add_waiting(WaitingBatch waiting);
     record::ValidationRules rules(bool zstd_allowed) const;
     AppendOutcome rejected(const record::RejectedBatch& batch);
+    io::Task<AppendOutcome> append_in_slices(record::ValidatedBatch batch);
     io::Task<IoStatus> write_in_turns(const log::PlannedAppend* plan);
     AppendOutcome conclude(const record::ValidatedBatch& batch,
                            const Result<log::AppendedBatch>& appended,
@@ -381,6 +399,8 @@ private:
     std::vector<Waiter> waiters_;
     PartitionObservers observers_;
     io::Turnstile writers_;
+    std::vector<WaitingBatch> waiting_;  // Empty while a write in turns is under way.
+    std::size_t waiting_bytes_ = 0;
     io::Condition flush_ended_;
     mutable std::uint64_t load_bytes_ = 0;
     std::optional<Offset> compacted_end_;

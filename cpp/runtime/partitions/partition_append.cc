@@ -1,7 +1,9 @@
-// How the leader of a partition appends a batch: at once if that is little work, otherwise without
-// holding up the shard's other requests.
+// How the leader of a partition appends a batch: at once if that is little work, together with others
+// if more are arriving, and otherwise without holding up the shard's other requests.
 
 #include <algorithm>
+#include <span>
+#include <utility>
 
 #include "base/probe.h"
 #include "io/gate.h"
@@ -102,6 +104,7 @@ AppendOutcome Partition::append(const Bytes& records, RequiredAcks acks, bool zs
 
 AppendOutcome Partition::append_trusted(const Bytes& batch, RequiredAcks acks,
                                         log::AppendOrigin origin) {
+    append_waiting();  // A transaction's marker must not overtake its batches.
     AppendOutcome outcome;
     outcome.error = may_append(acks, origin);
     if (outcome.error != ErrorCode::none) return outcome;
@@ -117,38 +120,115 @@ AppendOutcome Partition::append_validated(const record::ValidatedBatch& batch,
     return conclude(batch, appended, written);
 }
 
+void Partition::append_soon(const Bytes& records, RequiredAcks acks, bool zstd_allowed,
+                            AppendOutcome* outcome) {
+    outcome->error = may_append(acks);
+    if (outcome->error != ErrorCode::none) return;
+    const WallTime now = storage_->ports->clock.wall_now();
+    auto validated = record::validate(records, rules(zstd_allowed), now, context_->codecs);
+    if (validated.ok()) {
+        add_waiting({std::move(*validated), acks, reign_, outcome});
+    } else {
+        *outcome = rejected(validated.error());
+    }
+}
+
+void Partition::add_waiting(WaitingBatch waiting) {
+    const std::size_t bytes = waiting.batch.bytes.size();
+    if (waiting_bytes_ + bytes > context_->turn.bytes()) append_waiting();
+    waiting_bytes_ += bytes;
+    waiting_.push_back(std::move(waiting));
+}
+
+void Partition::append_waiting() {
+    if (waiting_.empty()) return;
+    const std::size_t bytes = std::exchange(waiting_bytes_, 0);
+    std::vector<record::ValidatedBatch> batches;
+    std::vector<AppendOutcome*> outcomes;
+    batches.reserve(waiting_.size());
+    outcomes.reserve(waiting_.size());
+    for (WaitingBatch& waiting : std::exchange(waiting_, {})) {
+        waiting.outcome->error = may_append(waiting.acks);
+        // What was verified about the batch's transaction held only in that reign.
+        if (waiting.outcome->error == ErrorCode::none && waiting.reign != reign_)
+            waiting.outcome->error = ErrorCode::not_leader_or_follower;
+        if (waiting.outcome->error != ErrorCode::none) continue;
+        if (!has_room_for(waiting.batch.bytes)) {
+            *waiting.outcome = conclude(waiting.batch, no_room(), {});
+            continue;
+        }
+        batches.push_back(std::move(waiting.batch));
+        outcomes.push_back(waiting.outcome);
+    }
+    const io::Clock& clock = storage_->ports->clock;
+    const bool timed = directory_->pace.takes_sample();
+    const Instant began = timed ? clock.now() : Instant();
+    for (std::size_t done = 0; done < batches.size();) {
+        std::vector<log::WrittenBatches> written;
+        const auto results =
+            log_->append_together(std::span(batches).subspan(done), leader_->epoch(),
+                                  clock.wall_now(), usable_journal() ? &written : nullptr);
+        for (const Result<log::AppendedBatch>& result : results) {
+            *outcomes[done] = conclude(batches[done], result, std::exchange(written, {}));
+            ++done;
+        }
+    }
+    if (timed) directory_->pace.record(time_per_turn(clock.now() - began, bytes, context_->turn));
+}
+
 io::Task<AppendOutcome> Partition::append_in_turns(Bytes records, RequiredAcks acks,
                                                    bool zstd_allowed,
                                                    std::function<bool()> allowed) {
     const auto self = shared_from_this();
-    io::Clock* clock = &storage_->ports->clock;
-    AppendOutcome refusal{may_append(acks)};
-    if (refusal.error != ErrorCode::none) co_return refusal;
+    AppendOutcome outcome;
+    co_await append_soon_in_turns(records, acks, zstd_allowed, allowed, &outcome);
+    append_waiting();
+    co_return outcome;
+}
+
+io::Task<void> Partition::append_soon_in_turns(Bytes records, RequiredAcks acks, bool zstd_allowed,
+                                               std::function<bool()> allowed,
+                                               AppendOutcome* outcome) {
+    const auto self = shared_from_this();
+    outcome->error = may_append(acks);
+    if (outcome->error != ErrorCode::none) co_return;
     const record::ValidationRules applied = rules(zstd_allowed);
     const Validated batch = co_await validate_anywhere(context_, records, applied);
 
-    io::Turnstile::Pass pass(&writers_, clock);
+    io::Turnstile::Pass pass(&writers_, &storage_->ports->clock);
     co_await pass.admitted();
-    refusal.error = may_append(acks);
-    if (refusal.error == ErrorCode::none && !allowed())
-        refusal.error = ErrorCode::concurrent_transactions;
-    if (refusal.error != ErrorCode::none) co_return refusal;
-    if (!batch.ok()) co_return rejected(batch.error());
+    outcome->error = may_append(acks);
+    if (outcome->error == ErrorCode::none && !allowed())
+        outcome->error = ErrorCode::concurrent_transactions;
+    if (outcome->error != ErrorCode::none) co_return;
+    if (!batch.ok()) {
+        *outcome = rejected(batch.error());
+    } else if (batch->bytes.size() <= context_->turn.bytes() && !directory_->pace.is_slow()) {
+        add_waiting({*batch, acks, reign_, outcome});
+    } else {
+        append_waiting();
+        AppendOutcome appended = co_await append_in_slices(*batch);
+        *outcome = std::move(appended);
+    }
+}
+
+io::Task<AppendOutcome> Partition::append_in_slices(record::ValidatedBatch batch) {
+    const io::Clock* clock = &storage_->ports->clock;
     constexpr auto origin = log::AppendOrigin::client;
     if (context_->writes_awaited || is_internal_topic(*topic_name_))
-        co_return append_validated(*batch, origin, clock->wall_now());
+        co_return append_validated(batch, origin, clock->wall_now());
 
     std::vector<log::WrittenBatches> written;
-    if (!has_room_for(batch->bytes)) co_return conclude(*batch, no_room(), written);
-    const auto plan = log_->plan_append(*batch, leader_->epoch(), clock->wall_now(), origin);
-    if (!plan.ok()) co_return conclude(*batch, plan.error(), written);
+    if (!has_room_for(batch.bytes)) co_return conclude(batch, no_room(), written);
+    const auto plan = log_->plan_append(batch, leader_->epoch(), clock->wall_now(), origin);
+    if (!plan.ok()) co_return conclude(batch, plan.error(), written);
     const IoStatus status = co_await write_in_turns(&*plan);
     // The metadata waits for the write, so only a failed disk or a kill can have intervened.
-    refusal.error = unavailable();
+    const AppendOutcome refusal{unavailable()};
     if (refusal.error != ErrorCode::none) co_return refusal;
     const auto appended =
-        log_->complete_append(*batch, *plan, status, usable_journal() ? &written : nullptr);
-    co_return conclude(*batch, appended, written);
+        log_->complete_append(batch, *plan, status, usable_journal() ? &written : nullptr);
+    co_return conclude(batch, appended, written);
 }
 
 io::Task<IoStatus> Partition::write_in_turns(const log::PlannedAppend* plan) {
@@ -196,6 +276,7 @@ AppendOutcome Partition::conclude(const record::ValidatedBatch& batch,
                                   const Result<log::AppendedBatch>& appended,
                                   const std::vector<log::WrittenBatches>& written) {
     AppendOutcome outcome;
+    outcome.reign = reign_;
     if (!appended.ok()) {
         outcome.error = appended.error().code;
         outcome.message = appended.error().message;
@@ -222,7 +303,6 @@ AppendOutcome Partition::conclude(const record::ValidatedBatch& batch,
     outcome.end_offset = appended->last_offset + 1;
     outcome.append_time = appended->append_time;
     outcome.log_start_offset = appended->log_start_offset;
-    outcome.reign = reign_;
 
     load_bytes_ += batch.bytes.size() + batch_overhead_bytes;
     if (batch.control) markers_.add(batch.producer_id);

@@ -72,5 +72,58 @@ TEST_F(LongAppend, a_slow_directory_is_written_by_the_disk_pool_until_it_recover
     EXPECT_EQ(world.values(world.partition("orders")).size(), 6u);
 }
 
+class WaitingBatches : public LongAppend {
+protected:
+    void append_soon(const std::string& value, AppendOutcome* outcome) {
+        partition->append_soon(world.batch({value}), all, true, outcome);
+    }
+    void lose_and_regain_the_lead() {
+        const BrokerId self(0);
+        partition->lead({no_broker, LeaderEpoch(1), PartitionEpoch(1), {self}, {self}});
+        partition->lead({self, LeaderEpoch(2), PartitionEpoch(2), {self}, {self}});
+    }
+
+    static constexpr auto all = replication::RequiredAcks::all;
+    Partition* partition = world.partition("orders");
+    AppendOutcome first;
+    AppendOutcome second;
+};
+
+TEST_F(WaitingBatches, are_invisible_until_they_are_written) {
+    append_soon("a", &first);
+    append_soon("b", &second);
+    EXPECT_EQ(partition->log()->log_end_offset(), Offset(0));
+    partition->append_waiting();
+    EXPECT_EQ(first.base_offset, Offset(0));
+    EXPECT_EQ(second.base_offset, Offset(1));
+    EXPECT_EQ(partition->high_watermark(), Offset(2));
+}
+
+TEST_F(WaitingBatches, are_not_overtaken_by_a_large_batch_or_one_of_the_broker) {
+    append_soon("a", &first);
+    world.run(append(large));
+    append_soon("b", &second);
+    partition->append_trusted(world.batch({"own"}), all, log::AppendOrigin::coordinator);
+    EXPECT_EQ(world.values(partition), (std::vector<std::string>{"a", large, "b", "own"}));
+}
+
+TEST_F(WaitingBatches, hold_no_more_than_a_turn) {
+    append_soon(std::string(600, 'a'), &first);
+    append_soon(std::string(600, 'b'), &second);
+    EXPECT_EQ(partition->log()->log_end_offset(), Offset(1));
+    partition->append_waiting();
+}
+
+TEST_F(WaitingBatches, are_neither_written_nor_acknowledged_in_a_later_reign) {
+    append_soon("written", &first);
+    partition->append_waiting();
+    append_soon("waiting", &second);
+    lose_and_regain_the_lead();
+    partition->append_waiting();
+    EXPECT_TRUE(partition->must_wait(first, all));
+    EXPECT_EQ(second.error, ErrorCode::not_leader_or_follower);
+    EXPECT_EQ(world.values(partition), std::vector<std::string>{"written"});
+}
+
 }  // namespace
 }  // namespace pabal::runtime
