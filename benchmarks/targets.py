@@ -37,6 +37,7 @@ class RawServer:
     """The raw server, with a thread on each of these cores."""
 
     cores: Sequence[int] = raw.CORES
+    direct: bool = False  # Whether it writes past the page cache.
 
     @contextmanager
     def topic(self, workload: Workload) -> Iterator[Topic]:
@@ -45,6 +46,7 @@ class RawServer:
             "server",
             self.cores,
             directory=tempfile.gettempdir(),
+            direct=int(self.direct),
             partitions=workload.partitions,
             replicas=workload.replicas,
             retention_bytes=workload.retention_bytes,

@@ -1,20 +1,25 @@
 // The limit of the machine: a server that moves the same bytes through sockets and files as a
-// broker, and does nothing else. It answers the requests of client.cc for one topic, with one write
-// for each batch and sendfile for fetches. It validates nothing and keeps no index.
+// broker, and does nothing else. It answers the requests of client.cc for one topic, with large
+// aligned writes and sendfile for fetches. It validates nothing and keeps no index, and the end of
+// each file is only in its memory.
 //
 // Each thread is pinned to a core and has a port that serves all partitions. The program prints the
 // ports, and exits at the end of its input. Its files have no names, so they disappear with it.
 #include <fcntl.h>
 #include <sched.h>
+#include <sys/mman.h>
 #include <sys/sendfile.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
-#include <atomic>
+#include <bit>
 #include <csignal>
 #include <deque>
 #include <mutex>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "sockets.h"
@@ -23,12 +28,67 @@ namespace pabal::raw {
 namespace {
 
 constexpr std::size_t read_bytes = 256 << 10;
+constexpr off_t most_gathered_bytes = 128 << 20;  // Of all files.
+
+// A file that is written in aligned pieces. Bytes that do not fill a piece wait in reused memory.
+// Direct writes take the least processor time, but are no faster than the disk.
+class File {
+public:
+    File(const std::string& directory, off_t piece_bytes, bool is_direct)
+        : piece_bytes_(piece_bytes), is_direct_(is_direct) {
+        auto path = directory + "/pabal-raw-XXXXXX";
+        descriptor_ = checked(mkostemp(path.data(), is_direct ? O_DIRECT : 0), "mkostemp");
+        checked(unlink(path.c_str()), "unlink");
+        void* memory = mmap(nullptr, piece_bytes, PROT_READ | PROT_WRITE,
+                            MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE, -1, 0);
+        if (memory == MAP_FAILED) fail("mmap failed");
+        tail_ = static_cast<char*>(memory);
+    }
+
+    int descriptor() const { return descriptor_; }
+    off_t written() const { return written_; }
+    off_t end() const { return written_ + tail_bytes_; }
+    // The bytes after those that are written.
+    std::string_view tail() const { return {tail_, static_cast<std::size_t>(tail_bytes_)}; }
+
+    void append(std::string_view bytes) {
+        while (tail_bytes_ + std::ssize(bytes) >= piece_bytes_) {
+            const off_t all = (tail_bytes_ + std::ssize(bytes)) / piece_bytes_ * piece_bytes_;
+            const std::string_view taken =
+                bytes.substr(0, (is_direct_ ? piece_bytes_ : all) - tail_bytes_);
+            bytes.remove_prefix(taken.size());
+            if (is_direct_) gather(taken);  // A direct write needs aligned memory.
+            write(is_direct_ ? std::string_view() : taken);
+        }
+        gather(bytes);
+    }
+
+private:
+    void gather(std::string_view bytes) {
+        tail_bytes_ += bytes.copy(tail_ + tail_bytes_, bytes.size());
+    }
+
+    void write(std::string_view after_tail) {
+        const iovec pieces[] = {{tail_, tail().size()},
+                                {const_cast<char*>(after_tail.data()), after_tail.size()}};
+        const off_t size = std::exchange(tail_bytes_, 0) + std::ssize(after_tail);
+        if (checked(pwritev(descriptor_, pieces, 2, written_), "pwritev") < size)
+            fail("a write was incomplete: the disk is full");
+        written_ += size;
+    }
+
+    off_t piece_bytes_;
+    bool is_direct_;
+    int descriptor_ = -1;
+    char* tail_ = nullptr;
+    off_t tail_bytes_ = 0;
+    off_t written_ = 0;
+};
 
 struct Partition {
-    std::mutex append_mutex;
-    std::vector<int> files;  // One for each replica; the first is the leader's.
-    std::atomic<off_t> end = 0;
-    off_t start = 0;  // Retention has freed the bytes before it.
+    std::mutex mutex;
+    std::vector<File> files;  // One for each replica; the first is the leader's.
+    off_t start = 0;          // Retention has freed the bytes before it.
 };
 
 struct Topic {
@@ -38,12 +98,14 @@ struct Topic {
           retention_bytes(options.number("retention_bytes")),
           partitions(options.number("partitions")) {
         const auto directory = options.text("directory");
+        const bool is_direct = options.number("direct") != 0;
+        const auto replicas = options.number("replicas");
+        const std::size_t share = most_gathered_bytes / (replicas * std::ssize(partitions));
+        const auto piece_bytes =
+            std::clamp<off_t>(std::bit_floor(share), 4096, is_direct ? 1 << 20 : 256 << 10);
         for (auto& partition : partitions) {
-            for (auto count = options.number("replicas"); count > 0; --count) {
-                auto path = directory + "/pabal-raw-XXXXXX";
-                partition.files.push_back(checked(mkstemp(path.data()), "mkstemp"));
-                checked(unlink(path.c_str()), "unlink");
-            }
+            while (std::ssize(partition.files) < replicas)
+                partition.files.emplace_back(directory, piece_bytes, is_direct);
         }
     }
 
@@ -69,11 +131,6 @@ struct FileRange {
     off_t start;
     off_t end;
 };
-
-void write_file(int file, std::string_view bytes, off_t position) {
-    if (checked(pwrite(file, bytes.data(), bytes.size(), position), "pwrite") < std::ssize(bytes))
-        fail("a write was incomplete: the disk is full");
-}
 
 // One thread with its listener and connections.
 class Shard {
@@ -182,31 +239,28 @@ private:
     }
 
     void append(Partition& partition, std::string_view batch) {
-        const std::lock_guard lock(partition.append_mutex);
-        const off_t start = partition.end;
-        const off_t end = start + std::ssize(batch);
-        write_file(partition.files[0], batch, start);
+        const std::lock_guard lock(partition.mutex);
+        partition.files[0].append(batch);
         for (std::size_t replica = 1; replica < partition.files.size(); ++replica)
-            replicate(partition.files[0], partition.files[replica], start, end);
-        partition.end = end;
+            replicate(batch, partition.files[replica]);
         const auto retained = topic_.retention_bytes;
-        if (retained == 0 || end - partition.start < 2 * retained) return;
-        for (const int file : partition.files)
-            checked(fallocate(file, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, partition.start,
-                              retained),
+        if (retained == 0 || partition.files[0].end() - partition.start < 2 * retained) return;
+        for (const File& file : partition.files)
+            checked(fallocate(file.descriptor(), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                              partition.start, retained),
                     "fallocate");
         partition.start += retained;
     }
 
     // Copies bytes through a loopback connection whose two ends belong to this thread.
-    void replicate(int leader, int follower, off_t start, off_t end) {
-        for (off_t sent = start; start < end;) {
-            if (sent == start)
-                checked(sendfile(to_follower_, leader, &sent, end - sent), "sendfile");
+    void replicate(std::string_view batch, File& follower) {
+        for (std::size_t sent = 0, received = 0; received < batch.size();) {
+            if (sent == received)
+                sent += checked(send(to_follower_, &batch[sent], batch.size() - sent, 0), "send");
             const std::size_t size =
                 checked(recv(from_leader_, copy_.data(), copy_.size(), 0), "recv");
-            write_file(follower, {copy_.data(), size}, start);
-            start += size;
+            follower.append({copy_.data(), size});
+            received += size;
         }
     }
 
@@ -214,24 +268,33 @@ private:
         request.take(25);                // Replica, wait, limits, isolation level, session.
         output_.bytes.append(10, '\0');  // Throttle time, error code, session.
         off_t total_bytes = 0;
+        off_t file_bytes = 0;
         for (auto count = echo_topic(request); count > 0; --count) {
             const auto index = request.number(4);
-            const auto& partition = topic_.partitions.at(index);
+            auto& partition = topic_.partitions.at(index);
+            const std::lock_guard lock(partition.mutex);
+            const File& file = partition.files[0];
             request.take(4);  // Leader epoch.
             const off_t start = request.number(8) / topic_.batch_records * topic_.batch_bytes;
             request.take(8);  // Log start offset.
             const off_t limit = request.number(4) / topic_.batch_bytes * topic_.batch_bytes;
-            const off_t end = partition.end;
+            const off_t end = file.end();
             const auto size = std::min(end - start, limit);
             const auto high_watermark = end / topic_.batch_bytes * topic_.batch_records;
             output_.number(4, index).number(2, 0).number(8, high_watermark);
             output_.number(8, high_watermark).number(8, 0).number(4, 0).number(4, size);
-            if (size > 0)
-                ranges_.push_back({output_.bytes.size(), partition.files[0], start, start + size});
+            const off_t written = std::clamp<off_t>(file.written() - start, 0, size);
+            if (written > 0)
+                ranges_.push_back(
+                    {output_.bytes.size(), file.descriptor(), start, start + written});
+            if (written < size)
+                output_.bytes +=
+                    file.tail().substr(start + written - file.written(), size - written);
+            file_bytes += written;
             total_bytes += size;
         }
         if (total_bytes > 0)
-            output_.end_frame(total_bytes);
+            output_.end_frame(file_bytes);
         else
             output_.bytes.resize(output_.frame_start);
         return total_bytes > 0;

@@ -137,5 +137,10 @@ def raw_client(stage: Stage, count: int) -> Sides:
             figures = load.measure(min(1, count / 1e6)).throughput()
         return Run(figures["requests"] * BASE.batch_records, figures["cpu_per_gb"])
 
+    def limit() -> Run:
+        """The better figure of the two ways to write: cached is faster, direct is cheaper."""
+        runs = [measure(RawServer(direct=direct)) for direct in (False, True)]
+        return Run(max(run.rate for run in runs), min(run.cost for run in runs))
+
     broker = stage.enter_context(started(PABAL))
-    return {PABAL: partial(measure, broker), RAW: partial(measure, RawServer())}
+    return {PABAL: partial(measure, broker), RAW: limit}
