@@ -421,7 +421,8 @@ void Connection::start_work() {
         };
         ++started_count_;
         ++running_count_;
-        work->call.request.is_followed = started_count_ < calls_.size() || !unparsed_.empty();
+        work->call.request.may_be_followed =
+            started_count_ < calls_.size() || !unparsed_.empty() || input_ready_;
         io::detach(work_on(work));
     }
 }

@@ -15,6 +15,7 @@
 #include "broker/append_lane.h"
 #include "broker/faults/refused_batches.h"
 #include "broker/first_heartbeat.h"
+#include "broker/gathering.h"
 #include "group/consumer/last_heartbeat.h"
 #include "group/heartbeat.h"
 #include "io/gate.h"
@@ -45,6 +46,7 @@ struct Peer {
     std::uint64_t share_connection = 0;  // Set once it has opened a share session.
     Affinity affinity;
     AppendLane append_lane;
+    Gathering gathering;
     bool is_forwarded = false;  // By another broker, so that there is no connection.
     // For use on the connection's shard.
     std::function<bool()> is_closed = [] { return false; };
@@ -73,7 +75,8 @@ struct RequestContext {
     std::string client_id;       // Empty if the client sent none.
     Instant received;            // Link time at which the frame was complete.
     std::size_t size_bytes = 0;  // The frame's length.
-    bool is_followed = false;    // The connection has received more, at least in part.
+    // False if the connection is known to have received nothing after this request.
+    bool may_be_followed = false;
     // Produce calls this when all its batches are in their logs, or in the connection's AppendLane.
     // The connection's next Produce then starts, while this one waits for its acknowledgements.
     std::function<void()> appended = [] {};

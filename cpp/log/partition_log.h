@@ -243,7 +243,7 @@ public:
                                           const PlannedAppend& plan, IoStatus status,
                                           std::vector<WrittenBatches>* written);
     // Appends the first of some clients' batches, and those after it that can share its write.
-    // Returns their results, which are the same as from `append` for one after the other.
+    // Returns what `append` would for each of them, or one error if the write fails.
     std::vector<Result<AppendedBatch>> append_together(
         std::span<const record::ValidatedBatch> batches, LeaderEpoch epoch, WallTime now,
         std::vector<WrittenBatches>* written);

@@ -78,7 +78,8 @@ bool Segment::has_room(std::int64_t earlier_count, std::int64_t bytes, Offset la
     if (size_ == 0) return false;  // Its age will depend on its first batch.
     // Each batch adds at most one entry to an index, and the time index keeps one in reserve.
     const auto entry_bytes = static_cast<std::int64_t>(TimeIndex::entry_size);
-    if (index_bytes() + (earlier_count + 3) * entry_bytes > config.segment_index_bytes) return false;
+    if (index_bytes() + (earlier_count + 3) * entry_bytes > config.segment_index_bytes)
+        return false;
     const auto must = must_roll(bytes, last_offset, max_timestamp, config, now);
     return must.ok() && !*must;
 }

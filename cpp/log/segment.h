@@ -61,8 +61,8 @@ public:
     // measured by timestamps, not by the clock (KIP-32).
     IoResult<bool> must_roll(std::int64_t bytes, Offset last_offset, std::int64_t max_timestamp,
                              const LogConfig& config, WallTime now);
-    // Returns true only if `must_roll` will be false for a batch that follows `earlier_count` others
-    // which are not written yet. `bytes` is the size of all of them.
+    // Returns true only if `must_roll` will be false for a batch that follows `earlier_count`
+    // others that are not written yet. `bytes` is the size of all of them.
     bool has_room(std::int64_t earlier_count, std::int64_t bytes, Offset last_offset,
                   std::int64_t max_timestamp, const LogConfig& config, WallTime now);
     // Offsets are stored relative to the base and must fit 31 bits.

@@ -7,10 +7,10 @@
 //
 // The handler appends all batches, each on the shard of its partition. Then the connection's next
 // Produce begins, while this one waits for its acknowledgements; broker/append_lane.h lets it begin
-// earlier. Before the first batch of a transaction in a partition, the transaction's coordinator
-// verifies that the partition is part of the transaction or, from version 12 on, adds it. If a
-// transaction of this producer ends in the partition in the meantime, the handler asks the
-// coordinator once more.
+// earlier, and then their batches for one partition share a write. Before the first batch of a
+// transaction in a partition, the transaction's coordinator verifies that the partition is part of
+// the transaction or, from version 12 on, adds it. If a transaction of this producer ends in the
+// partition in the meantime, the handler asks the coordinator once more.
 //
 // Differences from Kafka: if a request names a partition twice, both batches are appended and
 // answered; Kafka keeps only the second. A gap in the sequence numbers is reported only after the
@@ -132,7 +132,10 @@ public:
           message_(message),
           access_(context, request),
           acks_(static_cast<RequiredAcks>(message->acks)),
-          all_at_once_(request->peer->append_lane.is_empty() && !request->is_followed) {}
+          gathers_(request->may_be_followed &&
+                   request->peer->gathering.should_wait(
+                       request->size_bytes, context->partitions.turn().shortest_bytes())),
+          all_at_once_(request->peer->append_lane.is_empty() && !gathers_) {}
 
     // Gives each partition its place in the response, and adds those that need further steps to
     // `batches`.
@@ -165,6 +168,7 @@ public:
             }
         }
     }
+    bool gathers() const { return gathers_; }
     bool has_appended_all() const { return all_at_once_; }
 
     io::Task<void> append(io::ShardId shard, std::span<Batches::Part> parts,
@@ -358,6 +362,7 @@ private:
     wire::ProduceRequest* message_;
     Access access_;
     RequiredAcks acks_;
+    bool gathers_;
     bool all_at_once_;
     std::size_t at_once_bytes_ = 0;
 };
@@ -374,7 +379,7 @@ io::Task<void> append_in_order(Context* context, RequestContext* request, const 
     }
     const auto shard = batches->only_shard();
     const bool takes_lane =
-        shard && (*shard != context->siblings.here() || request->is_followed || !lane.is_empty());
+        shard && (*shard != context->siblings.here() || produce->gathers() || !lane.is_empty());
     io::Turnstile* arrivals = takes_lane ? lane.arrivals() : nullptr;
     const Batches::Work work = [produce, arrivals](io::ShardId there, auto parts) {
         return produce->append(there, parts, arrivals);
@@ -385,6 +390,11 @@ io::Task<void> append_in_order(Context* context, RequestContext* request, const 
     }
     co_await batches->run(work);
     if (takes_lane) lane.leave();
+    const auto shared = [](const Batches::Part& part) {
+        return part.item.outcome && part.item.outcome->shared_its_write;
+    };
+    if (produce->gathers())
+        request->peer->gathering.waited(std::ranges::any_of(batches->parts(), shared));
 }
 
 }  // namespace

@@ -198,8 +198,16 @@ private:
         const auto& shards = context_->siblings;
         std::vector<std::vector<Found*>> by_shard;
         const auto unread = [](const Found& found) { return found.elsewhere; };
+        const auto is_here = [&shards](const Found& found) {
+            return found.partition->observes && found.partition->shard == shards.here();
+        };
         if (access_->is_restricted()) authorize_found();
         session_->set_reading(true);
+        // The usual case needs no jobs: a session's partitions are on its connection's shard.
+        if (std::ranges::all_of(found_, is_here)) {
+            std::int64_t bytes = 0;
+            for (Found& found : found_) read_one(*context_, &found, &bytes);
+        }
         for (int attempt = 0; attempt < most_attempts && std::ranges::any_of(found_, unread);
              ++attempt) {
             by_shard.assign(shards.count(), {});
@@ -227,19 +235,21 @@ private:
         return topic && topic->route(fetched.index) && topic->route(fetched.index)->moving;
     }
 
-    // Runs on the shard of `owner`, as do `is_urgent`, `resolve` and `read`.
+    // Runs on the shard of `owner`, as do `read_one`, `is_urgent`, `resolve` and `read`.
     io::Task<void> read_on(const Context* owner, std::span<Found*> partitions) const {
         std::int64_t bytes = 0;
-        for (Found* found : partitions) {
-            const auto left =
-                static_cast<std::int32_t>(std::max<std::int64_t>(max_bytes_ - bytes, 0));
-            found->outcome.error = resolve(*owner, found);
-            if (found->outcome.error == ErrorCode::none)
-                found->outcome = read(*owner, *found->partition, left, bytes == 0);
-            found->urgent = is_urgent(*found->partition, found->outcome);
-            bytes += static_cast<std::int64_t>(found->outcome.records.size());
-        }
+        for (Found* found : partitions) read_one(*owner, found, &bytes);
         co_return;
+    }
+
+    // `bytes` counts what this shard has read for the response.
+    void read_one(const Context& owner, Found* found, std::int64_t* bytes) const {
+        const auto left = static_cast<std::int32_t>(std::max<std::int64_t>(max_bytes_ - *bytes, 0));
+        found->outcome.error = resolve(owner, found);
+        if (found->outcome.error == ErrorCode::none)
+            found->outcome = read(owner, *found->partition, left, *bytes == 0);
+        found->urgent = is_urgent(*found->partition, found->outcome);
+        *bytes += static_cast<std::int64_t>(found->outcome.records.size());
     }
 
     bool is_urgent(const FetchedPartition& fetched, const runtime::ReadOutcome& outcome) const {

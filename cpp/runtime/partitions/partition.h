@@ -54,6 +54,7 @@ struct AppendOutcome {
     // With flush.messages, the records are synced before they are acknowledged.
     bool awaits_flush = false;
     std::uint32_t reign = 0;  // Partition::reign at the append.
+    bool shared_its_write = false;
 };
 
 struct ReadOutcome {

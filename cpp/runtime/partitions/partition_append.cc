@@ -1,5 +1,5 @@
-// How the leader of a partition appends a batch: at once if that is little work, together with others
-// if more are arriving, and otherwise without holding up the shard's other requests.
+// How the leader of a partition appends a batch: at once if that is little work, together with
+// others if more are arriving, and otherwise without holding up the shard's other requests.
 
 #include <algorithm>
 #include <span>
@@ -170,7 +170,7 @@ void Partition::append_waiting() {
                                   clock.wall_now(), usable_journal() ? &written : nullptr);
         for (const Result<log::AppendedBatch>& result : results) {
             *outcomes[done] = conclude(batches[done], result, std::exchange(written, {}));
-            ++done;
+            outcomes[done++]->shared_its_write = results.size() > 1;
         }
     }
     if (timed) directory_->pace.record(time_per_turn(clock.now() - began, bytes, context_->turn));
