@@ -94,12 +94,12 @@ class Wire:
         poll.register(self._socket, select.POLLIN)
         return bool(poll.poll(1000 * within))
 
-    def answer(self, api: str, version: int) -> Plain:
-        """Receives a response."""
+    def answer(self, api: str, version: int, *, later: int = 0) -> Plain:
+        """Receives a response. ``later`` requests were posted after the one that it answers."""
         _, response_type = layouts(api, version)
         content = self.receive_frame()
         header, size = decoded(response_type.__header_schema__, content, 0)
-        assert header.correlation_id == self._correlation, "responses are out of order"
+        assert header.correlation_id == self._correlation - later, "responses are out of order"
         response, size = decoded(response_type, content, size)
         assert size == len(content), f"{api} v{version}: {len(content) - size} bytes too many"
         return plain(response)
