@@ -90,7 +90,7 @@ def measure(names: list[str], options: Options) -> Iterator[tuple[str, dict[str,
     with Stage(options) as stage:
         for name in progress("summary", names):
             row = ROWS[name]
-            deadline += options.seconds or row.seconds
+            deadline = max(deadline, time.monotonic()) + (options.seconds or row.seconds)
             try:
                 if row.stage != current:
                     current = row.stage
