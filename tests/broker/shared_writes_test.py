@@ -10,8 +10,10 @@ import pabal
 from support.batches import record_batch
 from support.seed import SEED
 from support.wire import Wire
+from support.wire_requests import settled
 
-VERSION = 9
+VERSION = 12
+TRANSACTIONAL = 0x10
 REQUEST_COUNT = 20
 VALUE_BYTES = 4200
 
@@ -27,10 +29,10 @@ def connect(cluster):
     return Wire(int(cluster.bootstrap_servers.rpartition(":")[2]))
 
 
-def post(wire, topic, batches):
+def post(wire, topic, batches, **fields):
     data = [{"index": partition, "records": batch} for partition, batch in batches]
     topics = [{"name": topic, "partition_data": data}]
-    wire.post("produce", VERSION, acks=-1, timeout_ms=30_000, topic_data=topics)
+    wire.post("produce", VERSION, acks=-1, timeout_ms=30_000, topic_data=topics, **fields)
 
 
 def answer(wire, later=0):
@@ -38,14 +40,10 @@ def answer(wire, later=0):
     return [(each["error_code"], each["base_offset"]) for each in topic["partition_responses"]]
 
 
-def send_together(cluster, wire, topic, requests):
-    broker = cluster.brokers[0]
-    broker.pause()
-    try:
+def send_together(wire, topic, requests, **fields):
+    with wire.together():
         for batches in requests:
-            post(wire, topic, batches)
-    finally:
-        broker.resume()
+            post(wire, topic, batches, **fields)
     return [answer(wire, later) for later in reversed(range(len(requests)))]
 
 
@@ -79,11 +77,31 @@ def test_requests_have_the_effect_of_one_after_the_other(cluster, number):
     together = cluster.create_topic(f"together-{number}", partitions=3)
     singly = cluster.create_topic(f"singly-{number}", partitions=3)
     with connect(cluster) as wire:
-        answers = send_together(cluster, wire, together.name, requests)
+        answers = send_together(wire, together.name, requests)
         for batches, expected in zip(requests, answers, strict=True):
             post(wire, singly.name, batches)
             assert answer(wire) == expected
     assert content(together) == content(singly) != []
+
+
+def transaction(wire, name, sequences):
+    """Returns requests for the first partition from a new transactional producer."""
+    settled(wire, "find_coordinator", 1, key=name, key_type=1)
+    ids = settled(wire, "init_producer_id", 1, transactional_id=name, transaction_timeout=60_000)
+    fields = {field: ids[field] for field in ("producer_id", "producer_epoch")}
+    values, now = [b"x" * VALUE_BYTES], int(time.time() * 1000)
+    return [
+        [(0, record_batch(values, now, sequence=sequence, attributes=TRANSACTIONAL, **fields))]
+        for sequence in sequences
+    ]
+
+
+def test_the_batches_behind_the_first_of_a_transaction_find_it_open(cluster):
+    name = cluster.create_topic("opened").name
+    with connect(cluster) as wire:
+        requests = transaction(wire, name, range(5))
+        answers = send_together(wire, name, requests, transactional_id=name)
+    assert answers == [[("none", offset)] for offset in range(5)]
 
 
 @pytest.mark.skipif(not Path("/proc/self/io").exists(), reason="the kernel does not count writes")
@@ -95,10 +113,10 @@ def test_batches_for_one_partition_need_fewer_writes_than_there_are_batches(clus
     topic = cluster.create_topic("counted")
     batches = [(0, record_batch([b"x" * VALUE_BYTES], int(time.time() * 1000)))]
     with connect(cluster) as wire:
-        send_together(cluster, wire, topic.name, [batches])
+        send_together(wire, topic.name, [batches])
         counts = []
         for _ in range(3):  # The broker also writes in the background.
             before = write_count()
-            send_together(cluster, wire, topic.name, [batches] * REQUEST_COUNT)
+            send_together(wire, topic.name, [batches] * REQUEST_COUNT)
             counts.append(write_count() - before)
     assert min(counts) < REQUEST_COUNT / 2

@@ -13,7 +13,8 @@ import struct
 import types
 import typing
 import uuid
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from typing import Any
 
 from kio.serial import entity_reader, entity_writer
@@ -36,6 +37,7 @@ class Wire:
         self._connect = functools.partial(socket.create_connection, (host, port), timeout)
         self._socket = self._connect()
         self._correlation = 0
+        self._held: bytearray | None = None
 
     def close(self) -> None:
         """Closes the connection."""
@@ -54,7 +56,18 @@ class Wire:
 
     def send(self, data: bytes) -> None:
         """Sends raw bytes."""
-        self._socket.sendall(data)
+        if self._held is None:
+            self._socket.sendall(data)
+        else:
+            self._held += data
+
+    @contextmanager
+    def together(self) -> Iterator[None]:
+        """Sends everything at the end of the block, so that it arrives in one piece."""
+        held = self._held = bytearray()
+        yield
+        self._held = None
+        self.send(bytes(held))
 
     def ask(self, api: str, version: int, **fields: Plain) -> Plain:
         """Sends a request and returns its response, with structs as dicts.

@@ -114,6 +114,13 @@ void set_outcome(const runtime::AppendOutcome& outcome, PartitionResponse* respo
         response->record_errors.push_back({record.batch_index, record.message});
 }
 
+// The outcome of a batch that was not passed on to its partition.
+runtime::AppendOutcome refused_in(std::uint32_t reign) {
+    runtime::AppendOutcome outcome;
+    outcome.reign = reign;
+    return outcome;
+}
+
 void end_wait(const Produced& batch) {
     // A sequence gap is the producer's error only if this broker is still the leader. Otherwise the
     // missing batches may be with the new leader.
@@ -215,9 +222,9 @@ public:
         for (Batches::Part& part : parts) {
             if (part.item.waits) continue;
             part.partition->append_waiting();
-            if (part.item.outcome) set_outcome(*part.item.outcome, part.item.response);
-            note_wait(part.item.outcome.value_or(runtime::AppendOutcome()), *part.partition,
-                      part.item);
+            const std::optional<runtime::AppendOutcome>& outcome = part.item.outcome;
+            if (outcome) set_outcome(*outcome, part.item.response);
+            note_wait(outcome.value_or(refused_in(part.item.reign)), *part.partition, part.item);
         }
     }
 
@@ -319,8 +326,9 @@ private:
     }
 
     // Returns whether the batch may be appended now. If not, its response says why.
-    bool accept(const runtime::Participation& participation, const Batches::Part& part) const {
+    bool accept(const runtime::Participation& participation, Batches::Part& part) const {
         PartitionResponse* response = part.item.response;
+        part.item.reign = part.partition->reign();
         const auto batch = transactional(part.item.records);
         const auto verdict = batch ? participation.check(*part.partition, *batch) : ErrorCode::none;
         if (!part.item.records) {

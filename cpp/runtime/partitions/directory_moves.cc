@@ -228,6 +228,7 @@ io::Task<bool> DirectoryMoves::switch_over(Move* move) {
     const log::LogCopy& copy = *move->copy;
     io::Turnstile::Pass pass(partition->writers(), &storage_->ports->clock);
     co_await pass.admitted();
+    partition->append_waiting();
     if (!prepare_step(move, last_step_bytes)) co_return false;
     co_await run_step(move, io::DiskQueue::general, true);
     if (!copy.reaches_end() || !prepare_step(move, last_step_bytes)) co_return false;

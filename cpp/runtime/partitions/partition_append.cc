@@ -136,8 +136,13 @@ void Partition::append_soon(const Bytes& records, RequiredAcks acks, bool zstd_a
 void Partition::add_waiting(WaitingBatch waiting) {
     const std::size_t bytes = waiting.batch.bytes.size();
     if (waiting_bytes_ + bytes > context_->turn.bytes()) append_waiting();
+    // Later batches and markers are judged by whether the log has an open transaction.
+    const record::ValidatedBatch& batch = waiting.batch;
+    const bool opens_transaction =
+        batch.transactional && !has_open_transaction(batch.producer_id, batch.producer_epoch);
     waiting_bytes_ += bytes;
     waiting_.push_back(std::move(waiting));
+    if (opens_transaction) append_waiting();
 }
 
 void Partition::append_waiting() {
