@@ -129,6 +129,27 @@ def test_a_listener_does_not_commit_the_failed_record(cluster: pabal.Cluster, to
     assert committed(cluster, topic) == 2
 
 
+def test_a_listener_does_not_undo_a_transaction(cluster: pabal.Cluster, topic: str) -> None:
+    consumer: pabal.Consumer = cluster.consumer(
+        topic,
+        group=topic,
+        since="earliest",
+        enable_auto_commit=False,
+        on_revoked=lambda _: consumer.commit(),
+    )
+    counts = []
+
+    def work() -> None:
+        counts.append(len(consumer.poll(30)))
+        with cluster.producer(transactional_id=topic) as producer, producer.transaction():
+            producer.send_offsets(consumer)
+        raise WorkError
+
+    with pytest.raises(WorkError), consumer:
+        work()
+    assert committed(cluster, topic) == counts[0] > 0
+
+
 def test_a_generator_that_is_closed_has_not_failed(cluster: pabal.Cluster, topic: str) -> None:
     def records() -> Generator[pabal.Record, None, None]:
         with cluster.consumer(topic, group=topic) as consumer:

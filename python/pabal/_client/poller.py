@@ -198,6 +198,9 @@ class Poller:
     def commit(self, positions: list[Position], limit: float, *, wait: bool) -> None:
         """Commit positions for the user."""
         self.commits.commit(positions, limit, wait=wait)
+        self._choose(positions)
+
+    def _choose(self, positions: list[Position]) -> None:
         self._chosen.update({(topic, index): at for topic, index, at, _, _ in positions})
 
     def pause(self, partitions: list[Partition], is_paused: bool) -> None:
@@ -263,6 +266,7 @@ class Poller:
             )
         if generation <= 0:
             member, generation = "", -1  # Partitions were assigned by hand, without membership.
+        self._choose(positions)
         return self.group, member, generation, positions
 
     def rebalance(self) -> bool:
