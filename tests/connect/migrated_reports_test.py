@@ -4,6 +4,7 @@ import json
 import sqlite3
 from contextlib import closing
 from dataclasses import dataclass, make_dataclass
+from unittest.mock import MagicMock
 from uuid import uuid4
 
 import pytest
@@ -11,6 +12,10 @@ import pytest
 import pabal
 from pabal.connect import SqliteSource
 from pabal.connect.repair.row_ledger import Ledger
+from pabal.connect.repair.table_topics import Origin
+from pabal.connect.tasks.source_topics import LiveTopics
+from pabal.internal_topics.clients import Clients
+from pabal.rows import announced_columns
 from pabal.streams import StreamsError, col
 from streams.live import BROKERS, PATIENCE
 
@@ -167,6 +172,23 @@ def test_a_stream_does_not_count_them_after_a_crash_that_follows_the_deletes(sho
     shop.rebuild(f"{COLUMNS}, {WIDER}", "4, 'b', 1 union select *")
     shop.report("stream").run(until="end")
     assert shop.sums() == {"a": 30, "b": 6}
+
+
+def test_a_new_key_is_forgotten_when_its_topic_is_deleted():
+    task, claims = MagicMock(), {"rekeyed db.sales sales"}
+    task.storage.clients.has_topic.return_value = False
+    topics = LiveTopics(task, claims, {})
+    topics.replacement(Origin("sales", "db.sales"), is_live=False, request=None)
+    assert not claims
+
+
+def test_a_source_with_transforms_withdraws_the_columns_that_it_announced(shop, tmp_path):
+    shop.worker.delete(shop.name)
+    source = SqliteSource(tmp_path / "shop.db", tables=["sales"])
+    shop.worker.create(shop.name, source, transforms=[lambda record: record])
+    shop.worker.wait_until_caught_up(timeout=PATIENCE)
+    with closing(Clients(shop.cluster.bootstrap_servers, {}, PATIENCE)) as clients:
+        assert announced_columns.read(clients, shop.sales) is None
 
 
 def test_a_program_names_a_column_that_it_groups_against_its_collation(shop, caplog):

@@ -65,3 +65,13 @@ def test_only_columns_that_are_compared_are_named(report, named):
     warnings = "\n".join(collation_warnings(program._steps.ordered(), ANNOUNCED.get))
     found = re.findall(r"the column '(\w+)' of (\w+)", warnings)
     assert sorted(f"{topic}.{name}" for name, topic in found) == named
+
+
+def test_unreadable_collations_do_not_stop_a_program():
+    def announced(_topic):
+        raise TimeoutError("no leader")
+
+    program = Streams("report")
+    program.table("people", Person, key="id").group_by("city").agg(COUNT).to("out")
+    warnings = collation_warnings(program._steps.ordered(), announced)
+    assert warnings == ["cannot check the collations of people: no leader"]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Literal
 
@@ -13,7 +13,7 @@ from pabal.internal_topics.clients import Clients
 from pabal.internal_topics.table import Table, Values, latest_values
 from pabal.rows.json_values import from_json, to_json
 
-__all__ = ["TOPIC", "Announcement", "Collation", "read", "write"]
+__all__ = ["TOPIC", "Announcement", "Collation", "read", "withdraw", "write"]
 
 TOPIC = "_pabal_columns"  # Compacted. The key is the name of a topic.
 
@@ -36,11 +36,18 @@ def write(clients: Clients, announcements: Mapping[str, Announcement]) -> None:
     """Store the announcements for some topics."""
     if not clients.has_topic(TOPIC):
         creation.create(clients, TOPIC, 1, {"cleanup.policy": "compact", "segment.bytes": 4 << 20})
+    _send(clients, {topic: to_json(one) for topic, one in announcements.items()})
+
+
+def withdraw(clients: Clients, topics: Iterable[str]) -> None:
+    """Delete the announcements for some topics, if there are any."""
+    if clients.has_topic(TOPIC):
+        _send(clients, dict.fromkeys(topics))
+
+
+def _send(clients: Clients, values: Mapping[str, str | None]) -> None:
     with clients.producer(max_block_ms=clients.timeout * 1000) as producer:
-        sent = [
-            producer.send(TOPIC, to_json(announcement), key=topic)
-            for topic, announcement in announcements.items()
-        ]
+        sent = [producer.send(TOPIC, value, key=topic) for topic, value in values.items()]
         for future in sent:
             future.result(clients.timeout)
 

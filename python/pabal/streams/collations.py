@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cache
 from typing import NamedTuple
 
+from pabal import errors
 from pabal.rows.announced_columns import Announcement
 from pabal.streams.expressions.expr import Expr, column
 from pabal.streams.steps import Step
@@ -45,7 +46,10 @@ def collation_warnings(
     announcement_of = cache(announced)
     warnings: dict[_Text, str] = {}
     for step, text, is_sorted in _compared_texts(steps):
-        announcement = announcement_of(text.topic)
+        try:
+            announcement = announcement_of(text.topic)
+        except (errors.PabalError, TimeoutError) as error:
+            return [*warnings.values(), f"cannot check the collations of {text.topic}: {error}"]
         collation = announcement.collations.get(text.name) if announcement else None
         if collation == "loose":
             rule = "may ignore case, accents or trailing spaces"

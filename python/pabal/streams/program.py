@@ -16,8 +16,8 @@ from pabal.rows import announced_columns, topic_types
 from pabal.rows.row_types import RowType, row_type
 from pabal.serializers import Deserializer, Format
 from pabal.streams import description, drawing
-from pabal.streams.destinations import with_existing_topics
 from pabal.streams.collations import collation_warnings
+from pabal.streams.destinations import with_existing_topics
 from pabal.streams.digests import digests_of
 from pabal.streams.expressions.expr import Expr, column_or_literal
 from pabal.streams.failures import FailureHandler, OnError

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import contextlib
 from collections import defaultdict, deque
-from collections.abc import Iterable, Iterator, Mapping, MutableSet, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import groupby
 from operator import attrgetter, itemgetter
@@ -17,6 +17,7 @@ from typing import Any
 from pabal._base.plurals import counted
 from pabal._base.real_time import since_1970
 from pabal.connect.api import Offset, SourceBatch
+from pabal.connect.repair.new_keys import NewKeys
 from pabal.connect.repair.row_ledger import Ledger, Row
 from pabal.connect.repair.row_records import RowRecords, digest_of, name_of, name_of_plain
 from pabal.connect.repair.table_topics import Item, Origin, Replacement, SnapshotRequest
@@ -51,7 +52,7 @@ class Comparison(Replacement):
         origin: Origin,
         topics: Iterable[str],
         request: SnapshotRequest | None,
-        claims: MutableSet[str],
+        new_keys: NewKeys,
     ) -> None:
         self.origin = origin
         self.is_closed = False
@@ -68,10 +69,7 @@ class Comparison(Replacement):
         self._ledger = Ledger()
         # Of the snapshot's rows, by topic. A key of SQLite can have numbers and texts.
         self._key_forms: defaultdict[str, set[_Form]] = defaultdict(set)
-        # Whether rows with keys of another form were deleted, and not all rows are sent again yet.
-        # A comparison that follows a crash would not find those rows, so a claim stores this.
-        self._claims, self._claim = claims, f"rekeyed {origin.topic} {origin.table}"
-        self._is_rekeyed = self._claim in claims
+        self._new_keys = new_keys
 
     def close(self) -> None:
         self.is_closed = True
@@ -182,7 +180,7 @@ class Comparison(Replacement):
         for topic, kept, headers in self._ledger.kept():
             new = self._unspared(topic, kept)
             sent += len(new)
-            mark = dict(_RESENT) if self._is_rekeyed else {}
+            mark = dict(_RESENT) if self.origin in self._new_keys else {}
             if headers is None:
                 records = [_marked(ConnectRecord(topic, *row[1:]), mark) for row in new]
                 yield Converted(None, self.origin.topic, records)
@@ -190,9 +188,9 @@ class Comparison(Replacement):
                 values, keys = [row[1] for row in new], [row[2] for row in new]
                 marked = changes.with_headers(headers, mark)
                 yield SourceBatch(topic, values, keys, offset=None, headers=marked)
-        if self._is_rekeyed:
+        if self._asked is None and self.origin in self._new_keys:
             yield None  # Commits the rows.
-            self._claims.discard(self._claim)
+            self._new_keys.discard(self.origin)
         message = "the snapshot of %s is complete: %s sent, and %d deleted"
         self._task.log.info(message, self.origin.table, counted(sent, "row"), deleted)
 
@@ -223,16 +221,11 @@ class Comparison(Replacement):
         for row in rows:
             mark: dict[str, bytes] = {}
             if forms and _form_of(row.name) not in forms:
-                self._note_new_key()
+                self._new_keys.add(self.origin)
                 mark = {changes.RESENT: to_json([name for name, _ in min(forms)]).encode()}
             deletes = self._records.deletes(topic, row, position, now)
             records += [_marked(one, mark) for one in deletes]
         return Converted(None, self.origin.topic, records)
-
-    def _note_new_key(self) -> None:
-        if not self._is_rekeyed:
-            self._claims.add(self._claim)
-            self._is_rekeyed = True
 
     # Requests for single rows.
 

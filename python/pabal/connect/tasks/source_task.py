@@ -263,11 +263,14 @@ class _Sender:
     def announce(self) -> None:
         """Create the topics that the source has announced, and store their columns."""
         news = {topic: self._announced.pop(topic) for topic in list(self._announced)}
-        if not news or self._options.transforms:  # They may change the topics and the columns.
+        if not news:
             return
         if formats := set(self._options.converters.values()) - {"json"}:
             news = {topic: replace(one, format=min(formats)) for topic, one in news.items()}
         try:
+            if self._options.transforms:  # They may change the topics and the columns.
+                announced_columns.withdraw(self._task.storage.clients, news)
+                return
             for topic in news:
                 self._create(topic)
             announced_columns.write(self._task.storage.clients, news)

@@ -10,6 +10,7 @@ from typing import Literal
 
 from pabal import errors
 from pabal.connect.config.error import ConfigError, TopicRefused
+from pabal.connect.repair.new_keys import NewKeys
 from pabal.connect.repair.snapshot_diff import Comparison
 from pabal.connect.repair.table_topics import Origin, Replacement, SnapshotRequest, TableTopics
 from pabal.connect.tasks.pipeline import Pipeline
@@ -41,6 +42,7 @@ class LiveTopics(TableTopics):
         self._task = task
         self._clients = task.storage.clients
         self._claims = claims
+        self._new_keys = NewKeys(claims)
         self._refused = refused
         self._existing: set[str] = set()
         self._without_keys: set[str] = set()  # The topics that are known to take such records.
@@ -74,10 +76,12 @@ class LiveTopics(TableTopics):
         self, origin: Origin, *, is_live: bool, request: SnapshotRequest | None
     ) -> Replacement:
         is_partial = request is not None and request.keys is not None
+        if origin in self._new_keys and self.is_empty(origin.topic):
+            self._new_keys.discard(origin)  # The topic was deleted in the middle of a repair.
         if not (is_live or is_partial) and self.is_empty(origin.topic):
             return Replacement()
         topics = self._destinations(origin.topic)
-        comparison = Comparison(self._task, self.pipeline, origin, topics, request, self._claims)
+        comparison = Comparison(self._task, self.pipeline, origin, topics, request, self._new_keys)
         if is_live:
             self.live.append(comparison)
         return comparison
