@@ -99,7 +99,8 @@ def _headline(brokers: Sequence[Result]) -> str:
 
     def span(figure: str) -> str:
         medians = [median(ratios) for result in warm if (ratios := result.ratios(figure))]
-        return _span(medians).replace("-", "to") if medians else ""
+        ends = (_short(end(medians)) for end in (min, max)) if medians else ()
+        return " to ".join(dict.fromkeys(ends))
 
     text = "With real clients, pabal's brokers need "
     text += f"**{span('cost')} times the processor time** of a warm Kafka's"

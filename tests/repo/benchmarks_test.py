@@ -67,7 +67,7 @@ def test_the_summary_names_shortfalls_and_a_cold_kafka(tmp_path: Path) -> None:
     assert "*Java producer*, beside Kafka: inconclusive in throughput (1.20)." in page
     assert "*Java consumer*, beside Kafka: behind in throughput (0.60)." in page
     assert "*3 replicas, full speed*" not in page
-    assert "**0.25 to 0.25 times the processor time** of a warm Kafka's" in page
+    assert "**0.25 times the processor time** of a warm Kafka's" in page
     assert "**3.00** (2.00 - 4.00) | 1 | **0.10** (0.10 - 0.10) | 20.0% † |" in page
     assert "In the row with †, the compiler did not get below 5%" in page
     assert sorted(path.name for path in (tmp_path / "docs").iterdir()) == ["speed.md", "speed.svg"]
@@ -96,7 +96,7 @@ def test_the_summary_compares_each_percentile_of_the_latency(tmp_path: Path) -> 
     assert "records/s | 1 | **0.50** (0.50 - 0.50) | 3 | **0.50** (0.25 - 0.80) | 10 |" in latency
     assert "| 20 | **1.00** (1.00 - 1.00) | 20.0% † |" in latency
     assert "Java producer |" not in latency
-    assert "**0.50 to 0.50 times the p99 latency**" in page
+    assert "**0.50 times the p99 latency**" in page
     assert "inconclusive in p50 (1.00), behind in p99 (1.50), inconclusive in p99.9 (1.00)." in page
     assert "*1 replica, 1,000 records/s*" not in page
 
