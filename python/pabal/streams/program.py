@@ -25,6 +25,7 @@ from pabal.streams.flow import HISTORY, stored
 from pabal.streams.functions import stateless
 from pabal.streams.functions.worker_guard import refuse_in_worker
 from pabal.streams.joined_keys import with_joined_keys
+from pabal.streams.key_schemas import ordered_across_key_schemas
 from pabal.streams.key_samples import Sample, sample_in
 from pabal.streams.live import running
 from pabal.streams.live.clients import Clients
@@ -389,6 +390,7 @@ class Streams:
         sample_of: Callable[[Step], Sample] | None = None,
         list_topics: Callable[[], Iterable[str]] = tuple,
         describe: Describe | None = None,
+        ordered: Callable[[Step], Step] = lambda step: step,
     ) -> _core.Plan:
         if not steps:
             raise ValueError(
@@ -396,7 +398,7 @@ class Streams:
             )
         listed = [*steps] if sample_of is None else with_joined_keys(steps, sample_of)
         listed = [
-            following_its_table(step, used, describe)
+            ordered(following_its_table(step, used, describe))
             for step, used in zip(listed, used_columns(steps), strict=True)
         ]
         listed = with_existing_topics(listed, self.id, list_topics)
@@ -408,7 +410,8 @@ class Streams:
         steps, sample_of = self._steps.ordered(), partial(sample_in, clients)
         handler = failures or FailureHandler(self)
         describe = partial(_described, clients.servers, clients.given)
-        plan = self._plan(steps, handler, sample_of, clients.admin.list_topics, describe)
+        ordered = partial(ordered_across_key_schemas, clients=clients)
+        plan = self._plan(steps, handler, sample_of, clients.admin.list_topics, describe, ordered)
         warnings = collation_warnings(steps, partial(announced_columns.read, clients))
         return Defined(plan, digests_of(steps), warnings)
 
