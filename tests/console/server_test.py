@@ -211,9 +211,10 @@ def test_the_files_of_the_page_are_small():
     assert len(gzip.compress(b"".join(path.read_bytes() for path in files))) < 50_000
 
 
-def test_a_cluster_does_not_import_the_console():
-    program = "import pabal, sys; pabal.Cluster().close(); print('pabal.console' in sys.modules)"
-    assert subprocess.check_output([sys.executable, "-c", program], text=True) == "False\n"
+def test_a_cluster_imports_neither_the_console_nor_asyncio():
+    program = "import pabal, sys; pabal.Cluster().close(); print(*sys.modules)"
+    imported = subprocess.check_output([sys.executable, "-c", program], text=True).split()
+    assert {"pabal.cluster", "pabal.console", "asyncio"} & set(imported) == {"pabal.cluster"}
 
 
 def test_closing_ends_the_wait_for_a_reading_that_will_not_come(viewer):

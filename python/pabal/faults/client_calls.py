@@ -5,7 +5,6 @@ To the brokers, a test that checks a producer looks like one that feeds a consum
 
 from __future__ import annotations
 
-import asyncio
 import re
 import sys
 import threading
@@ -145,6 +144,8 @@ class Calls:
 
 def _is_in_side_task(frame: FrameType) -> bool:
     """Whether a frame runs in an event loop, but not in the task for which the loop was started."""
+    import asyncio  # Slow to import, and every cluster imports this module.
+
     try:
         task = asyncio.current_task()
     except RuntimeError:  # No loop runs.
