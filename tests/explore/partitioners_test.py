@@ -20,6 +20,7 @@ import pytest
 
 import pabal
 from pabal import explore
+from pabal.explore.key_counts import tally
 from pabal.serializers import (
     double_serializer,
     json_serializer,
@@ -163,6 +164,14 @@ FORMS: dict[str, tuple[Callable[[], Any], Any, list[bytes | None]]] = {
     "arrow integers": (lambda: pa.array(NUMBERS), long_serializer, LONGS),
     "dicts": (lambda: [{"id": 1}, {"id": 1.0}], json_serializer, [b'{"id":1}', b'{"id":1.0}']),
 }
+
+
+@pytest.mark.parametrize("dtype", ["string[pyarrow]", "string[python]", None])
+@pytest.mark.parametrize("keys", [[], [None], ["b", None, "a\0x", "", "a\0y", "서울", None, "b"]])
+def test_a_pandas_column_of_texts_is_counted_like_a_list(
+    keys: list[str | None], dtype: str | None
+) -> None:
+    assert tally(pd.Series(keys, dtype=dtype), None, "topic") == tally(keys, None, "topic")
 
 
 @pytest.mark.parametrize("form", FORMS)

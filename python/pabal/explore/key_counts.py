@@ -10,7 +10,7 @@ from typing import Any
 
 from pabal import _core
 from pabal._base.arguments import whole
-from pabal._base.frame_values import column_items, python_value
+from pabal._base.frame_values import column_items, python_value, text_counts
 from pabal._client.partitioners import partitions_for, serialized_keys
 from pabal.serializers import Format, Serializer
 from pabal.settings import Partitioner, PartitionerName
@@ -57,14 +57,15 @@ def tally(keys: Iterable[object], key_serializer: Serializer | Format | None, to
     if isinstance(keys, Counter):
         counts = _checked(keys)
         return _merged(counts, serialized_keys(list(counts), key_serializer, topic), topic)
-    given = key_list(keys, key_serializer)
+    texts = text_counts(keys)
+    given = key_list(keys, key_serializer) if texts is None else list(texts)
     kinds = set(map(type, given)) - {type(None)}
     is_text = all(issubclass(kind, str | bytes) for kind in kinds)
     # Other keys may be unhashable, or equal although their bytes differ, like 1 and 1.0.
     if not is_text and (len(kinds) > 1 or not issubclass(next(iter(kinds)), Integral)):
         counts = Counter(_as_bytes(serialized_keys(given, key_serializer, topic)))
         return Tally(list(counts), list(counts), list(counts.values()), topic)
-    counts = Counter(given)
+    counts = Counter(given) if texts is None else texts
     distinct = list(counts)
     data = serialized_keys(distinct, key_serializer, topic)
     if data is distinct and len(kinds) <= 1:
