@@ -1,7 +1,8 @@
 """The notebooks in the repository run, and contain the output of a run.
 
 Each cell runs twice in a row, and has to show the same text both times unless it has the tag
-``varies``. A cell with the tag ``exercise`` gets the solution below it for its second run.
+``varies``. A cell with the tag ``exercise`` gets the solution below it for its second run. Of the
+long notebooks, ``make test`` repeats only the exercises.
 """
 
 from __future__ import annotations
@@ -10,33 +11,33 @@ import copy
 import re
 import subprocess
 import sys
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
 import nbformat
 import pytest
 
-NOTEBOOKS = sorted((Path(__file__).parents[2] / "notebooks").glob("*.ipynb"))
+FOLDER = Path(__file__).parents[2] / "notebooks"
+NOTEBOOKS = {path.stem: path for path in sorted(FOLDER.glob("*.ipynb"))}
 
 # Notebooks that print the same in every run and on every machine.
 REPEATABLE = {"02-partitioning"}
+# Notebooks that spend most of their time on drawing or waiting.
+LONG = {"02-partitioning", "03-consumer-groups", "06-streams"}
 
 # Runs in a process of its own, because nbclient leaves sockets open.
-EXECUTE = NOTEBOOKS[0].with_name("execute.py")
-
-
-@pytest.fixture(params=NOTEBOOKS, ids=lambda path: path.stem)
-def kept(request: pytest.FixtureRequest) -> tuple[str, Any]:
-    path: Path = request.param
-    return path.stem, nbformat.read(path, as_version=4)
+EXECUTE = FOLDER / "execute.py"
+AGAIN = "-again"  # Ends the id of a cell's second copy.
 
 
 def test_there_are_notebooks() -> None:
     assert len(NOTEBOOKS) >= 2
 
 
-def test_a_notebook_was_saved_after_a_complete_run(kept: tuple[str, Any]) -> None:
-    _, notebook = kept
+@pytest.mark.parametrize("name", NOTEBOOKS)
+def test_a_notebook_was_saved_after_a_complete_run(name: str) -> None:
+    notebook = nbformat.read(NOTEBOOKS[name], as_version=4)
     nbformat.validate(notebook)
     cells = [cell for cell in notebook.cells if cell.cell_type == "code"]
     assert [cell.execution_count for cell in cells] == list(range(1, len(cells) + 1))
@@ -48,14 +49,27 @@ def test_a_notebook_was_saved_after_a_complete_run(kept: tuple[str, Any]) -> Non
         assert not re.search(r"/(tmp|home|Users)/|site-packages|pabal\._core|\b1 records", text)
 
 
-def test_each_cell_runs_twice(kept: tuple[str, Any], tmp_path: Path) -> None:
-    name, notebook = kept
+@pytest.mark.parametrize(
+    "name",
+    [pytest.param(one, marks=pytest.mark.exhaustive) if one in LONG else one for one in NOTEBOOKS],
+)
+def test_each_cell_runs_twice(name: str, tmp_path: Path) -> None:
+    check_run(name, tmp_path, only_exercises=False)
+
+
+@pytest.mark.parametrize("name", sorted(LONG))
+def test_a_long_notebook_runs(name: str, tmp_path: Path) -> None:
+    check_run(name, tmp_path, only_exercises=True)
+
+
+def check_run(name: str, folder: Path, *, only_exercises: bool) -> None:
+    notebook = nbformat.read(NOTEBOOKS[name], as_version=4)
     before = texts(notebook)
-    path = tmp_path / "notebook.ipynb"
-    nbformat.write(doubled(notebook), path)
+    path = folder / "notebook.ipynb"
+    nbformat.write(doubled(notebook, only_exercises=only_exercises), path)
     done = subprocess.run(
         [sys.executable, str(EXECUTE), str(path)],
-        cwd=tmp_path,
+        cwd=folder,
         capture_output=True,
         text=True,
         check=False,
@@ -64,30 +78,32 @@ def test_each_cell_runs_twice(kept: tuple[str, Any], tmp_path: Path) -> None:
     assert done.returncode == 0, done.stderr
     after = nbformat.read(path, as_version=4)
     assert [output.text for output in outputs(after) if output.get("name") == "stderr"] == []
-    firsts, seconds = after.cells[::2], after.cells[1::2]
-    for first, second in zip(firsts, seconds, strict=True):
+    for first, second in pairwise(after.cells):
+        if not second.id.endswith(AGAIN):
+            continue
         tags = first.metadata.get("tags", ())
         if "exercise" in tags:
             assert shown(first).startswith("Not answered yet"), first.source
             assert shown(second) == "✓ Correct.", second.source
         elif "varies" not in tags:
             assert shown(second) == shown(first), first.source
-    after.cells = firsts
+    after.cells = [cell for cell in after.cells if not cell.id.endswith(AGAIN)]
     if name in REPEATABLE:
         assert texts(after) == before
 
 
-def doubled(notebook: Any) -> Any:
-    """A notebook with two copies of each code cell."""
+def doubled(notebook: Any, *, only_exercises: bool) -> Any:
+    """A notebook with two copies of each code cell, or only of each exercise."""
     cells = []
     for index, cell in enumerate(notebook.cells):
         if cell.cell_type == "code":
             again = copy.deepcopy(cell)
-            again.id += "-again"
-            if "exercise" in cell.metadata.get("tags", ()):
+            again.id += AGAIN
+            is_exercise = "exercise" in cell.metadata.get("tags", ())
+            if is_exercise:
                 (solution,) = re.findall(r"`(answer = .*)`", notebook.cells[index + 1].source)
                 again.source = cell.source.replace("answer = ...", solution)
-            cells += [cell, again]
+            cells += [cell, again] if is_exercise or not only_exercises else [cell]
     return nbformat.v4.new_notebook(cells=cells, metadata=notebook.metadata)
 
 
