@@ -6,6 +6,7 @@ import fcntl
 import gc
 import sys
 from collections.abc import Generator, Iterator
+from pathlib import Path
 
 import pytest
 
@@ -111,4 +112,5 @@ def old_kafka(tmp_path_factory: pytest.TempPathFactory) -> Iterator[OldKafka]:
 def mypy(tmp_path_factory: pytest.TempPathFactory) -> list[str]:
     """The command of strict mypy, with one cache, so that the package is analyzed only once."""
     cache = f"--cache-dir={tmp_path_factory.mktemp('mypy')}"
-    return [sys.executable, "-m", "mypy", "--strict", "--config-file", "", cache]
+    config = f"--config-file={Path(__file__).parent / 'support' / 'mypy.ini'}"
+    return [sys.executable, "-m", "mypy", "--strict", config, cache]

@@ -139,15 +139,10 @@ def test_the_stub_matches_the_extension(tmp_path: Path) -> None:
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+@pytest.mark.timeout(900)  # It needs most of a minute of an idle core.
 def test_the_package_is_typed(tmp_path: Path, mypy: list[str]) -> None:
-    done = subprocess.run(
-        [*mypy, "-p", "pabal"],
-        cwd=tmp_path,
-        capture_output=True,
-        text=True,
-        check=False,
-        timeout=300,
-    )
+    command = [*mypy, "-p", "pabal"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
 
 
