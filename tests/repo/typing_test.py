@@ -1,4 +1,4 @@
-"""Checks the types of the package with pyright; `docs_test.py` does so with mypy."""
+"""Checks the types of callers, and those of the package with pyright; `docs_test.py` uses mypy."""
 
 from __future__ import annotations
 
@@ -68,21 +68,11 @@ def checked(directory: Path, *words: str) -> dict[str, Any]:
     if importlib.util.find_spec("pyright") is None:
         pytest.skip("NOT CHECKED BY PYRIGHT: it is not installed")
     command = [sys.executable, "-m", "pyright", "--outputjson", "--pythonpath", sys.executable]
-    # It downloads its program when it first runs.
-    try:
-        done = subprocess.run(
-            [*command, *words],
-            cwd=directory,
-            capture_output=True,
-            text=True,
-            check=False,
-            timeout=240,
-        )
-        document: dict[str, Any] = json.loads(done.stdout[done.stdout.index("{") :])
-    except subprocess.TimeoutExpired:
-        pytest.skip("NOT CHECKED BY PYRIGHT: it did not finish within four minutes")
-    except ValueError:
-        pytest.skip(f"NOT CHECKED BY PYRIGHT: it did not run: {(done.stdout + done.stderr)[-500:]}")
+    done = subprocess.run(
+        [*command, *words], cwd=directory, capture_output=True, text=True, check=False
+    )
+    assert "{" in done.stdout, done.stdout + done.stderr
+    document: dict[str, Any] = json.loads(done.stdout[done.stdout.index("{") :])
     return document
 
 
@@ -94,6 +84,8 @@ def complaints_of(document: dict[str, Any]) -> list[str]:
     ]
 
 
+@pytest.mark.exhaustive
+@pytest.mark.timeout(1800)  # It needs two minutes of an idle core.
 def test_the_package_is_clean(tmp_path: Path) -> None:
     # Pyright skips installed packages, so it checks a copy.
     installed = Path(pabal.__file__).parent
