@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import runpy
 import subprocess
 import sys
 from pathlib import Path
@@ -22,12 +23,20 @@ def run_benchmarks(*arguments: str | Path) -> None:
     assert done.returncode == 0, done.stderr
 
 
+def draw_page(*arguments: str | Path) -> None:
+    """Runs ``benchmarks page`` in this process: a new one would spend its time on imports."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.syspath_prepend(ROOT)
+        patch.setattr(sys, "argv", ["benchmarks", "page", *map(str, arguments)])
+        runpy.run_module("benchmarks", run_name="__main__")
+
+
 def page_of(section: str, results: object, folder: Path) -> str:
     """Draws the page from given results."""
     saved = {"conditions": "a test", "seconds": 1, "results": results}
     (folder / "out").mkdir()
     (folder / "out" / f"{section}.json").write_text(json.dumps(saved), encoding="utf-8")
-    run_benchmarks("page", "--output", folder / "out")
+    draw_page("--output", folder / "out")
     return (folder / "out.md").read_text(encoding="utf-8")
 
 
@@ -62,7 +71,7 @@ def test_the_summary_names_shortfalls_and_a_cold_kafka(tmp_path: Path) -> None:
     }
     (tmp_path / "docs").mkdir()
     (tmp_path / "summary.json").write_text(json.dumps({"conditions": "a test", "rows": rows}))
-    run_benchmarks("page", "--output", tmp_path, "--page", tmp_path / "docs" / "speed.md")
+    draw_page("--output", tmp_path, "--page", tmp_path / "docs" / "speed.md")
     page = " ".join((tmp_path / "docs" / "speed.md").read_text(encoding="utf-8").split())
     assert "*Java producer*, beside Kafka: inconclusive in throughput (1.20)." in page
     assert "*Java consumer*, beside Kafka: behind in throughput (0.60)." in page
@@ -90,7 +99,7 @@ def test_the_summary_compares_each_percentile_of_the_latency(tmp_path: Path) -> 
         },
     }
     (tmp_path / "summary.json").write_text(json.dumps({"conditions": "a test", "rows": rows}))
-    run_benchmarks("page", "--output", tmp_path, "--page", tmp_path / "speed.md")
+    draw_page("--output", tmp_path, "--page", tmp_path / "speed.md")
     page = " ".join((tmp_path / "speed.md").read_text(encoding="utf-8").split())
     latency = page[page.index("## Latency") : page.index("## Clients")]
     assert "records/s | 1 | **0.50** (0.50 - 0.50) | 3 | **0.50** (0.25 - 0.80) | 10 |" in latency
@@ -152,12 +161,22 @@ def test_the_figures_on_stored_state_are_part_of_the_page(tmp_path: Path) -> Non
     assert "| 200 partitions: start after a clean stop, s |" in page
 
 
-@pytest.mark.skipif(len(os.sched_getaffinity(0)) < 2, reason="two shards need two cores")
+def page_of_shards(folder: Path, *cells: str) -> str:
+    if len(os.sched_getaffinity(0)) < 2:
+        pytest.skip("two shards need two cores")
+    options = ("--no-kafka", "--runs", "1", "--seconds", "0.05", "--output", folder / "figures")
+    run_benchmarks("shards", *(f"--cell={cell}" for cell in cells), *options)
+    return (folder / "figures.md").read_text(encoding="utf-8")
+
+
+def test_one_and_two_shards_are_measured_beside_a_neighbour(tmp_path: Path) -> None:
+    assert "(figures/neighbour.svg)" in page_of_shards(tmp_path, "neighbour")
+
+
+@pytest.mark.exhaustive
 def test_two_shards_are_compared_with_one(tmp_path: Path) -> None:
     row = "100 B, one partition per connection"
-    options = ("--no-kafka", "--runs", "1", "--seconds", "0.05", "--output", tmp_path / "figures")
-    run_benchmarks("shards", "--cell", row, "--cell", "neighbour", *options)
-    page = (tmp_path / "figures.md").read_text(encoding="utf-8")
+    page = page_of_shards(tmp_path, row, "neighbour")
     assert f"| {row} | 1 shard |" in page
     assert "| 2 separate brokers |" in page
     assert "(figures/neighbour.svg)" in page
