@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterator
 from functools import cache
 from graphlib import TopologicalSorter
+from pathlib import Path
 
 from support.package import BUILT_MODULES, LOOSE_MODULES, PACKAGE, SUBPACKAGES
 
@@ -25,29 +26,35 @@ CHAINED = [
 
 
 @cache
-def modules() -> dict[str, ast.Module]:
+def modules() -> dict[str, Path]:
     """The modules by names such as ``cluster.topic``; a package is ``cluster``."""
     found = {}
     for path in sorted(PACKAGE.rglob("*.py")):
         name = ".".join(path.relative_to(PACKAGE).with_suffix("").parts)
-        found[name.removesuffix(".__init__")] = ast.parse(path.read_bytes())
+        found[name.removesuffix(".__init__")] = path
     return found
 
 
-def imported_names(node: ast.AST, *, for_types: bool = True) -> Iterator[str]:
-    """The full names that a module imports, within functions too."""
+def imported_names(node: ast.AST, *, for_types: bool = False) -> Iterator[tuple[str, bool]]:
+    """The full names that a module imports, within functions too, and whether only for types."""
     match node:
         case ast.Import(aliases):
-            yield from (alias.name for alias in aliases)
+            yield from ((alias.name, for_types) for alias in aliases)
         case ast.ImportFrom(module, aliases, level):
             assert level == 0, f"a relative import: {ast.unparse(node)}"
-            yield from (f"{module}.{alias.name}" for alias in aliases)
-        case ast.If(ast.Name("TYPE_CHECKING"), orelse=children) if not for_types:
-            for child in children:
-                yield from imported_names(child, for_types=for_types)
+            yield from ((f"{module}.{alias.name}", for_types) for alias in aliases)
+        case ast.If(ast.Name("TYPE_CHECKING"), body, otherwise):
+            for child in (*body, *otherwise):
+                yield from imported_names(child, for_types=for_types or child in body)
         case _:
             for child in ast.iter_child_nodes(node):
-                yield from imported_names(child, for_types=for_types)
+                if not isinstance(child, ast.expr):
+                    yield from imported_names(child, for_types=for_types)
+
+
+@cache
+def imports_of(module: str) -> list[tuple[str, bool]]:
+    return list(imported_names(ast.parse(modules()[module].read_bytes())))
 
 
 def module_of(full_name: str) -> str:
@@ -62,9 +69,9 @@ def imports(*, for_types: bool = True) -> list[tuple[str, str]]:
     """The pairs of a module and a module of the package that it imports."""
     return [
         (name, module_of(imported))
-        for name, module in modules().items()
-        for imported in imported_names(module, for_types=for_types)
-        if top_of(imported) == "pabal"
+        for name in modules()
+        for imported, is_for_types in imports_of(name)
+        if top_of(imported) == "pabal" and (for_types or not is_for_types)
     ]
 
 
@@ -98,10 +105,11 @@ def test_a_module_imports_only_what_is_listed_before_it() -> None:
 
 
 def test_only_the_requests_name_the_native_admin_client() -> None:
-    def names_it(module: ast.Module) -> bool:
-        return "pabal._core.Admin" in imported_names(module) or "_core.Admin" in ast.unparse(module)
+    def names_it(module: str) -> bool:
+        source = modules()[module].read_text(encoding="utf-8")
+        return "pabal._core.Admin" in dict(imports_of(module)) or "_core.Admin" in source
 
-    assert {top_of(name) for name, module in modules().items() if names_it(module)} == {"_requests"}
+    assert {top_of(name) for name in modules() if names_it(name)} == {"_requests"}
 
 
 def test_sinks_and_sources_do_not_import_each_other() -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import subprocess
 from collections.abc import Iterator
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -96,6 +97,7 @@ def tracked(*patterns: str) -> list[Path]:
     return [ROOT / name for name in listing.split("\0") if name and (ROOT / name).is_file()]
 
 
+@cache
 def sources(folder: str) -> list[Path]:
     return sorted(path for path in (CPP / folder).rglob("*") if path.suffix in (".h", ".cc"))
 
@@ -107,7 +109,12 @@ def lines(path: Path) -> Iterator[tuple[int, str]]:
 def code_lines(path: Path) -> Iterator[tuple[int, str]]:
     """The lines without their comments."""
     for number, line in lines(path):
-        yield number, re.sub(r"//.*", "", line)
+        yield number, line.partition("//")[0]
+
+
+@cache
+def include_lines(path: Path) -> list[tuple[int, str]]:
+    return [(number, line) for number, line in lines(path) if "#include" in line]
 
 
 def place(path: Path, number: int) -> str:
@@ -125,7 +132,7 @@ def links(folder: str) -> set[str]:
 
 
 def included_folders(path: Path) -> Iterator[tuple[int, str]]:
-    for number, line in lines(path):
+    for number, line in include_lines(path):
         if included := re.match(r'\s*#include "(\w+)/', line):
             yield number, included[1]
 
@@ -176,7 +183,7 @@ def test_the_simulator_includes_broker_folders_only_where_listed(folder: str) ->
 
 def included_files(path: Path) -> Iterator[tuple[int, str]]:
     """The headers of runtime/ that a file includes, as subfolder/name."""
-    for number, line in lines(path):
+    for number, line in include_lines(path):
         if included := re.match(r'#include "runtime/([\w/]+)\.h"', line):
             yield number, included[1]
 
@@ -214,7 +221,7 @@ def test_foreign_headers_are_included_only_in_listed_folders(pattern: str) -> No
         for folder in RINGS
         if folder not in BORDERS[pattern]
         for path in sources(folder)
-        for number, line in lines(path)
+        for number, line in include_lines(path)
         if re.match(rf"\s*#include {pattern}", line)
     ]
     assert wrong == []
@@ -395,6 +402,7 @@ def test_every_invariant_names_the_code_that_ensures_it() -> None:
         name
         for path in [*paths, *(ROOT / "python").rglob("*.py")]
         for _, line in lines(path)
+        if "Invariant: " in line
         if (comment := re.search(r"(?://|#) .*\bInvariant: ([a-z, -]+)", line))
         for name in comment[1].split(", ")
     }
