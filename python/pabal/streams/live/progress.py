@@ -54,7 +54,7 @@ class Progress:
         deadline = monotonic() + timeout
         for check in self._checks():
             problem = None
-            for _ in attempts(deadline, 0.005, 0.01):
+            for _ in attempts(deadline, 0.005, 0.04):
                 if not (problem := check(self._reports())):
                     break
             else:

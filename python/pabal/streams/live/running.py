@@ -377,11 +377,12 @@ class Running(Connected):
         self._paused = self._paused | topics if is_paused else self._paused - topics
 
     def _check_not_failed(self) -> None:
-        if self.state == "failed":
+        if self._core.wait_until_ended(0) == "failed":
             raise StreamsError(f"{self.id} has failed: {self._report()['error']}")
 
     def _check_running(self) -> None:
-        if self.state in ENDED or self._is_stopped:
+        # Each query comes here, and `state` would build a report of all tasks.
+        if self._core.wait_until_ended(0) in ENDED or self._is_stopped:
             self._check_not_failed()
             raise StreamsError(f"{self.id} has stopped; start it again")
 
