@@ -94,16 +94,16 @@ def test_compaction_keeps_the_latest_value_of_each_key_at_its_offset(
 
 
 def test_tombstones_are_deleted_after_delete_retention_ms() -> None:
-    with pabal.Cluster(config={"log.cleaner.backoff.ms": 1000}) as cluster:
+    with pabal.Cluster() as cluster:
         topic = "table"
         cluster.create_topic(topic, partitions=1, config=SETTINGS)
         produce(cluster, topic, [("gone", "value"), ("gone", None), ("kept", "value"), ("a", "1")])
-        cluster.clock.advance(2)
+        cluster.clock.advance(minutes=1)
         wait_until_clean(cluster, topic, 3)
         assert (1, "gone", None) in read(cluster, topic)
         cluster.clock.advance(hours=25)
         produce(cluster, topic, [("a", "2"), ("a", "3")])
-        cluster.clock.advance(2)
+        cluster.clock.advance(minutes=1)
         wait_until_clean(cluster, topic, 5)
         assert read(cluster, topic) == [(2, "kept", "value"), (4, "a", "2"), (5, "a", "3")]
 

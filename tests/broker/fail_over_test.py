@@ -16,6 +16,7 @@ import pytest
 import pabal
 from pabal import errors
 from pabal.cluster.process import server_program
+from support.housekeeping import RARE_HOUSEKEEPING
 from support.kafka import free_ports
 
 DOCS = Path(__file__).parents[2] / "docs"
@@ -41,6 +42,8 @@ class Traffic:
                 "acks": "all",
                 "enable.idempotence": True,
                 "linger.ms": 1,
+                # While one partition is stuck, the others need no more than this.
+                "queue.buffering.max.messages": 200,
                 "message.timeout.ms": int(PATIENCE * 1000),
                 # Give up soon on a broker that does not respond.
                 "request.timeout.ms": 2000,
@@ -71,7 +74,7 @@ class Traffic:
                 )
                 number += 1
             except BufferError:
-                pass
+                self._producer.poll(0.1)
             self._producer.poll(0.001)
         self._producer.flush(PATIENCE)
 
@@ -125,6 +128,7 @@ def everything(cluster: pabal.Cluster, topic: pabal.Topic) -> dict[int, list[int
             "group.id": "unused",
             "enable.auto.commit": False,
             "auto.offset.reset": "error",
+            "fetch.wait.max.ms": 10,  # The next partition waits for the last fetch of this one.
         }
     )
     found: dict[int, list[int]] = {}
@@ -327,7 +331,8 @@ def test_an_added_broker_gets_partitions(isolation: str) -> None:
 
 
 def test_advancing_the_clock_deletes_old_segments() -> None:
-    with pabal.Cluster(brokers=3) as cluster:
+    config = {**RARE_HOUSEKEEPING, "log.retention.check.interval.ms": 300_000}
+    with pabal.Cluster(brokers=3, config=config) as cluster:
         topic = cluster.create_topic(
             "short",
             partitions=1,

@@ -56,6 +56,8 @@ def filled_topic(cluster: pabal.Cluster) -> str:
 
 
 def consumer(cluster: pabal.Cluster, group: str, protocol: str, **more: str) -> Consumer:
+    if protocol == "classic":  # Its members learn of a rebalance from their next heartbeat.
+        more.setdefault("heartbeat_interval_ms", "100")
     return Consumer(
         {
             "bootstrap.servers": cluster.bootstrap_servers,

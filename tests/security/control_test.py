@@ -32,6 +32,7 @@ from conformance.scripts.security import (
     security_state,
 )
 from pabal.cluster.process import ServerProcess
+from support.housekeeping import RARE_HOUSEKEEPING
 from support.kafka import free_ports
 from support.logins import log_in_plain, log_in_scram
 from support.wire import Plain, Wire
@@ -107,7 +108,7 @@ def test_a_change_is_in_force_on_the_broker_that_responds() -> None:
 
 def test_a_token_from_any_broker_works_there_until_the_clusters_clock_expires_it() -> None:
     security = pabal.Security(tls=False, users={"ann": PASSWORD})
-    config = {"delegation.token.secret.key": "key"}
+    config = {"delegation.token.secret.key": "key", **RARE_HOUSEKEEPING}
     with pabal.Cluster(brokers=3, security=security, config=config) as cluster:
         for broker in cluster.brokers:
             with connect(broker) as owner, connect(broker) as early:

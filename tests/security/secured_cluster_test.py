@@ -14,6 +14,7 @@ from pabal import Cluster, Security, errors
 from pabal.cluster.autopsy import autopsy
 from pabal.connect import SqliteSink, SqliteSource
 from pabal.schemas import AvroSerializer
+from support.housekeeping import RARE_HOUSEKEEPING
 
 LoginFailed = errors.SaslAuthenticationFailedError
 PASSWORD = "open-sesame"
@@ -172,15 +173,9 @@ def test_a_change_avoids_a_broker_that_is_cut_off(
     cluster.wait_until(lambda: topics_at(connected.address, cluster.client_settings("carol")) == [])
 
 
-# Advancing the clock runs each periodic task as often as it falls due.
-PERIODS = (
-    *("log.cleaner.backoff.ms", "log.retention.check.interval.ms"),
-    *("offsets.retention.check.interval.ms", "delegation.token.expiry.check.interval.ms"),
-    "transaction.remove.expired.transaction.cleanup.interval.ms",
+@pytest.mark.pabal(
+    config={**RARE_HOUSEKEEPING, "delegation.token.expiry.check.interval.ms": 2**31 - 1}
 )
-
-
-@pytest.mark.pabal(config=dict.fromkeys(PERIODS, 2**31 - 1))
 @pytest.mark.pabal_security(mutual_tls=True, acls=False)
 def test_certificates_outlast_years(pabal_secure_cluster: Cluster) -> None:
     pabal_secure_cluster.clock.advance(days=2 * 365)
