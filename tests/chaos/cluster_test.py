@@ -1,7 +1,7 @@
 """Three servers on three hosts, under network partitions, kills and pauses.
 
 The test creates the hosts as network namespaces. PABAL_SEED determines the faults and their
-times, PABAL_CHAOS_SECONDS the duration.
+times, PABAL_CHAOS_SECONDS the duration of the exhaustive run.
 """
 
 from __future__ import annotations
@@ -133,10 +133,16 @@ class Faults:
     def __init__(self, world: World, chance: random.Random) -> None:
         self._world = world
         self._chance = chance
+        self._kinds = (self.kill, self.kill_two, self.pause, self.cut, self.deafen, self.unplug)
 
-    def any(self) -> tuple[str, Callable[[], None]]:
-        kinds = (self.kill, self.kill_two, self.pause, self.cut, self.deafen, self.unplug)
-        return self._chance.choice(kinds)()
+    def each_once(self) -> Iterator[tuple[str, Callable[[], None]]]:
+        for kind in self._chance.sample(self._kinds, len(self._kinds)):
+            yield kind()
+
+    def at_random(self) -> Iterator[tuple[str, Callable[[], None]]]:
+        end = time.monotonic() + SECONDS
+        while time.monotonic() < end:
+            yield self._chance.choice(self._kinds)()
 
     def _victims(self, count: int) -> list[Server]:
         return self._chance.sample(self._world.servers, count)
@@ -185,16 +191,20 @@ class Faults:
         return f"disconnected {victim.id}", self._world.network.heal
 
 
+Plan = Callable[[Faults], Iterator[tuple[str, Callable[[], None]]]]
+
+
+@pytest.mark.parametrize(
+    "plan", [Faults.each_once, pytest.param(Faults.at_random, marks=pytest.mark.exhaustive)]
+)
 def test_no_record_is_lost_during_partitions_kills_and_pauses(
-    world: World, capsys: pytest.CaptureFixture[str]
+    world: World, plan: Plan, capsys: pytest.CaptureFixture[str]
 ) -> None:
     chance = random.Random(SEED)
     faults = Faults(world, chance)
     world.start()
-    begin = time.monotonic()
     reports = []
-    while time.monotonic() < begin + SECONDS:
-        what, undo = faults.any()
+    for what, undo in plan(faults):
         time.sleep(chance.uniform(0.1, 2.0))
         undo()
         # The fault is undone, so producing must work again.
