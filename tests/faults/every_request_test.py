@@ -66,8 +66,8 @@ def sample(hint, name, topic_id):
 
 
 def request_of(cluster, key, version, **changed):
-    known = connected(cluster, 3).ask("metadata", 12, topics=None)
-    topic_id = next(one["topic_id"] for one in known["topics"] if one["name"] == "orders")
+    (orders,) = connected(cluster, 3).ask("metadata", 12, topics=[{"name": "orders"}])["topics"]
+    topic_id = orders["topic_id"]
     fields = sample(layouts(API_NAMES[key], version)[0], "", uuid.UUID(str(topic_id)))
     if key == 20 and version < 6:
         fields["topic_names"] = ["orders"]

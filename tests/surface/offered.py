@@ -450,12 +450,11 @@ def metrics() -> Iterator[str]:
 
 def pytest_words() -> Iterator[str]:
     """The fixtures, markers and options of the pytest plugin."""
-    for kind, option, pattern in (
-        ("fixture", "--fixtures", r"^(pabal\w*(?: \[\w+ scope\])?)"),
-        ("marker", "--markers", r"^@pytest\.mark\.(pabal\w*)"),
-        ("ini", "--help", r"^  (pabal\w*) \("),
-        ("option", "--help", r"^  (--pabal[\w-]*)"),
-    ):
+    for option, patterns in {
+        "--fixtures": {"fixture": r"^(pabal\w*(?: \[\w+ scope\])?)"},
+        "--markers": {"marker": r"^@pytest\.mark\.(pabal\w*)"},
+        "--help": {"ini": r"^  (pabal\w*) \(", "option": r"^  (--pabal[\w-]*)"},
+    }.items():
         with tempfile.TemporaryDirectory() as empty:
             done = subprocess.run(
                 [sys.executable, "-m", "pytest", option],
@@ -465,8 +464,9 @@ def pytest_words() -> Iterator[str]:
                 cwd=empty,
                 timeout=60,
             )
-        for found in re.findall(pattern, done.stdout, re.MULTILINE):
-            yield f"pytest {kind} {found}"
+        for kind, pattern in patterns.items():
+            for found in re.findall(pattern, done.stdout, re.MULTILINE):
+                yield f"pytest {kind} {found}"
 
 
 if __name__ == "__main__":

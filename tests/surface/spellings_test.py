@@ -30,14 +30,32 @@ NOW = datetime.now(timezone.utc)
 AGES = [timedelta(days=days) for days in (6, 5, 1, 0)]
 
 
+def filled(cluster: pabal.Cluster) -> pabal.Cluster:
+    with cluster.producer() as producer:
+        times = [int((NOW - age).timestamp() * 1000) for age in AGES]
+        producer.send_many("aged", list("0123"), timestamps=times)
+    return cluster
+
+
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[pabal.Cluster]:
     """A secured one, so that its address alone is not enough."""
     with pabal.Cluster(security=pabal.Security(tls=True)) as running:
-        with running.producer() as producer:
-            times = [int((NOW - age).timestamp() * 1000) for age in AGES]
-            producer.send_many("aged", list("0123"), timestamps=times)
-        yield running
+        yield filled(running)
+
+
+@pytest.fixture(scope="module")
+def plain() -> Iterator[pabal.Cluster]:
+    with pabal.Cluster() as running:
+        yield filled(running)
+
+
+@pytest.fixture(params=["plain", pytest.param("secured", marks=pytest.mark.exhaustive)])
+def either(
+    request: pytest.FixtureRequest, plain: pabal.Cluster, cluster: pabal.Cluster
+) -> pabal.Cluster:
+    """For tests that make many clients, whose logins would take most of the time."""
+    return plain if request.param == "plain" else cluster
 
 
 def shell(cluster: pabal.Cluster, line: str, given: str = "") -> list[str]:
@@ -142,23 +160,23 @@ def test_whatever_takes_an_address_takes_a_cluster(cluster: pabal.Cluster) -> No
     ],
     ids=range(9),
 )
-def test_a_position(cluster: pabal.Cluster, position: Any, offset: int) -> None:
-    topic, place = cluster.topic("aged"), ("aged", 0)
+def test_a_position(either: pabal.Cluster, position: Any, offset: int) -> None:
+    topic, place = either.topic("aged"), ("aged", 0)
     for name, wanted in (("since", range(offset, 4)), ("until", range(offset))):
         bound = {name: position}
         newest, oldest = topic.search(**bound), topic.search(order="oldest", **bound)
         for records in (topic.read(**bound), newest[::-1], oldest):
             assert [one.offset for one in records] == list(wanted)
         if isinstance(position, int | str):
-            assert shell(cluster, f"consume aged --{name} {position}") == [*map(str, wanted)]
-    assert cluster.group("kitchen").reset(topic, to=position) == {place: offset}
-    with pabal.Consumer(cluster, topic, since=position) as consumer:
+            assert shell(either, f"consume aged --{name} {position}") == [*map(str, wanted)]
+    assert either.group("kitchen").reset(topic, to=position) == {place: offset}
+    with pabal.Consumer(either, topic, since=position) as consumer:
         assert consumer.position(place) == offset
         consumer.seek(place, 3)
         consumer.seek(place, position)
         assert consumer.position(place) == offset
     if not isinstance(position, int):  # There, a number is a timestamp.
-        with cluster.admin() as admin:
+        with either.admin() as admin:
             assert list(admin.list_offsets("aged", position).values()) == [offset]
 
 
@@ -222,16 +240,16 @@ def test_a_duration_in_every_option() -> None:
         ("uuid", UUID(int=7), b"00000000-0000-0000-0000-000000000007"),
     ],
 )
-def test_a_serializer(cluster: pabal.Cluster, name: Any, value: object, stored: bytes) -> None:
-    topic = cluster.create_topic(fresh())
-    with cluster.producer(value_serializer=name) as producer:
+def test_a_serializer(either: pabal.Cluster, name: Any, value: object, stored: bytes) -> None:
+    topic = either.create_topic(fresh())
+    with either.producer(value_serializer=name) as producer:
         producer.send(topic, value)
     topic.write([value], value_serializer=name)
-    shell(cluster, f"produce {topic.name} --value-serializer {name}", str(value))
+    shell(either, f"produce {topic.name} --value-serializer {name}", str(value))
     assert [one.value for one in topic.search()] == [stored] * 3
     assert topic.read(value_deserializer=name).values == [value] * 3
-    assert shell(cluster, f"consume {topic.name} --value-deserializer {name}") == [str(value)] * 3
-    with cluster.consumer(topic, value_deserializer=name) as consumer:
+    assert shell(either, f"consume {topic.name} --value-deserializer {name}") == [str(value)] * 3
+    with either.consumer(topic, value_deserializer=name) as consumer:
         assert [one.value for one in consumer.read()] == [value] * 3
     where = pabal.explore.partition_for
     assert where(value, 1000, key_serializer=name) == where(stored, 1000)
