@@ -10,9 +10,15 @@ import pytest
 from upgrade.listing import listing, opened
 
 ARCHIVES = sorted(Path(__file__).parent.glob("format_*/*.tar.xz"))
+# The other two of each format already cover one and several brokers, killed and stopped.
+FURTHER = ("cluster-stopped.tar.xz", "single-killed.tar.xz")
+CASES = [
+    pytest.param(path, marks=pytest.mark.exhaustive if path.name in FURTHER else ())
+    for path in ARCHIVES
+]
 
 
-@pytest.mark.parametrize("archive", ARCHIVES, ids=lambda path: f"{path.parent.name}/{path.name}")
+@pytest.mark.parametrize("archive", CASES, ids=lambda path: f"{path.parent.name}/{path.name}")
 def test_a_directory_of_an_earlier_release_is_read_and_written(
     archive: Path, tmp_path: Path
 ) -> None:

@@ -7,10 +7,16 @@ from pathlib import Path
 
 import pytest
 
-from upgrade.application.stored import ARCHIVES
+from upgrade.application.stored import ARCHIVES, name_of
+
+# A test of what the formats in between have changed asks for them, by parametrizing `unpacked`.
+OLDEST_AND_NEWEST = [
+    pytest.param(path, marks=pytest.mark.exhaustive if path in ARCHIVES[1:-1] else ())
+    for path in ARCHIVES
+]
 
 
-@pytest.fixture(autouse=True, params=ARCHIVES, ids=lambda path: path.name.partition(".")[0])
+@pytest.fixture(autouse=True, params=OLDEST_AND_NEWEST, ids=name_of)
 def unpacked(
     request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -19,7 +19,7 @@ import pabal
 from pabal.connect import Connectors
 from pabal.schemas import AvroDeserializer
 from upgrade.application import connectors
-from upgrade.application.stored import opened, records
+from upgrade.application.stored import ARCHIVES, name_of, opened, records
 
 # The earlier release has sent three rows. The fourth waits in the database, and the fifth is new.
 SALES = [(1, "tea", 2.5), (2, "jam", 4.25), (3, "mate", 3.0), (4, "milk", 1.5), (5, "oil", 9.0)]
@@ -58,6 +58,7 @@ def values(cluster: pabal.Cluster, topic: str) -> list[bytes]:
     return [record.value for record in records(cluster, topic)[topic]]
 
 
+@pytest.mark.parametrize("unpacked", ARCHIVES, ids=name_of, indirect=True)
 def test_sources_and_sinks_go_on_from_their_offsets() -> None:
     connectors.change_till("insert into sales values (5, 'oil', 9.0)")
     connectors.enter("cyd")

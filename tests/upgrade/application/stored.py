@@ -14,6 +14,11 @@ ARCHIVES = sorted(Path(__file__).parent.glob("format_*.tar.xz"))
 CONFIG = {**KEPT, "group.initial.rebalance.delay.ms": 0}
 
 
+def name_of(archive: Path) -> str:
+    """Returns the name of an archive's format, for the ids of tests."""
+    return archive.name.partition(".")[0]
+
+
 def opened(security: pabal.Security | None = None) -> pabal.Cluster:
     """Starts the broker of the application in the working directory."""
     cluster = pabal.Cluster(data_dir="cluster", config=CONFIG, security=security)

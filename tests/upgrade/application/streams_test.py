@@ -18,7 +18,7 @@ import pytest
 
 import pabal
 from upgrade.application.program import order, program, send
-from upgrade.application.stored import opened, records
+from upgrade.application.stored import ARCHIVES, name_of, opened, records
 
 NEW = {
     "customers": [
@@ -120,7 +120,20 @@ def restored_count(running: pabal.streams.Running) -> int:
     return sum(map(int, re.findall(pattern, running.metrics(), re.MULTILINE)))
 
 
-@pytest.mark.parametrize("origin", ["state directory", "changelogs"])
+@pytest.mark.parametrize(
+    ("unpacked", "origin"),
+    [
+        pytest.param(
+            path,
+            origin,
+            id=f"{name_of(path)}-{origin}",
+            marks=pytest.mark.exhaustive if origin == "changelogs" and path != ARCHIVES[0] else (),
+        )
+        for path in ARCHIVES
+        for origin in ("state directory", "changelogs")
+    ],
+    indirect=["unpacked"],
+)
 def test_a_program_goes_on_with_its_state(origin: str) -> None:
     if origin == "changelogs":
         shutil.rmtree("state")
