@@ -26,6 +26,11 @@ def cluster_of(brokers, **topics):
     return ClusterState({one.id: one for one in brokers}, partitions)
 
 
+def seeds_up_to(end):
+    further = pytest.param(range(15, end), marks=pytest.mark.exhaustive)
+    return pytest.mark.parametrize("seeds", [range(15), further], ids=str)
+
+
 def in_racks(names):
     return [BrokerState(one, rack) for one, rack in enumerate(names)]
 
@@ -61,11 +66,12 @@ def random_cluster(chance, racks):
     return cluster_of(in_racks(racks), **topics)
 
 
+@seeds_up_to(60)
 @pytest.mark.parametrize(
     "racks", [[None] * 4, [None] * 7, "abcabc", "aabb", "abcdabcd", "abcabcabc"]
 )
-def test_random_clusters_become_even_and_then_stay_as_they_are(racks):
-    for seed in range(60):
+def test_random_clusters_become_even_and_then_stay_as_they_are(racks, seeds):
+    for seed in seeds:
         state = random_cluster(random.Random(seed), racks)
         target = plan_replicas(state)
         brokers = list(state.brokers)
@@ -81,9 +87,10 @@ def test_random_clusters_become_even_and_then_stay_as_they_are(racks):
         assert plan_replicas(moved(state, target)) == target, seed
 
 
+@seeds_up_to(40)
 @pytest.mark.parametrize("racks", ["aaab", "abbccc", "aabbc"])
-def test_uneven_racks_come_before_even_numbers(racks):
-    for seed in range(40):
+def test_uneven_racks_come_before_even_numbers(racks, seeds):
+    for seed in seeds:
         state = random_cluster(random.Random(seed), racks)
         target = plan_replicas(state)
         for replicas in target.replicas.values():

@@ -24,6 +24,7 @@ from links.inspection import (
     values,
 )
 from pabal.links import LinkError
+from support.seeds import seeds
 
 FORGETFUL = {**COMPACTED, "delete.retention.ms": 0}
 
@@ -219,7 +220,7 @@ def test_the_way_back_takes_over_from_a_run_that_only_deleted_a_topic(seoul, lin
     assert values(seoul) == ["tea"]
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", seeds(2, of=4))
 def test_histories_of_a_compacted_topic_match_a_model(seoul, tokyo, link, tmp_path, seed):
     choose = random.Random(seed).choice
     configure(seoul, {**COMPACTED, "cleanup.policy": choose(["compact", "compact,delete"])})

@@ -71,7 +71,7 @@ def about(subject: str, lines: tuple[str, ...]) -> list[str]:
     return [line for line in lines if line.startswith(subject)]
 
 
-@pytest.mark.parametrize("seed", [1, 2])
+@pytest.mark.parametrize("seed", [1, pytest.param(2, marks=pytest.mark.exhaustive)])
 def test_planned_moves_neither_lose_nor_repeat_a_job_or_a_try(
     seoul: pabal.Cluster, tokyo: pabal.Cluster, link: Link, seed: int
 ) -> None:

@@ -21,8 +21,9 @@ from pabal.streams import (
     tumbling,
 )
 from streams.random_rows import Row, assert_same, frame_of, results, rows_of
+from support.seeds import seeds
 
-SEEDS = range(3)
+SEEDS = seeds(1, of=3)
 
 
 def common(col):

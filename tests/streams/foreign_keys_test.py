@@ -16,6 +16,7 @@ import pytest
 import pabal
 from pabal.streams import Failure, TableView, TestDriver, col
 from streams.live import START, Topics
+from support.seeds import seeds
 
 How = Literal["inner", "left"]
 Row = dict[str, Any]
@@ -100,7 +101,7 @@ def updates(test: TestDriver, topic: str) -> list[tuple[Any, Any]]:
 
 
 @pytest.mark.parametrize("how", ["inner", "left"])
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", seeds(2, of=8))
 def test_a_join_and_its_sums_equal_sql(database: sqlite3.Connection, how: How, seed: int) -> None:
     chance = random.Random(seed)
     # Without history, timestamps may go back. The table of the sums must not mind.
@@ -166,7 +167,7 @@ def test_a_change_reaches_more_subscribers_than_fit_into_a_pass(topics: Topics) 
             assert rows_of(running.table("sums")) == {country: {"total": count, "n": count}}
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(1, of=3))
 def test_a_row_may_change_again_while_its_subscribers_are_answered(seed: int) -> None:
     shop = pabal.Streams("shop", on_error="stop")
     joined = shop.table("orders", Order).join(shop.table("customers", Customer), on="customer_id")

@@ -17,6 +17,7 @@ import pytest
 
 from pabal.explore import partition_for
 from pabal.streams import Stream, Streams, TestDriver, col, hopping, record, session, tumbling
+from support.seeds import seeds
 
 PARTITIONS = 3
 START = 1_700_000_000  # All times are in seconds.
@@ -40,7 +41,7 @@ class Event(NamedTuple):
     key: str
 
 
-@pytest.fixture(params=range(20))
+@pytest.fixture(params=seeds(6, of=20))
 def draw(request: pytest.FixtureRequest) -> Random:
     return Random(request.param)
 

@@ -20,8 +20,9 @@ from pabal.streams import (
     tumbling,
 )
 from streams.random_rows import Row, assert_same, frame_of, results, rows_of
+from support.seeds import seeds
 
-SEEDS = range(3)
+SEEDS = seeds(1, of=3)
 ROLLING = ("sum", "mean", "min", "max", "std", "var", "median")
 
 
@@ -165,7 +166,7 @@ def seconds(test, *events):
         test.send("in", value, key="ann", at=second * 1000)
 
 
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", seeds(3, of=8))
 def test_results_of_windows_come_in_the_order_of_their_times(seed):
     program = Streams("numbered")
     sessions = program.stream("in", int).group_by("value").window(session(10))

@@ -155,10 +155,13 @@ def replayed(seed: int | None) -> dict[str, list[tuple[object, ...]]]:
     }
 
 
-def test_every_seed_gives_the_same_bytes() -> None:
+@pytest.mark.parametrize(
+    "seeds", [range(3), pytest.param(range(3, 12), marks=pytest.mark.exhaustive)], ids=str
+)
+def test_every_seed_gives_the_same_bytes(seeds: range) -> None:
     expected = replayed(None)
     assert all(expected.values())
-    for seed in range(12):
+    for seed in seeds:
         assert replayed(seed) == expected, f"seed {seed}"
 
 

@@ -8,11 +8,22 @@ from bisect import bisect_left
 from dataclasses import dataclass
 from datetime import datetime, timezone
 
+import pytest
+
 from pabal import streams
 
 YEARS = (1890, 1946, 1996, 2001, 2010, 2018, 2023, 2045, 2398, 2409, 9000)
 FORMAT = "%Y-%m-%d %H:%M:%S %Z"
 DAY = 86_400
+# Zones with odd rules: negative or short summer time, changes at 24:00 and later, a skipped day.
+ODD = {
+    *("Africa/Cairo", "Africa/Casablanca", "America/Ciudad_Juarez", "America/Nuuk"),
+    *("America/Ojinaga", "America/Santiago", "America/Sao_Paulo", "Antarctica/Troll", "Asia/Gaza"),
+    *("Asia/Jerusalem", "Asia/Kathmandu", "Australia/Lord_Howe", "Europe/Berlin", "Europe/Dublin"),
+    *("Pacific/Apia", "Pacific/Chatham", "UTC"),
+}
+
+strides = pytest.mark.parametrize("stride", [12, pytest.param(1, marks=pytest.mark.exhaustive)])
 
 
 @dataclass
@@ -49,21 +60,23 @@ def compare(zone):
         assert row == expected, (zone, row, expected)
 
 
-def compare_all_zones():
+def compare_zones(stride):
     names = sorted(name for name in zoneinfo.available_timezones() if name[0].isupper())
     assert len(names) > 400
-    for name in names:
+    for name in sorted(ODD.union(names[::stride])):
         compare(zoneinfo.ZoneInfo(name))
 
 
-def test_the_slim_files_of_pythons_tzdata_serve_a_system_without_zones(tmp_path):
+@strides
+def test_the_slim_files_of_pythons_tzdata_serve_a_system_without_zones(tmp_path, stride):
     environment = os.environ | {"TZDIR": str(tmp_path), "PYTHONTZPATH": ""}
-    subprocess.run([sys.executable, __file__], env=environment, check=True)
+    subprocess.run([sys.executable, __file__, str(stride)], env=environment, check=True)
 
 
-def test_the_files_of_the_system():
-    compare_all_zones()
+@strides
+def test_the_files_of_the_system(stride):
+    compare_zones(stride)
 
 
 if __name__ == "__main__":
-    compare_all_zones()
+    compare_zones(int(sys.argv[1]))

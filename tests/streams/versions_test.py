@@ -7,6 +7,7 @@ from random import Random
 import pytest
 
 from pabal.streams import Streams, TestDriver, col
+from support.seeds import seeds
 
 KEYS = "abcd"
 
@@ -50,7 +51,7 @@ def by_foreign_key_model(rows, key):
     return (left, right, rows["third"].get(key)) if right else None
 
 
-@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.parametrize("seed", seeds(2, of=6))
 @pytest.mark.parametrize("is_live", [True, False])
 @pytest.mark.parametrize(
     ("build", "model"), [(by_key, by_key_model), (by_foreign_key, by_foreign_key_model)]

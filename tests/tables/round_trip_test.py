@@ -17,6 +17,7 @@ from polars.testing import assert_frame_equal
 
 from pabal import Cluster, Topic
 from support.seed import SEED
+from support.seeds import seeds
 
 INSTANTS = [0, -1, 1_700_000_000_123, 10**13 + 1]
 SCALARS: list[tuple[Any, list[Any]]] = [
@@ -59,7 +60,7 @@ def drawn_column(draw: random.Random, count: int, depth: int) -> pl.Series:
     return column.gather(pl.Series(draw.choices([*range(8), None, None], k=count), dtype=pl.UInt32))
 
 
-@pytest.mark.parametrize("seed", range(SEED, SEED + 12))
+@pytest.mark.parametrize("seed", seeds(4, of=12, first=SEED))
 def test_random_frames(cluster: Cluster, wide: Topic, seed: int) -> None:
     draw = random.Random(seed)
     count = draw.choice([1, 3, 40])

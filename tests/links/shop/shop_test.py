@@ -10,8 +10,11 @@ from support.seed import SEED
 
 
 @pytest.mark.slow
-def test_a_planned_move_loses_nothing_and_a_fail_over_reports_all_differences() -> None:
-    fault = run(script_of(SEED, Setup()))
+@pytest.mark.parametrize("is_secured", [False, pytest.param(True, marks=pytest.mark.exhaustive)])
+def test_a_planned_move_loses_nothing_and_a_fail_over_reports_all_differences(
+    is_secured: bool,
+) -> None:
+    fault = run(script_of(SEED, Setup(is_secured=is_secured)))
     assert fault is None, f"seed {SEED}: {fault}"
 
 
