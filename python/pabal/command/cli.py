@@ -81,7 +81,9 @@ def _run(words: list[str]) -> int:
 
         return kafka_tool(words[0], words[1:])
     command = next((word for word in words if not word.startswith("-")), "")
-    options = _parser(command).parse_args(words)
+    # Only the help and the errors of `pabal` itself list the other commands.
+    is_alone = command in _COMMANDS and command == words[0]
+    options = _parser(command, is_alone=is_alone).parse_args(words)
     if options.version:
         from pabal._base.version import __version__
 
@@ -109,7 +111,7 @@ def _run(words: list[str]) -> int:
         return 1
 
 
-def _parser(command: str | None) -> CommandParser:
+def _parser(command: str | None, *, is_alone: bool = False) -> CommandParser:
     """The parser of the command line, with the options of one command, or of all for None."""
     parser = CommandParser(
         prog="pabal",
@@ -124,6 +126,8 @@ def _parser(command: str | None) -> CommandParser:
     )
     parser.add_argument("--version", action="store_true", help="print the version and exit")
     for name, (module, text) in _COMMANDS.items():
+        if is_alone and name != command:
+            continue
         added = parser.add_command(name, text)
         if command in (name, None):
             try:
