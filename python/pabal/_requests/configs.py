@@ -48,7 +48,7 @@ _OF_GROUPS = Api("ConsumerGroupHeartbeat", "settings of groups", "4.0", lowest_v
 
 
 def describe(
-    client: Client, kind: str, name: str, keys: Sequence[str] = ()
+    client: Client, kind: str, name: str, keys: Sequence[str] = (), *, synonyms: bool = True
 ) -> dict[str, ConfigEntry]:
     """Return these settings of a resource, or all."""
     return {
@@ -59,7 +59,7 @@ def describe(
             one["isSensitive"],
             tuple((s["name"], s["value"], _source(s["source"])) for s in one["synonyms"]),
         )
-        for one in _ask(client, kind, [name], keys, synonyms=True).one()["configs"]
+        for one in _ask(client, kind, [name], keys, synonyms=synonyms).one()["configs"]
     }
 
 
