@@ -240,22 +240,25 @@ def test_partitions_are_reassigned(three: pabal.Cluster) -> None:
 
 
 def test_a_pending_reassignment_is_listed_and_cancelled(three: pabal.Cluster) -> None:
-    with three.admin() as admin:
+    # A request to a paused broker would wait for its time-out.
+    source = three.controller()
+    target = next(one for one in three.brokers if one.id != source.id)
+    with pabal.Admin(source.address) as admin:
         topic = fresh()
         place = pabal.TopicPartition(topic, 0)
-        admin.create_topic(topic, replicas=[[0]])
+        admin.create_topic(topic, replicas=[[source.id]])
         with three.producer() as producer:
             producer.send_many(topic, [b"x"] * 10).result(20)
-        three.broker(2).pause()
+        target.pause()
         try:
-            admin.alter_partition_reassignments({place: [2]})
+            admin.alter_partition_reassignments({place: [target.id]})
             (move,) = admin.list_partition_reassignments([place]).values()
-            assert (move.adding, move.removing) == ((2,), (0,))
+            assert (move.adding, move.removing) == ((target.id,), (source.id,))
             admin.alter_partition_reassignments({place: None})
             assert admin.list_partition_reassignments() == {}
-            assert admin.describe_topic(topic).partitions[0].replicas == (0,)
+            assert admin.describe_topic(topic).partitions[0].replicas == (source.id,)
         finally:
-            three.broker(2).resume()
+            target.resume()
         three.wait_until_in_sync()
 
 
