@@ -33,7 +33,7 @@ def member(servers, name):
     return consumer
 
 
-@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.parametrize("seed", [0, pytest.param(1, marks=pytest.mark.exhaustive)])
 def test_the_lag_equals_that_of_a_model(servers, seed, capsys):
     chance, name = random.Random(seed), fresh()
     partitions = [(name, index) for index in range(3)]

@@ -40,7 +40,12 @@ def test_brokers_start_as_processes() -> None:
 
 
 def test_a_simulation_runs() -> None:
-    assert pabal.Simulation(seed=1, scenario="steady").run(timeout=60, progress=False).passed
+    scenario = {
+        "safety_ms": 300,
+        "topic": [{"name": "orders", "partitions": 1, "replication_factor": 1}],
+        "workload": [{"kind": "produce", "clients": 1, "pause_ms": [0, 50]}],
+    }
+    assert pabal.Simulation(seed=1, scenario=scenario).run(timeout=60, progress=False).passed
 
 
 def test_a_cluster_starts_in_the_background(

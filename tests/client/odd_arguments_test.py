@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import subprocess
 import sys
 from pathlib import Path
@@ -13,12 +14,14 @@ import pabal
 SCRIPT = Path(__file__).with_name("odd_arguments.py")
 
 
-@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.parametrize("seed", [0, pytest.param(1, marks=pytest.mark.exhaustive)])
 def test_odd_arguments_never_crash_the_process(seed: int) -> None:
     with pabal.Cluster(config={"auto.create.topics.enable": False}) as cluster:
         cluster.create_topic("odd", partitions=2)
         done = subprocess.run(
             [sys.executable, str(SCRIPT), cluster.bootstrap_servers, str(seed)],
+            # Otherwise, each client with TLS would parse all of the system's certificates.
+            env=os.environ | {"SSL_CERT_FILE": os.devnull},
             capture_output=True,
             text=True,
             check=False,
