@@ -22,28 +22,41 @@ ONLY_LOOPBACK = [
     "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
     "--no-proxy-server",
 ]
+PRECEDING = 2  # A bit in the result of compareDocumentPosition.
 MARKUP = '<img src=x onerror="window.ran=1"><script>window.ran=1</script>'
+FIND_VIOLATIONS = "async () => (await axe.run({resultTypes: ['violations']})).violations"
 RIGHTS = [pabal.Acl("ann", "all", "topic", "orders"), pabal.Acl("ann", "all", "group", "billing")]
 
 expect.set_options(timeout=30_000)
 
 
 @pytest.fixture(scope="module")
-def browser():
+def window():
+    """One page for all tests, because Chromium needs seconds to open a window."""
     if not (chromium := shutil.which("chromium")):
         pytest.skip("NOT TESTED IN A BROWSER: Chromium is not installed")
     with sync_playwright() as playwright:
-        yield playwright.chromium.launch(executable_path=chromium, args=ONLY_LOOPBACK)
+        browser = playwright.chromium.launch(executable_path=chromium, args=ONLY_LOOPBACK)
+        yield browser.new_page(permissions=["clipboard-read", "clipboard-write"])
 
 
 @pytest.fixture
-def page(browser, caplog):
-    with browser.new_context(permissions=["clipboard-read", "clipboard-write"]) as context:
-        page, trouble = context.new_page(), []
-        page.on("pageerror", trouble.append)
-        page.on("console", lambda line: "Security Policy" in line.text and trouble.append(line))
-        page.on("request", lambda one: "//127.0.0.1:" in one.url or trouble.append(one.url))
-        yield page
+def page(window, caplog):
+    trouble = []
+    listeners = {
+        "pageerror": lambda error: trouble.append(error),
+        "console": lambda line: "Security Policy" in line.text and trouble.append(line),
+        "request": lambda one: "//127.0.0.1:" in one.url or trouble.append(one.url),
+    }
+    for event, listener in listeners.items():
+        window.on(event, listener)
+    window.set_viewport_size({"width": 1280, "height": 720})
+    window.emulate_media(color_scheme="light", reduced_motion="no-preference")
+    yield window
+    for event, listener in listeners.items():
+        window.remove_listener(event, listener)
+    window.evaluate("location.host && localStorage.clear()")  # A later console may get the port.
+    window.goto("about:blank")
     assert trouble == []
     assert [one for one in caplog.get_records("call") if one.exc_info] == []
 
@@ -56,12 +69,13 @@ def visit(page, console, address=""):
 
 
 def tab_to(page, target):
-    """Presses Tab until the focus is there."""
+    """Presses Tab or Shift+Tab, whichever leads towards the target, until the focus is there."""
     expect(target).to_be_visible()
     for _ in range(200):
-        if target.evaluate("target => target === document.activeElement"):
+        position = target.evaluate("one => document.activeElement.compareDocumentPosition(one)")
+        if position == 0:
             return
-        page.keyboard.press("Tab")
+        page.keyboard.press("Shift+Tab" if position & PRECEDING else "Tab")
     raise AssertionError(f"the keyboard does not reach {target}")
 
 
@@ -265,6 +279,8 @@ def test_pages_are_accessible_and_fit_a_phone(page):
     }
     with airport() as demo:
         console = demo.console()
+        visit(page, console)
+        page.evaluate(Axe().axe_script)  # Once, because `Axe.run` would load it for each page.
         for number, (address, text) in enumerate(addresses.items()):
             visit(page, console, address)
             expect(page.locator("main")).to_contain_text(text, ignore_case=True)
@@ -272,5 +288,5 @@ def test_pages_are_accessible_and_fit_a_phone(page):
             page.emulate_media(color_scheme=["light", "dark"][number % 2], reduced_motion="reduce")
             page.set_viewport_size({"width": 390, "height": 800})
             assert page.evaluate("document.documentElement.scrollWidth") <= 390, address
-            violations = Axe().run(page).response["violations"]
+            violations = page.evaluate(FIND_VIOLATIONS)
             assert [one for one in violations if one["impact"] in ("serious", "critical")] == []

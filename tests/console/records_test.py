@@ -136,8 +136,10 @@ def test_the_column_of_a_field_has_what_the_filter_saw(viewer, send, value):
     assert rows_of(ended(viewer, address(*RECORDS, where="n == 7")), "records")[0][4] == "7"
 
 
-def test_a_large_value_is_cut_and_can_be_downloaded(viewer, send):
-    value = b"[" + b'{"n": 1.10},' * 450_000 + b"0]"
+# Both are above the default of max.request.size.
+@pytest.mark.parametrize("count", [100_000, pytest.param(450_000, marks=pytest.mark.exhaustive)])
+def test_a_large_value_is_cut_and_can_be_downloaded(viewer, send, count):
+    value = b"[" + b'{"n": 1.10},' * count + b"0]"
     send(value).result()
     assert len(values(ended(viewer, address(*RECORDS)))[0]) < 300
     tree = viewer.page(address(*RECORDS, 0, 0), until="Only the first 64 KiB")

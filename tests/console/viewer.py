@@ -32,7 +32,7 @@ class Viewer:
     def page(self, address, until=lambda tree: True):
         """The first complete page for which `until` is true. A text stands for its presence."""
         is_wanted = until if callable(until) else lambda tree: until in text_of(tree)
-        for _ in real_time.attempts(real_time.monotonic() + 30, 0.01, 0.05):
+        for _ in real_time.attempts(real_time.monotonic() + 30, 0.01, 0.5):
             rendered = self.site.render(address)
             assert self.expects_bugs or "a bug in pabal" not in text_of(rendered.tree)
             if rendered.is_complete and is_wanted(rendered.tree):
