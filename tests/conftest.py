@@ -23,7 +23,16 @@ SHARED_FIXTURES = {
     "mypy": "mypy",
 }
 # These start first, so that no worker is left alone with a long file at the end.
-LONG_GROUPS = ("kafka", "mypy", "notebooks_test", "benchmarks_test", "wheel_test", "fail_over_test")
+LONG_GROUPS = (
+    "kafka",
+    "mypy",
+    "benchmarks_test",
+    "browser_test",
+    "docs_test",
+    "fail_over_test",
+    "notebooks_test",
+    "wheel_test",
+)
 
 
 @pytest.hookimpl(wrapper=True)
