@@ -44,7 +44,7 @@ def window():
 def page(window, caplog):
     trouble = []
     listeners = {
-        "pageerror": lambda error: trouble.append(error),
+        "pageerror": lambda error: trouble.append(error.stack or error),
         "console": lambda line: "Security Policy" in line.text and trouble.append(line),
         "request": lambda one: "//127.0.0.1:" in one.url or trouble.append(one.url),
     }
