@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -76,6 +77,7 @@ struct Source {
 struct Select {
     std::vector<NamedExpression> columns;
     bool keeps_others = false;
+    std::map<std::string, std::string> key_names;  // New names for parts of the key, by their old.
 };
 
 // In a table, a row that does not meet the condition becomes a deletion.

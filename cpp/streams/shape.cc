@@ -43,6 +43,9 @@ public:
     Result<Shape> operator()(const Select& select) const {
         Shape shape = input();
         if (!select.keeps_others) shape.schema.clear();
+        for (columns::Field& part : shape.key) {
+            if (select.key_names.contains(part.name)) part.name = select.key_names.at(part.name);
+        }
         for (const auto& [name, expression] : select.columns) {
             PABAL_TRY_ASSIGN(const columns::Type type, type_of(expression, input()));
             if (name == "\1branch" || name == "\1headers" || name == "\1destination") continue;

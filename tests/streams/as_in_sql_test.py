@@ -67,6 +67,19 @@ QUERIES = {
     "select people.city, sum(likes) from people join posts using (city) group by 1": (
         lambda posts, people: people.join(posts, on="city").group_by("city").agg(col("likes").sum())
     ),
+    "select a.id, b.id from posts a join posts b on a.id = b.likes + 1": (
+        lambda posts, _: posts.join(posts, left_on="id", right_on=col("likes") + 1).select(
+            "id", "id_right"
+        )
+    ),
+    "select a.id, b.id from posts a, posts b, people p where a.id = b.likes and a.id = p.author": (
+        lambda posts, people: (
+            posts.join(posts, left_on="id", right_on="likes")
+            .select("id", "id_right")
+            .join(people, left_on="id", right_on="author")
+            .select("id", "id_right")
+        )
+    ),
     # The rows for which these three fail are in no result.
     "select city, sum(60 / likes) from posts where likes > 0 group by 1": (
         lambda posts, _: (

@@ -1,10 +1,11 @@
 """A join on a column that is not a table's key gives SQL's rows, or is refused."""
 
+import json
 from dataclasses import dataclass, replace
 
 import pytest
 
-from pabal.streams import Streams, TestDriver, col, record
+from pabal.streams import Streams, TestDriver, col, lit, record
 
 
 @dataclass
@@ -135,3 +136,80 @@ def test_a_copy_of_the_key_is_joined_without_a_word(shop, orders, key, derive, c
     joined = orders.rename({"customer_id": "buyer"}).join(customers, on="buyer")
     assert pairs(shop, joined) == AS_IN_SQL
     assert NOT_THE_KEY not in caplog.text
+
+
+@pytest.mark.parametrize(
+    ("join", "key"),
+    [
+        (lambda a, b: a.join(b, left_on="order_id", right_on="customer_id"), ["order_id_right"]),
+        (
+            lambda a, b: a.join(b.drop("order_id"), left_on="order_id", right_on="customer_id"),
+            ["order_id_key"],
+        ),
+        (
+            lambda a, b: a.drop("order_id").join(b, left_on="customer_id", right_on="customer_id"),
+            ["order_id_key", "match_index"],
+        ),
+    ],
+)
+def test_the_key_of_a_join_is_not_named_like_another_column(shop, orders, join, key):
+    join(orders, orders).to("out")
+    test = TestDriver(shop)
+    test.send_many("orders", ORDERS, key="order_id")
+    assert {one.headers["key_columns"] for one in test.read_records("out")} == {
+        json.dumps(key, separators=(",", ":"))
+    }
+
+
+def test_a_key_without_known_columns_is_not_passed_on_with_the_wrong_name(shop, orders):
+    others = shop.table("others", Order)
+    orders.join(others, left_on="order_id", right_on="customer_id").to("out")
+    test = TestDriver(shop)
+    test.send_many("orders", ORDERS, key="order_id")
+    test.send("others", Order(7, 1), key=b'{"order_id":7}')
+    assert [one.key for one in test.read_records("out")] == ["[1,0]"]
+
+
+@pytest.mark.parametrize("shift", [0, 1])
+@pytest.mark.parametrize(
+    "join",
+    [
+        lambda customers, changed: changed.join(customers, on="customer_id"),
+        lambda customers, changed: customers.join(changed, on="customer_id", how="full"),
+        lambda customers, changed: customers.to_stream().join(changed, on="customer_id"),
+        lambda customers, changed: changed.join(customers, left_on="customer_id", right_on=lit(1)),
+        lambda customers, changed: customers.join(
+            changed, left_on=lit(1), right_on="customer_id", suffix="_first"
+        ),
+    ],
+)
+@pytest.mark.parametrize(
+    "change",
+    [
+        lambda table, shift: table.with_columns(col("customer_id") + shift),
+        lambda table, shift: table.map(
+            lambda one: replace(one, customer_id=one.customer_id + shift), returns=Customer
+        ),
+    ],
+)
+def test_a_computed_column_that_is_not_the_key_gets_a_warning(
+    shop, customers, change, join, shift, caplog
+):
+    join(customers, change(customers, shift)).to("out")
+    test = TestDriver(shop)
+    for customer in CUSTOMERS:
+        test.send("customers", customer, key=customer.customer_id)
+    test.send("customers", None, key=1)
+    assert caplog.text.count("in place of its column customer_id") == shift
+
+
+@pytest.mark.parametrize("name", [col("name").fill_null(""), col("name").str.to_uppercase()])
+def test_each_part_of_a_key_is_watched(shop, customers, name, caplog):
+    key = ["customer_id", "name"]
+    counts = customers.group_by(key).agg(n=col("name").len())
+    counts.with_columns(name, col("customer_id") + 0).join(counts, on=key).to("out")
+    test = TestDriver(shop)
+    test.send("customers", Customer(1, 'Zo\u00eb "Z"'), key=1)
+    assert test.read("out")
+    assert ("in place of its column name" in caplog.text) == ("upper" in repr(name))
+    assert "its column customer_id" not in caplog.text

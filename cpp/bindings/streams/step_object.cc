@@ -43,6 +43,12 @@ public:
         return named;
     }
 
+    // Returns new names by their old ones, or none if the step lacks the option.
+    std::map<std::string, std::string> renamed(const char* name) const {
+        if (!options_.contains(name)) return {};
+        return (*this)[name].cast<std::map<std::string, std::string>>();
+    }
+
     std::shared_ptr<streams::Function> function(const char* name) const {
         return has(name) ? function_from((*this)[name]) : nullptr;
     }
@@ -142,7 +148,8 @@ streams::Action action_from(py::handle step) {
     const StepOptions options(step);
     if (kind == "source") return source_action(options, call);
     if (kind == "select") {
-        return streams::Select{options.expressions("columns"), options.flag("keeps_others")};
+        return streams::Select{options.expressions("columns"), options.flag("keeps_others"),
+                               options.renamed("key_names")};
     }
     if (kind == "filter") return streams::Filter{expression_from(options["condition"])};
     if (kind == "explode") {

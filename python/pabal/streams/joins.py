@@ -10,6 +10,7 @@ from typing import Literal, get_args
 from pabal._base.arguments import text
 from pabal._base.duration import Duration
 from pabal._base.plurals import counted
+from pabal.streams.key_watch import watch_key
 from pabal.streams.lineage import Lineage, are_alike, is_record_key
 from pabal.streams.matching import Side, by_left_key, by_lists
 from pabal.streams.node import Columns, Exprs, Node, key_of, late_topic
@@ -55,6 +56,7 @@ class Join:
     def with_table(self, on: Exprs, left_on: Exprs, right_on: Exprs, wait: Duration) -> Node:
         """Add the join of a stream with a table."""
         key = _in_key_order(self.right, on, left_on, right_on)
+        watch_key(self.right, _key(right_on if on is None else on))
         waited = microseconds(wait, "wait")
         return self._step("join_table", key=key, by_name=on is not None, wait=waited)
 
@@ -62,10 +64,13 @@ class Join:
         """Add the join of two tables, by their keys, by a foreign key, or by any columns."""
         left, right = (left_on, right_on) if on is None else (on, on)
         if _is_own_key(self.left, left) and _is_own_key(self.right, right):
+            watch_key(self.left, _key(left))
+            watch_key(self.right, _key(right))
             return self._step("join_tables")
         if self._compares_other_columns(on, right_on):
             return self._of_any_columns(left, right, is_shared=on is not None)
         key = _in_key_order(self.right, on, left_on, right_on)
+        watch_key(self.right, _key(right))
         return self._step("join_foreign", key=key, by_name=on is not None)
 
     def _compares_other_columns(self, on: Exprs, right_on: Exprs) -> bool:
@@ -100,7 +105,10 @@ class Join:
         if len(added) < len(kept):
             raise ValueError(f"the suffix {self.suffix!r} gives two columns one name; use another")
         sides = Side(self.left, left, {name: name for name in own}), Side(self.right, right, added)
-        if self.how == "inner" and _is_own_key(self.left, left_on):
+        # A key whose columns are not known cannot follow one of them to its new name.
+        keeps_names = bool(self.right.step.shape.key) or list(added) == kept
+        if self.how == "inner" and _is_own_key(self.left, left_on) and keeps_names:
+            watch_key(self.left, left)
             return by_left_key(*sides, self.name)
         return by_lists(*sides, self.how, self.name)
 

@@ -77,6 +77,22 @@ class Lineage:
         return self.inputs.get(step, step.inputs)
 
 
+def holds_key(step: Step, name: str) -> bool:
+    """Whether a column is sure to equal the part of the key that has its name."""
+    if not _has_column(step, name) or step.kind == "process":
+        return False
+    if step.kind in ("source", "aggregate"):
+        return True
+    key = key_option(step) if step.kind in CHANGE_KEY else None
+    if key and not is_record_key(key):
+        return _is_copy(dict(key).get(name), name)
+    if step.kind == "call" and step.call and step.call.result:
+        return False
+    inputs = step.inputs if step.kind == "merge" else step.inputs[:1]
+    value = dict(step.options.get("columns", ())).get(name, column(name))
+    return _is_copy(value, name) and all(holds_key(one, name) for one in inputs)
+
+
 def key_option(step: Step) -> Any:
     """Return the key that a step computes from its first input, if any."""
     return step.options.get("left_key") or step.options.get("key")
@@ -95,3 +111,7 @@ def are_alike(source: Step, other: Step) -> bool:
 
 def _has_column(step: Step, name: str) -> bool:
     return any(one.name == name for one in step.shape.schema)
+
+
+def _is_copy(value: Expr | None, name: str) -> bool:
+    return value is not None and value._function == "col" and value._value == name

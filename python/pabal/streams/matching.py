@@ -6,7 +6,7 @@ from typing import Any, Literal, NamedTuple
 
 from pabal.streams.expressions.expr import Expr, column
 from pabal.streams.expressions.functions import struct
-from pabal.streams.node import Columns, Node
+from pabal.streams.node import Columns, Node, labelled
 
 __all__ = ["Side", "by_left_key", "by_lists"]
 
@@ -27,7 +27,7 @@ def by_left_key(left: Side, right: Side, name: str | None) -> Node:
     lefts = _steps_of(left.node).select(_packed(left, _LEFT))
     rights = _steps_of(right.node).select(_packed(right, _MATCH), **parts)
     pairs: Node = rights.join(lefts, left_on=list(parts), name=name)._node
-    return _unpacked(pairs, left, right)
+    return _unpacked(pairs, left, right, keyed=right)
 
 
 def by_lists(left: Side, right: Side, how: Literal["inner", "left"], name: str | None) -> Node:
@@ -40,7 +40,7 @@ def by_lists(left: Side, right: Side, how: Literal["inner", "left"], name: str |
     lefts = _steps_of(left.node).select(_packed(left, _LEFT), **wanted)
     found: Node = lefts.join(lists, left_on=list(wanted), how=how, name=name)._node
     pairs = found.then("explode", found.step.label, column=_MATCH, keeps_empty=how == "left")
-    return _unpacked(pairs, left, right)
+    return _unpacked(pairs, left, right, keyed=left)
 
 
 def _steps_of(table: Node) -> Any:
@@ -58,10 +58,30 @@ def _packed(side: Side, name: str) -> Expr:
     return struct(*side.node.names).alias(name)
 
 
-def _unpacked(pairs: Node, left: Side, right: Side) -> Node:
+def _unpacked(pairs: Node, left: Side, right: Side, *, keyed: Side) -> Node:
     columns = [
         (name, column(packed).struct.field(own))
         for packed, side in ((_LEFT, left), (_MATCH, right))
         for name, own in side.columns.items()
     ]
-    return pairs.select("select", columns)
+    names = [name for name, _ in columns]
+    renamed = _key_names(pairs, keyed, names)
+    options: dict[str, Any] = {"key_names": renamed} if renamed else {}
+    label = labelled("select", names)
+    return pairs.then("select", label, columns=columns, keeps_others=False, **options)
+
+
+def _key_names(pairs: Node, keyed: Side, columns: list[str]) -> dict[str, str]:
+    """Rename the parts of the key whose names the result gives to the other side's columns."""
+    parts = [part.name for part in pairs.step.shape.key]
+    in_result = {own: name for name, own in keyed.columns.items()}
+    renamed = {}
+    for part in parts:
+        name = in_result.get(part, part)
+        if part in columns and part not in keyed.node.names:
+            name = f"{part}_key"
+            while name in columns or name in parts:
+                name += "_"
+        if name != part:
+            renamed[part] = name
+    return renamed
