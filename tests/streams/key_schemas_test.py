@@ -2,11 +2,12 @@
 
 import json
 import time
+from dataclasses import dataclass
 
 import pytest
 
 import pabal
-from pabal.streams import col
+from pabal.streams import col, record
 from streams.live import BROKERS
 
 
@@ -47,3 +48,30 @@ def test_an_old_delete_does_not_remove_the_new_row(cluster, old, new, runs_befor
     send("int32", None, old, 10)
     send("int64", 20, new, 20)
     assert run(cluster, topic) == [20]
+
+
+@dataclass
+class Sale:
+    id: int
+    cents: int
+
+
+def test_a_running_program_stops_before_an_old_delete(cluster):
+    cluster.create_topic("lagging", partitions=2)
+    began = int(time.time() * 1000) - 1000
+
+    def program(**options):
+        made = cluster.streams("lagging", application_server="off")
+        made.table("lagging", Sale, key="id", **options).to("lagging-copy")
+        return made
+
+    stops = pytest.raises(pabal.errors.PabalError, match="keys of lagging have got another schema")
+    with stops, program().start() as running, cluster.producer() as producer:
+        key, row = with_schema("int64", id=50), with_schema("int64", id=50, cents=20)
+        producer.send("lagging", row, key=key, partition=1, timestamp=began + 20).result()
+        running.wait_until_caught_up()
+        key = with_schema("int32", id=50)
+        producer.send("lagging", None, key=key, partition=0, timestamp=began + 10).result()
+        running.wait_until_caught_up()
+    program(time=record.timestamp).run(until="end")
+    assert cluster.topic("lagging-copy").read(latest=True).values == [{"id": 50, "cents": 20}]

@@ -34,6 +34,7 @@ _STOPS = {
     "a column is gone": "is gone, and the program uses it",
     "a column has another type": r"is now \S+ instead of",
     "the key has changed": r"the key of \S+ is now",
+    "the keys have another schema": r"the keys of \S+ have got another schema",
 }
 # A start that comes before the source has caught up may not know the tables yet.
 _EARLY = ("ValueError", "TypeError", "UnsuitableTopicError")

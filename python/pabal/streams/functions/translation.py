@@ -15,6 +15,7 @@ from pabal.rows.translation import Translator
 from pabal.serializers import Deserializer
 from pabal.streams.functions.calls import Runner
 from pabal.streams.functions.context import RECORD_COLUMNS, Context
+from pabal.streams.functions.key_order import KeyOrder
 from pabal.streams.functions.known_columns import KnownColumns
 from pabal.streams.functions.row_runners import RowRunner, Rows, one_result
 from pabal.streams.functions.source_table import SourceTable
@@ -38,6 +39,7 @@ class Translation:
     class_fields: Mapping[str, bool] | None = None  # Otherwise whether each field has a default.
     source_table: SourceTable | None = None  # Only in a plan for a cluster.
     is_key_given: bool = False  # By the argument `key`.
+    key_order: KeyOrder | None = None  # Only for a table in several partitions of a cluster.
 
     columns = (Field("value", Type("bytes")),)
     record_columns = RECORD_COLUMNS
@@ -62,6 +64,8 @@ class Translation:
         return Translator(self.registry, self.key_deserializer)
 
     def _record(self, value: bytes | None, context: Context) -> dict[str, bytes | None] | None:
+        if self.key_order is not None:
+            self.key_order.check(context)
         message: changes.Message | None
         if self.reads_values:
             message = self._change(value, context)
