@@ -9,7 +9,7 @@ channels:
 dependencies:
   - python>=3.10,<3.15
   - pip
-  - gxx>=12,<16  # GCC 16.2 crashes on a coroutine of cpp/io/siblings.h.
+  - gxx>=12
   - cmake>=3.22
   - ninja
   - asio
