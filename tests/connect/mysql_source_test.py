@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import json
 import re
+import ssl
 from collections.abc import Iterator
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
 from connect.databases import PASSWORD, Mariadb, Mysql
 from connect.reading import Reader, summary
 from pabal.connect import ConfigError, MysqlSource
+from pabal.connect.drivers.mysql import connect, parse_dsn
 from pabal.connect.sources.mysql import transactions
 
 ORDERS = "create table orders (id int primary key, item longtext)"
@@ -188,6 +191,19 @@ def test_a_snapshot_can_be_left_halfway(database: Any, reader: Reader) -> None:
         database.query(f"insert into orders values ({number}, repeat('x', 99999))")
     reader.offset = None
     assert len(reader.read(1)) < len(reader.read()) == 9
+
+
+@pytest.mark.parametrize(
+    ("mode", "loads"), [("preferred", 0), ("required", 0), ("verify_ca", 1), ("verify_identity", 1)]
+)
+def test_the_systems_certificates_are_loaded_only_to_verify(
+    monkeypatch: pytest.MonkeyPatch, mode: str, loads: int
+) -> None:
+    monkeypatch.setattr(ssl.SSLContext, "load_default_certs", load := Mock())
+    connection = connect(**parse_dsn(f"mysql://ann@127.0.0.1/?ssl-mode={mode}"), defer_connect=True)
+    assert connection.ssl
+    assert load.call_count == loads
+    assert connection.ctx.verify_mode == (ssl.CERT_REQUIRED if loads else ssl.CERT_NONE)
 
 
 def test_a_missing_privilege_is_named(mariadb: Mariadb, database: Any) -> None:

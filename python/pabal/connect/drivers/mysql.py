@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ssl
+from functools import cache
 from typing import Any
 from urllib.parse import parse_qsl, unquote, urlsplit
 
@@ -22,11 +23,32 @@ def pymysql() -> Any:
 def connect(**settings: Any) -> Any:
     """Return a connection of PyMySQL that commits each statement."""
     try:
-        return pymysql().connect(**settings, charset="utf8mb4", autocommit=True)
+        return _connection_class()(**settings, charset="utf8mb4", autocommit=True)
     except pymysql().OperationalError as error:
         if error.args[0] in DENIED:
             raise ConfigError(f"the database refused the login: {error.args[1]}") from None
         raise
+
+
+@cache
+def _connection_class() -> Any:
+    """Return PyMySQL's class, with a cheaper context for the ssl-mode preferred.
+
+    PyMySQL offers that mode only with a context of its own. For each connection it then loads all
+    of the system's certificates, which takes up to 0.1 s, and uses none of them.
+    """
+
+    def create_context(_: object, given: object) -> object:
+        return given or _unverified_context()
+
+    return type("Connection", (pymysql().Connection,), {"_create_ssl_ctx": create_context})
+
+
+def _unverified_context() -> ssl.SSLContext:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
+    return context
 
 
 def parse_dsn(dsn: str) -> dict[str, Any]:
@@ -61,7 +83,10 @@ def _tls(options: dict[str, str]) -> dict[str, Any]:
     if mode == "disabled" or (mode == "preferred" and "ssl-cert" not in options):
         return {"ssl_disabled": mode == "disabled"}
     try:
-        context = ssl.create_default_context(cafile=options.get("ssl-ca"))
+        if mode.startswith("verify") or "ssl-ca" in options:
+            context = ssl.create_default_context(cafile=options.get("ssl-ca"))
+        else:
+            context = _unverified_context()
         if "ssl-cert" in options:
             context.load_cert_chain(options["ssl-cert"], options.get("ssl-key"))
     except OSError as error:
