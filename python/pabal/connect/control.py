@@ -43,6 +43,7 @@ if TYPE_CHECKING:
     from typing_extensions import Self
 
 _LONGEST_KEYS = 200_000  # Bytes. All requests of a connector share one record.
+_READ_SECONDS = 1.0  # How often a wait asks the brokers, to notice that they are gone.
 
 
 class Connectors(Connected):
@@ -418,9 +419,15 @@ class Connectors(Connected):
         deadline: float,
         goal: str,
     ) -> None:
+        """Wait for the effect of a `_change`, which has read the entries."""
         statuses: dict[str, ConnectorStatus] = {}
-        for _ in attempts(deadline, 0.001, 0.05):
-            entries = self._entries()
+        next_read = monotonic() + _READ_SECONDS
+        for _ in attempts(deadline, 0.005, 0.05):
+            self._check_open()
+            if monotonic() >= next_read:
+                self._entries()
+                next_read = monotonic() + _READ_SECONDS
+            entries = self._storage.followed_entries()
             statuses = self._statuses({name: self._entry(name, entries) for name in names})
             if not (names := [name for name in names if not is_done(statuses[name])]):
                 return

@@ -73,9 +73,10 @@ class Storage:
 
     def followed_entries(self) -> Mapping[str, Entry]:
         """Like `entries`, but without asking the brokers: the latest changes may be missing."""
-        if (values := self._configs.follow()) is not self._followed[0]:
-            self._followed = values, entries_in(values, self._configs.topic)
-        return self._followed[1]
+        followed = self._followed  # Another thread may replace it by an older one.
+        if (values := self._configs.follow()) is not followed[0]:
+            followed = self._followed = values, entries_in(values, self._configs.topic)
+        return followed[1]
 
     def change(self, edit: Callable[[dict[str, Entry]], object]) -> None:
         """Let ``edit`` change the connectors, and store the difference; see `Table.change`."""
