@@ -22,7 +22,8 @@ import pytest
 import pabal
 from connect.databases import Mariadb, Postgres, Server
 from connect.samples import QUICK_BROKERS
-from pabal._base import real_time, watchdog
+from connect.waiting import wait_for
+from pabal._base import watchdog
 
 CHANGES = int(os.environ.get("PABAL_CAPTURE_CHANGES", "12000"))
 VICTIMS = ["worker", "database", "broker"] * min(5, 1 + CHANGES // 100_000)
@@ -76,7 +77,7 @@ def write(server: Server, database: str, last: int) -> None:
             return False
         return True
 
-    assert real_time.is_true_by(real_time.monotonic() + TIMEOUT, attempt)
+    wait_for(attempt, timeout=TIMEOUT)
 
 
 def histories(cluster: pabal.Cluster, topic: str) -> Counter[bytes]:
@@ -138,7 +139,7 @@ def test_no_change_is_lost_or_repeated(
             first, written = written + 1, TRANSACTIONS * turn // len(VICTIMS)
             victim = {"worker": worker, "database": server}.get(name) or topic.leader(turn // 3 % 3)
             write(server, shop, first)
-            cluster.wait_until(partial(has_copied, first), timeout=TIMEOUT)
+            wait_for(partial(has_copied, first), timeout=TIMEOUT)
             # Everything has recovered. The kill comes while both connectors are at work.
             write(server, shop, (first + written) // 2)
             writing = writer.submit(write, server, shop, written)

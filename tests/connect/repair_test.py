@@ -74,9 +74,11 @@ def test_the_copy_is_equal_after_each_kind_of_ddl(shop, setup):
         shop.run(change.format(table))
     shop.run("alter table t rename to u; insert into u values (4, 4)")
     shop.worker.resume("shop")
+    queries = []
     for table in (*CHANGES, "u"):
         columns = [column.name for column in shop.run(f"table {table}").description]
-        shop.assert_equal(f"select {', '.join(columns)} from {table}")
+        queries.append(f"select {', '.join(columns)} from {table}")
+    shop.assert_equal(*queries)
 
 
 def test_only_the_difference_is_sent_and_deletes_come_first(shop):

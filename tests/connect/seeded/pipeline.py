@@ -20,6 +20,7 @@ import pabal
 from connect.samples import QUICK_BROKERS
 from connect.seeded.application import Application
 from connect.seeded.script import Fault, Setup
+from connect.waiting import wait_for
 from pabal._base import watchdog
 from pabal.connect import ConfigError, ConnectorFailed, Connectors
 from pabal.registry_client import RegistryClient
@@ -83,7 +84,7 @@ class Pipeline:
                 raise Fault("the worker has ended", self.log()[-1000:])
             return len(self._worker_ids() - earlier) == len(_NAMES)
 
-        self._cluster.wait_until(has_started, timeout=TIMEOUT)
+        wait_for(has_started, timeout=TIMEOUT)
 
     def _worker_ids(self) -> set[tuple[str, str]]:
         statuses = self._connectors.statuses().values()
