@@ -17,18 +17,28 @@ from connect.shop_database import Shop
 S = TypeVar("S", bound=Server)
 
 
-def running(kind: type[S]) -> Iterator[S]:
+def running(kind: type[S], **settings: object) -> Iterator[S]:
     with contextlib.ExitStack() as stack:
         try:
-            server = stack.enter_context(kind())
+            server = stack.enter_context(kind(**settings))
         except DatabaseMissing as missing:
             pytest.skip(f"NOT TESTED WITH {kind.__name__.upper()}: {missing}")
         yield server
 
 
 @pytest.fixture(scope="session")
-def postgres() -> Iterator[Postgres]:
-    yield from running(Postgres)
+def shared_postgres() -> Iterator[Postgres]:
+    yield from running(Postgres, autovacuum="off", shared_buffers="32MB")
+
+
+@pytest.fixture
+def postgres(shared_postgres: Postgres) -> Postgres:
+    """The server, without the databases of earlier tests.
+
+    Each has hundreds of files, which take much longer to remove once they have reached the disk.
+    """
+    shared_postgres.drop_created_databases()
+    return shared_postgres
 
 
 @pytest.fixture(scope="session")

@@ -109,8 +109,12 @@ class Server(ABC):
         """Creates an empty database, and returns its name."""
         name = f"test{next(self._numbers)}"
         with self.connect() as connection:
-            connection.cursor().execute(f"create database {name}")
+            connection.cursor().execute(f"create database {name}{self._creation(connection)}")
         return name
+
+    def _creation(self, connection: Any) -> str:
+        """Returns the options of a new database."""
+        return ""
 
     def run(self, *command: str | Path) -> None:
         """Runs a program as the owner of the server's files."""
@@ -215,6 +219,18 @@ class Postgres(Server):
     def connect(self, database: str = "postgres") -> psycopg.Connection[Any]:
         # A prepared query fails after DDL has changed its types.
         return psycopg.connect(self.dsn(database), autocommit=True, prepare_threshold=None)
+
+    def _creation(self, connection: psycopg.Connection[Any]) -> str:
+        # Later versions would copy the template through the log, which each source has to read.
+        return " strategy file_copy" if connection.info.server_version >= 15_0000 else ""
+
+    def drop_created_databases(self) -> None:
+        """Drops the results of `create_database`, except those whose slot is still being read."""
+        with self.connect() as connection:
+            query = "select datname from pg_database where datname ~ '^test[0-9]+$'"
+            for (name,) in connection.execute(query).fetchall():
+                with contextlib.suppress(psycopg.errors.ObjectInUse):
+                    connection.execute(f"drop database {name} with (force)")
 
     def standby(self) -> Postgres:
         """Returns another server that replicates this one."""

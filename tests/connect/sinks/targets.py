@@ -141,7 +141,9 @@ class SqlTarget(Target):
 @cache
 def reused_database(server: Server) -> str:
     """A database of PostgreSQL has hundreds of files, too many to make for each test."""
-    return server.create_database()
+    with server.connect() as connection:
+        connection.execute("create database reused")
+    return "reused"
 
 
 class ServerTarget(SqlTarget):
