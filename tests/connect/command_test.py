@@ -15,13 +15,39 @@ import pytest
 from connect.samples import Values, send, values_of
 from connect.shop_database import Shop
 from pabal import Cluster
+from pabal.command.cli import main
 from pabal.connect import Connectors, Worker
 
 Run = Callable[..., str]
 
 
 @pytest.fixture
-def run(cluster: Cluster, tmp_path: Path) -> Run:
+def run(
+    cluster: Cluster,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    caplog: pytest.LogCaptureFixture,
+) -> Run:
+    """Runs the command in this process."""
+    monkeypatch.chdir(tmp_path)
+    # The command changes these two, and the fixtures set them back.
+    monkeypatch.setattr(sys, "path", sys.path.copy())
+    caplog.set_level("INFO", logger="pabal")
+
+    def call(line: str, status: int = 0) -> str:
+        found = main(["connect", *line.split(), "-b", cluster.bootstrap_servers])
+        output, errors = capsys.readouterr()
+        assert found == status, errors
+        return errors if status else output
+
+    return call
+
+
+@pytest.fixture
+def spawn(cluster: Cluster, tmp_path: Path) -> Run:
+    """Runs the command in a new process."""
+
     def call(line: str, status: int = 0) -> str:
         words = ["pabal", "connect", *line.split(), "-b", cluster.bootstrap_servers]
         done = subprocess.run(
@@ -38,7 +64,9 @@ def run(cluster: Cluster, tmp_path: Path) -> Run:
     return call
 
 
-def test_the_quick_start_of_kafka_connect(cluster: Cluster, run: Run, tmp_path: Path) -> None:
+def test_the_quick_start_of_kafka_connect(
+    cluster: Cluster, run: Run, spawn: Run, tmp_path: Path
+) -> None:
     files = {
         "worker.properties": "value.converter=org.apache.kafka.connect.json.JsonConverter",
         "in.properties": "name=in\nconnector.class=FileStreamSource\nfile=in.txt\ntopic=lines",
@@ -49,7 +77,7 @@ def test_the_quick_start_of_kafka_connect(cluster: Cluster, run: Run, tmp_path: 
     names = " ".join(files)
     assert "in: ok" in run(f"check {names}")
     assert cluster.topics() == {} and not (tmp_path / "out.txt").exists()
-    run(f"run {names} --once")
+    spawn(f"run {names} --once")
     (tmp_path / "in.txt").write_text(lines := 'tea\n[INFO] milk\n{"cups": 2}\n')
     assert [
         one["tasks"][0]["records"] for one in json.loads(run(f"run {names} --once --json"))
@@ -79,7 +107,7 @@ def test_the_converters_of_a_worker_file_apply_to_rest(cluster: Cluster, tmp_pat
     assert json.loads(values_of(cluster, "lines")[0])["payload"] == "tea"
 
 
-def test_a_lasting_error_ends_a_single_run(run: Run, tmp_path: Path) -> None:
+def test_a_lasting_error_ends_a_single_run(spawn: Run, tmp_path: Path) -> None:
     (folder := tmp_path / "etc").mkdir()
     (folder / "shop.toml").write_text('[connectors.in]\nclass = "shop:Down"')
     (folder / "shop.py").write_text(
@@ -88,8 +116,9 @@ def test_a_lasting_error_ends_a_single_run(run: Run, tmp_path: Path) -> None:
         "    def read(self, offset=None): raise ConnectionError('shop is down')\n"
         "    check = read\n"
     )
-    assert "connector in: ConnectionError: shop is down" in run("check etc/shop.toml", 1)
-    assert "connector in failed: ConnectionError" in run("run etc/shop.toml --once --retries 1", 1)
+    assert "connector in: ConnectionError: shop is down" in spawn("check etc/shop.toml", 1)
+    errors = spawn("run etc/shop.toml --once --retries 1", 1)
+    assert "connector in failed: ConnectionError" in errors
 
 
 def test_check_finds_a_wrong_client_setting(run: Run, tmp_path: Path) -> None:
@@ -100,14 +129,14 @@ def test_check_finds_a_wrong_client_setting(run: Run, tmp_path: Path) -> None:
 
 
 def test_check_prints_any_path_in_an_ascii_locale(
-    run: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    spawn: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("LC_ALL", "C")
     monkeypatch.setenv("PYTHONUTF8", "0")
     (tmp_path / "shop.toml").write_text(
         'connectors.out = {class = "lines", path = "Zoë", topics = "a"}', encoding="utf-8"
     )
-    assert "Zoë" in run("check shop.toml")
+    assert "Zoë" in spawn("check shop.toml")
 
 
 def test_commands_reach_a_worker_through_topics(cluster: Cluster, worker: Worker, run: Run) -> None:

@@ -5,8 +5,6 @@ from __future__ import annotations
 import json
 import re
 import sqlite3
-import subprocess
-import sys
 from collections.abc import Callable
 from contextlib import closing
 from dataclasses import dataclass
@@ -16,7 +14,7 @@ from typing import Any
 import pytest
 
 import pabal
-from connect.databases import Mariadb
+from pabal.command.cli import main
 from pabal.connect import ConfigError, ConnectorFailed, Connectors, Verification, Worker
 from pabal.connect.verify import checksums, comparing, scans, table_check
 from pabal.connect.verify.scans import Scanner
@@ -102,12 +100,9 @@ def make(request: pytest.FixtureRequest, tmp_path: Path, worker: Worker) -> Make
             return Database(config, lambda: sqlite3.connect(path, isolation_level=None))
         server = request.getfixturevalue("postgres" if kind == "postgres" else "mariadb")
         name = server.create_database()
-        dsn = server.dsn(name)
-        if isinstance(server, Mariadb):
-            dsn += "?ssl-mode=disabled"  # Loading certificates is slow.
-        else:
+        if kind == "postgres":
             request.addfinalizer(lambda: release(worker))
-        return Database({"class": kind, "dsn": dsn}, lambda: server.connect(name))
+        return Database({"class": kind, "dsn": server.dsn(name)}, lambda: server.connect(name))
 
     return made
 
@@ -476,13 +471,11 @@ def test_what_cannot_be_compared_is_not_equal(make: Make, worker: Worker, tmp_pa
 
 
 def test_the_exit_status_tells_the_result(
-    make: Make, worker: Worker, cluster: pabal.Cluster
+    make: Make, worker: Worker, cluster: pabal.Cluster, capsys: pytest.CaptureFixture[str]
 ) -> None:
     def run(*arguments: str) -> tuple[int, str]:
-        command = [sys.executable, "-m", "pabal", "connect", "verify", *arguments]
-        command += ["-b", cluster.bootstrap_servers]
-        ended = subprocess.run(command, capture_output=True, text=True, check=False)
-        return ended.returncode, ended.stdout
+        status = main(["connect", "verify", *arguments, "-b", cluster.bootstrap_servers])
+        return status, capsys.readouterr().out
 
     shop, _ = orders(make, worker)
     assert run() == (0, "shop orders -> copy orders: equal (4 rows)\n")
