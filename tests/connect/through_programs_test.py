@@ -37,13 +37,13 @@ COLUMNS = {
 }
 SCHEMAS = {f"{side}.converter.schemas.enable": "true" for side in ("key", "value")}
 DEBEZIUM = {"format": "debezium", "debezium": SCHEMAS}
-FORMATS = {
-    "pabal": ({}, "json"),
-    "JsonConverter": ({}, "json_with_schema"),
-    "Avro": ({}, "avro"),
-    "Debezium": (DEBEZIUM, "json"),
-    "Debezium in Avro": (DEBEZIUM, "avro"),
-}
+FORMATS = [
+    pytest.param({}, "json", id="pabal"),
+    pytest.param({}, "json_with_schema", id="JsonConverter"),
+    pytest.param({}, "avro", id="Avro", marks=pytest.mark.exhaustive),
+    pytest.param(DEBEZIUM, "json", id="Debezium", marks=pytest.mark.exhaustive),
+    pytest.param(DEBEZIUM, "avro", id="Debezium in Avro"),
+]
 # Debezium's format has no place for these, and sends other types for those.
 NOT_IN_DEBEZIUM = {"infinity", "-infinity", "0044-03-15 BC", "24:00"}
 JOINED = "orders o join customers c on c.id = o.customer_id"
@@ -92,7 +92,7 @@ class Shop:
                 self.run(f"delete from {table} where id = %s", [key])
 
 
-@pytest.mark.parametrize(("settings", "converter"), FORMATS.values(), ids=FORMATS)
+@pytest.mark.parametrize(("settings", "converter"), FORMATS)
 def test_a_join_and_a_sum_equal_sql(cluster, worker, postgres, tmp_path, settings, converter):
     name = postgres.create_database()
     dsn, registry = postgres.dsn(name), cluster.registry().url if converter == "avro" else None

@@ -13,7 +13,9 @@ from pathlib import Path
 
 import pytest
 
+from connect.cases import exhaustive
 from connect.samples import QUICK_BROKERS, Ledger, Numbers, records_of, values_of
+from connect.waiting import wait_for
 from pabal import Cluster
 from pabal.connect import Connectors, Source, SourceRecord, Worker
 
@@ -57,7 +59,7 @@ class Pipeline:
             tasks = status.tasks if status else []
             return [f"-{process.pid}-" in task.worker_id for task in tasks] == [True, True]
 
-        self.cluster.wait_until(has_all_parts, timeout=90)
+        wait_for(has_all_parts)
         self.wait_for_progress("in")
 
     def wait_for_progress(self, name: str) -> None:
@@ -66,7 +68,7 @@ class Pipeline:
 
         for _ in range(2):
             before = self.connectors.offsets(name)
-            self.cluster.wait_until(has_moved, timeout=90)
+            wait_for(has_moved)
 
     def assert_exactly_once(self) -> None:
         self._until.touch()
@@ -95,8 +97,9 @@ def pipeline(
     made.close()
 
 
-def test_killed_workers_neither_lose_nor_repeat(pipeline: Pipeline) -> None:
-    for _ in range(KILLS):
+@pytest.mark.parametrize("kills", [1, exhaustive(KILLS)])
+def test_killed_workers_neither_lose_nor_repeat(pipeline: Pipeline, kills: int) -> None:
+    for _ in range(kills):
         pipeline.wait_for_owner(process := pipeline.start())
         pipeline.wait_for_progress("out")
         process.kill()

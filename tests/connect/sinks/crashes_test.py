@@ -13,23 +13,21 @@ import subprocess
 import sys
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import pytest
 from typing_extensions import Self
 
 import pabal
+from connect.cases import exhaustive
 from connect.samples import QUICK_BROKERS
 from connect.sinks.targets import COLUMNAR, SQL, TEXT, ServerTarget, Target
-from pabal._base import real_time, watchdog
+from connect.waiting import wait_for
+from pabal._base import watchdog
 
 KILLS = int(os.environ.get("PABAL_SINK_KILLS", "2"))
 PARTITIONS = 2
-
-
-def wait_for(condition: Callable[[], bool], explain: Callable[[], object]) -> None:
-    assert real_time.is_true_by(real_time.monotonic() + 120, condition), explain()
 
 
 class Orders:
@@ -115,13 +113,17 @@ class WorkerProcess:
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("kills", [1, exhaustive(KILLS)])
 def test_killed_workers_write_each_record_once(
-    orders: Orders, make_target: Callable[[str], Target], tmp_path: Path
+    orders: Orders, make_target: Callable[[str], Target], tmp_path: Path, kills: int
 ) -> None:
     targets = {name: make_target(name) for name in (*SQL, *COLUMNAR, *TEXT, "parquet-s3", "csv-s3")}
-    for _ in range(KILLS):
+    for _ in range(kills):
         orders.add(1000)
-        with orders.arriving(), WorkerProcess(orders, targets, tmp_path) as worker:
+        with ExitStack() as beyond_the_kill, WorkerProcess(orders, targets, tmp_path) as worker:
+            worker.catch_up()  # Sinks that write all the time would hold up those that start.
+            orders.add(10)
+            beyond_the_kill.enter_context(orders.arriving())
             worker.catch_up()
     with orders.cluster.worker() as last:
         for name, target in targets.items():

@@ -11,6 +11,7 @@ import uuid
 from collections.abc import Callable
 from dataclasses import dataclass
 from decimal import Decimal
+from functools import cache
 from typing import Any
 
 import numpy as np
@@ -18,6 +19,7 @@ import pyarrow as pa
 import pytest
 
 import pabal
+from connect.cases import exhaustive
 from connect.sinks.targets import COLUMNAR, SQL, TEXT, Row, SqlTarget, Target, record
 from pabal import _core
 from pabal.connect import Rejected
@@ -211,21 +213,21 @@ def record_of(number: int, case: Case) -> ConnectRecord:
     return record(value, {"id": number}, op="insert", columns=types)
 
 
-@pytest.fixture(scope="module", params=["json", *SCHEMAS])
-def records(request: pytest.FixtureRequest) -> dict[int, ConnectRecord]:
-    """The cases by their numbers, as a sink gets them after a source has written a format."""
+@cache
+def records_in(form: str) -> dict[int, ConnectRecord]:
+    """Returns the cases by their numbers, as a sink gets them after a source has written a format."""
     records = {number: record_of(number, case) for number, case in enumerate(CASES)}
-    if request.param == "json":
+    if form == "json":
         return records
     with pabal.Cluster() as cluster, cluster.registry() as registry:
         client = RegistryClient(registry.url)
-        encode = Encoder("value", request.param, client, is_text=False)
-        decode = AvroDecoder("value", client) if request.param == "avro" else lambda same: same
+        encode = Encoder("value", form, client, is_text=False)
+        decode = AvroDecoder("value", client) if form == "avro" else lambda same: same
         for number, case in enumerate(CASES):
             try:
                 records[number] = decode(encode(records.pop(number)))
             except Rejected as error:
-                assert request.param in case.refused_by, error
+                assert form in case.refused_by, error
     return records
 
 
@@ -233,11 +235,17 @@ def test_the_cases_have_every_type() -> None:
     assert set(_core.type_names()) <= COLUMNS.keys()
 
 
-@pytest.mark.parametrize("kind", SINKS)
-def test_a_value_arrives_unchanged_or_is_rejected(
-    records: dict[int, ConnectRecord], target: Target
-) -> None:
-    task = target.task()
+@pytest.mark.parametrize(
+    ("form", "kind"),
+    [
+        # Iceberg needs dozens of commits to single out the dates that it refuses.
+        exhaustive(form, kind) if kind == "iceberg" and form in SCHEMAS else (form, kind)
+        for form in ("json", *SCHEMAS)
+        for kind in SINKS
+    ],
+)
+def test_a_value_arrives_unchanged_or_is_rejected(form: str, target: Target) -> None:
+    task, records = target.task(), records_in(form)
     task.write(*records.values())
     rows = {int(row["id"]): row for row in stored_rows(target)}
     wrong = []

@@ -9,6 +9,7 @@ from typing import Any
 import pyarrow as pa
 import pytest
 
+from connect.cases import all_pairs
 from connect.sinks.targets import (
     COLUMNAR,
     DeltaTarget,
@@ -135,8 +136,9 @@ def test_usual_records_are_not_decoded_in_python(
     assert target.ids() == [0, 1, 2, 3]
 
 
-@pytest.mark.parametrize("kind", ["delta", "iceberg", "delta-s3"])
-@pytest.mark.parametrize("step", ["create", "append"])
+@pytest.mark.parametrize(
+    ("kind", "step"), all_pairs(["iceberg", "delta", "delta-s3"], ["create", "append"])
+)
 def test_a_rival_commits_after_the_offsets_were_compared(target: Target, step: str) -> None:
     def overtaken(partition: int, rival_partition: int, number: int) -> None:
         task = target.task(TopicPartition("orders", partition))

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from connect.cases import all_pairs
 from connect.samples import QUICK_BROKERS, Collect, Ledger, send
 from connect.sinks.targets import (
     COLUMNAR,
@@ -44,8 +45,7 @@ def test_the_topic_of_another_cluster_is_read_from_its_start(
     assert "orders-0 is read from its start, not from offset 3" in caplog.text
 
 
-@pytest.mark.parametrize("halt", ["stop", "pause", "resume"])
-@pytest.mark.parametrize("count", [1, 5])
+@pytest.mark.parametrize(("halt", "count"), all_pairs(["stop", "pause", "resume"], [1, 5]))
 def test_a_topic_is_replaced_under_sinks_of_a_user(
     cluster: Cluster, worker: Worker, tmp_path: Path, halt: str, count: int
 ) -> None:
@@ -64,8 +64,7 @@ def test_a_topic_is_replaced_under_sinks_of_a_user(
     assert list(map(int, collect.values)) == list(range(3 + count))
 
 
-@pytest.mark.parametrize("kind", SQL)
-@pytest.mark.parametrize("old_offset", [2, 9])
+@pytest.mark.parametrize(("kind", "old_offset"), all_pairs(SQL, [2, 9]))
 def test_the_offsets_of_an_earlier_version_go_on(
     cluster: Cluster, worker: Worker, target: SqlTarget, old_offset: int
 ) -> None:

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 
 import pytest
 
+from connect.cases import all_pairs, exhaustive
 from connect.sinks.targets import SQL, Row, SqlTarget, Target, record
 from pabal.connect.tasks.blocked_topics import Blocked
 from pabal.connect.transforms import ConnectRecord
@@ -48,7 +49,7 @@ def rows_of(version: int, id_column: str, as_text: bool) -> list[Row]:
 
 
 @every_database
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", [0, exhaustive(1), exhaustive(2)])
 def test_partitions_in_any_order_end_with_the_newest_key(target: SqlTarget, seed: int) -> None:
     keys = [["id"], ["id", "shop"], ["shop"], [], ["number"], ["id"], ["id"]]
     logs: list[list[ConnectRecord]] = [[], [], []]
@@ -94,8 +95,7 @@ def test_a_new_key_without_deletes_empties_nothing(target: SqlTarget) -> None:
     assert target.rows() == [{"id": 1, "shop": 1}]
 
 
-@every_database
-@pytest.mark.parametrize("key", [["id", "shop"], ["shop"], []])
+@pytest.mark.parametrize(("kind", "key"), all_pairs(SQL, [["id", "shop"], ["shop"], []]))
 def test_rows_do_not_replace_each_other_in_a_users_table(target: SqlTarget, key: list[str]) -> None:
     target.execute("create table orders (id int primary key, shop int)")
     rows = [{"id": 1, "shop": 1}, {"id": 1, "shop": 2}]
@@ -106,8 +106,9 @@ def test_rows_do_not_replace_each_other_in_a_users_table(target: SqlTarget, key:
     assert target.rows() == rows[1:]
 
 
-@every_database
-@pytest.mark.parametrize("old", ["boolean", "int64", "float32", "bytes", "timestamptz", "json"])
+@pytest.mark.parametrize(
+    ("kind", "old"), all_pairs(SQL, ["boolean", "int64", "float32", "bytes", "timestamptz", "json"])
+)
 def test_a_column_takes_the_rows_of_any_new_type(target: SqlTarget, old: str) -> None:
     task, news = target.task(), {f"c{index}": new for index, new in enumerate(VALUES)}
     before, olds = dict.fromkeys(news, VALUES[old]), dict.fromkeys(news, old)
