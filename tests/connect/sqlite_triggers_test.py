@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+from connect.cases import all_pairs
 from connect.reading import Reader, Sent, summary
 from pabal.connect import SqliteSource
 
@@ -82,8 +83,7 @@ def change_at_random(database: sqlite3.Connection, choose: random.Random) -> Non
         assert any(one in str(error) for one in ("constraint", "mismatch", "rowid", "recurs"))
 
 
-@pytest.mark.parametrize("trigger", TRIGGERS)
-@pytest.mark.parametrize("table", TABLES)
+@pytest.mark.parametrize(("table", "trigger"), all_pairs(TABLES, TRIGGERS))
 def test_random_changes_give_an_equal_copy(
     database: sqlite3.Connection, reader: Reader, table: str, trigger: str
 ) -> None:
@@ -163,6 +163,15 @@ def test_a_wide_table_can_be_written(database: sqlite3.Connection, reader: Reade
         database.execute(f"insert into {name} (id, c1000) values (1, 7)")
     assert [record.value["c1000"] for record in reader.read()] == [7, 7]
     assert reader.status["problems"].keys() == {"too_wide"}
+
+
+def test_a_new_log_gets_all_of_its_columns_at_once(
+    database: sqlite3.Connection, reader: Reader
+) -> None:
+    database.execute(f"create table t ({', '.join(f'c{number}' for number in range(100))})")
+    reader.read()
+    (schema_changes,) = database.execute("pragma schema_version").fetchone()
+    assert schema_changes < 20
 
 
 def test_what_cannot_be_followed_is_a_problem(database: sqlite3.Connection, reader: Reader) -> None:

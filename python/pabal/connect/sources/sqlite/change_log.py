@@ -24,14 +24,11 @@ BUSY_MILLISECONDS = 5000
 BEGIN, END = "begin", "end"  # Their first value is the id of a request, or 0.
 _START = "start"  # The operation of a connector's first change.
 _PAGE_ROWS = 500
-_SCHEMA = (
-    """create table if not exists _pabal_layouts (
-        id integer primary key autoincrement, connector text not null, layout text not null)""",
-    f"""create table if not exists _pabal_changes (
-        id integer primary key autoincrement, layout integer not null, operation text not null,
-        time integer default ({NOW}), v0)""",
-    CONFLICT_INDEX,
-)
+_CREATE_LAYOUTS = """create table if not exists _pabal_layouts (
+    id integer primary key autoincrement, connector text not null, layout text not null)"""
+_CREATE_CHANGES = f"""create table if not exists _pabal_changes (
+    id integer primary key autoincrement, layout integer not null, operation text not null,
+    time integer default ({NOW}), {{slots}})"""
 _OWN = "layout in (select id from _pabal_layouts where connector = ?)"
 
 
@@ -106,14 +103,30 @@ class ChangeLog:
     @contextmanager
     def transaction(self) -> Iterator[None]:
         """Keep all writers out, with the tables in place and the layouts loaded."""
+        with self.locked():
+            self.prepare()
+            yield
+
+    @contextmanager
+    def locked(self) -> Iterator[None]:
+        """Like `transaction`, for a caller that calls `prepare` itself."""
         with self._database:
             self._query("begin immediate")
-            for statement in _SCHEMA:
-                self._query(statement)
-            select = "select id, layout from _pabal_layouts where connector = ? order by id"
-            rows = self._query(select, self._connector)
-            self.layouts = {number: Layout(**json.loads(text)) for number, text in rows}
             yield
+
+    def prepare(self, tables: Iterable[SqliteTable] = ()) -> None:
+        """Create what is missing, and load the layouts.
+
+        A new log has room for the rows of ``tables`` from the start, because SQLite parses its
+        whole schema again for each column that is added.
+        """
+        slots = max((Triggers(table, 0).slots for table in tables), key=len, default=["v0"])
+        self._query(_CREATE_LAYOUTS)
+        self._query(_CREATE_CHANGES.format(slots=", ".join(slots)))
+        self._query(CONFLICT_INDEX)
+        select = "select id, layout from _pabal_layouts where connector = ? order by id"
+        rows = self._query(select, self._connector)
+        self.layouts = {number: Layout(**json.loads(text)) for number, text in rows}
 
     def rewind(self) -> None:
         """Start anew, unless all changes since the start are still there."""

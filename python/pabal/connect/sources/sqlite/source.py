@@ -343,8 +343,9 @@ class SqliteSource(PollingSource[ChangeOffset]):
     def _install(self, offset: ChangeOffset | None) -> None:
         """Follow the tables as they are now, after checking that the log goes on from an offset."""
         log = self._log
-        with log.transaction():
+        with log.locked():
             tables = self._find_tables(is_first=offset is None)
+            log.prepare(tables)
             if offset is None:
                 log.rewind()
             else:
