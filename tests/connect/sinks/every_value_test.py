@@ -215,7 +215,7 @@ def record_of(number: int, case: Case) -> ConnectRecord:
 
 @cache
 def records_in(form: str) -> dict[int, ConnectRecord]:
-    """Returns the cases by their numbers, as a sink gets them after a source has written a format."""
+    """Returns the cases by number, as a sink gets them after a source has written a format."""
     records = {number: record_of(number, case) for number, case in enumerate(CASES)}
     if form == "json":
         return records
