@@ -265,8 +265,8 @@ io::Task<void> Watch::list_ends(const SeenCluster* source) {
         const LeaderEpoch epoch = end.ok() ? topic.partitions[index].leader_epoch : no_leader_epoch;
         listed.push_back({{topic.id, name.partition}, std::move(end), epoch});
     }
-    const std::vector<Listed>* all = &listed;
-    if (!closed_) co_await broker_->partitions->siblings().call_each(&tell_ends, all, asked, when);
+    const auto tell = [&](runtime::Partitions* shard) { tell_ends(shard, &listed, asked, when); };
+    if (!closed_) co_await broker_->partitions->siblings().call_each(tell);
 }
 
 io::Task<void> Watch::take_inventory(const SeenCluster* source) {

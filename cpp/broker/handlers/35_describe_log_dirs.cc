@@ -95,7 +95,6 @@ io::Task<wire::DescribeLogDirsResponse> handle_describe_log_dirs(
     std::vector<DescribedPartitions> described(spaces.size());
     io::Turnstile::Pass no_moves(context->partitions.changes(), &context->clock);
     co_await no_moves.admitted();
-    // g++ 16.2 crashes if a coroutine keeps a pointer to a function with a type of this file.
     const auto add = [&](Context* sibling) { add_partitions(sibling, &requested, &described); };
     for (io::ShardId shard = 0; shard < context->siblings.count(); ++shard)
         co_await context->siblings.call(shard, add);
