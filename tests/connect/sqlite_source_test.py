@@ -102,6 +102,59 @@ def test_a_rebuilt_table_is_copied_again(database: sqlite3.Connection, reader: R
     assert summary(reader.read()) == [("snapshot", 1, "tea")]
 
 
+@pytest.mark.parametrize(
+    ("column", "value"),
+    [("cups", None), ("cups int not null default '5'", 5), ("cups text default (1.50)", "1.50")],
+)
+def test_a_last_column_that_is_dropped_and_added_again_is_copied_again(
+    database: sqlite3.Connection, reader: Reader, column: str, value: object
+) -> None:
+    database.execute(f"alter table orders add {column}")
+    database.execute("insert into orders values (1, 'tea', 1), (2, 'milk', 2), (3, 'soup', 3)")
+    reader.read()
+    database.executescript(f"""
+        begin; alter table orders drop cups; alter table orders add {column};
+        update orders set cups = 9 where id < 3; commit
+    """)
+    assert summary(reader.read())[-1] == ("snapshot", 3, "soup", value)
+    assert reader.read() == []
+
+
+def test_such_a_column_is_noticed_although_later_changes_were_sent(
+    database: sqlite3.Connection, reader: Reader, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(idle_periods, "QUIET_SECONDS", 3600)
+    add(database, "tea")
+    reader.read()
+    with closing(reader.instance()) as source:
+        source.open()
+        assert list(source.read(reader.offset)) == []
+        database.executescript("alter table orders drop item; alter table orders add item")
+        add(database, "milk", "soup", "mate")
+        *_, last = source.read(reader.offset)
+        source.end()
+        source.committed(last.offset)
+    reader.offset = last.offset
+    assert ("snapshot", 1, None) in summary(reader.read())
+
+
+def test_other_changes_of_the_schema_cause_no_snapshot(
+    database: sqlite3.Connection, reader: Reader
+) -> None:
+    database.executescript("""
+        insert into orders (item) values ('tea'), ('milk'), (null);
+        create table required (a, b not null); insert into required values (1, 1);
+        create table keyed (a, b primary key); insert into keyed values (1, null);
+        create table unused (a, b); insert into unused values (1, null);
+    """)
+    reader.read()
+    database.execute("create view one as select 1")
+    assert reader.read() == []
+    # Only a column that has nothing but its default looks like one that was added again.
+    database.executescript("drop view one; vacuum")
+    assert [record.topic for record in reader.read()] == ["shop.unused"]
+
+
 def test_a_new_topic_gets_all_rows(database: sqlite3.Connection, reader: Reader) -> None:
     add(database, "tea")
     reader.read()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import sqlite3
+from contextlib import closing
 from dataclasses import dataclass
 from itertools import pairwise
 
@@ -17,6 +18,7 @@ __all__ = [
     "collations",
     "describe",
     "has_equal_keys",
+    "last_addable_column",
     "obstacle",
     "table_names",
 ]
@@ -151,6 +153,27 @@ def has_equal_keys(database: sqlite3.Connection, table: SqliteTable) -> bool:
     key = ", ".join(f"{quoted(name)} collate binary" for name in table.key)
     select = f"select 1 from {quoted(table.name)} where {nulls} group by {key} having count(*) > 1"
     return bool(database.execute(f"{select} limit 1").fetchall())
+
+
+def last_addable_column(database: sqlite3.Connection, table: str) -> tuple[str, object] | None:
+    """Return the last stored column, and the value that ``ADD COLUMN`` would give it in each row.
+
+    Return None if that statement cannot add such a column to a table with rows.
+    """
+    select = 'select name, type, "notnull", dflt_value, pk from pragma_table_info(?)'
+    name, declared, is_required, default, is_key = database.execute(select, [table]).fetchall()[-1]
+    if is_key:
+        return None
+    column = f"added {quoted(declared) if declared else ''} {'not null' if is_required else ''}"
+    if default:  # The pragma leaves out the parentheses around an expression.
+        column += f" default {default}" if len(_tokens(default)) == 1 else f" default ({default})"
+    with closing(sqlite3.connect(":memory:")) as trial:
+        trial.execute("create table trial as select 1")
+        try:
+            trial.execute(f"alter table trial add {column}")
+        except sqlite3.OperationalError:
+            return None
+        return name, trial.execute("select added from trial").fetchall()[0][0]
 
 
 def _tokens(sql: str) -> list[str]:

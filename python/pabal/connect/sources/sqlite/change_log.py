@@ -15,13 +15,14 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Any, NamedTuple
 
 from pabal.connect.drivers import quoted
-from pabal.connect.sources.sqlite.catalog import SqliteTable
+from pabal.connect.sources.sqlite.catalog import SqliteTable, last_addable_column
 from pabal.connect.sources.sqlite.triggers import CONFLICT_INDEX, NOW, Triggers
 
-__all__ = ["BEGIN", "BUSY_MILLISECONDS", "END", "Change", "ChangeLog", "Layout"]
+__all__ = ["BEGIN", "BUSY_MILLISECONDS", "END", "RECHECK", "Change", "ChangeLog", "Layout"]
 
 BUSY_MILLISECONDS = 5000
 BEGIN, END = "begin", "end"  # Their first value is the id of a request, or 0.
+RECHECK = -1  # In place of that id, it begins a snapshot that may find nothing to repair.
 _START = "start"  # The operation of a connector's first change.
 _PAGE_ROWS = 500
 _CREATE_LAYOUTS = """create table if not exists _pabal_layouts (
@@ -43,6 +44,8 @@ class Layout:
     destination: str = ""  # The setting that names the topic.
     # The triggers before these have seen all deletes of the table, with the same key.
     keeps_rows: bool = field(default=False, compare=False)
+    # Only in the oldest layout: the database's, when the tables were last followed.
+    schema_version: int | None = field(default=None, compare=False)
 
 
 class Change(NamedTuple):
@@ -73,6 +76,10 @@ class ChangeLog:
         """Return the id of the newest change, of any connector."""
         return int(self._query("select coalesce(max(id), 0) from _pabal_changes")[0][0])
 
+    def schema_version(self) -> int:
+        """Return the number that each change of the database's schema increases."""
+        return int(self._query("pragma schema_version")[0][0])
+
     def between(self, after: int, last: int) -> Iterator[Change]:
         """Yield changes, without holding a lock while the caller works."""
         select = f"select * from _pabal_changes where id > ? and id <= ? and {_OWN} order by id"
@@ -87,11 +94,15 @@ class ChangeLog:
         return bool(self._query(select, change_id, time, self._connector))
 
     def discard_before(self, change_id: int) -> bool:
-        """Delete older changes. Return False if that would have to wait for a lock."""
+        """Delete older changes. Return False if that would have to wait for a lock.
+
+        After a change of the schema they stay, because `follow` has to count them.
+        """
         self._query("pragma busy_timeout = 0")
         try:
-            delete = f"delete from _pabal_changes where id < ? and {_OWN}"
-            self._query(delete, change_id, self._connector)
+            if self.schema_version() == self._oldest_layout().schema_version:
+                delete = f"delete from _pabal_changes where id < ? and {_OWN}"
+                self._query(delete, change_id, self._connector)
         except sqlite3.OperationalError as error:
             if "locked" not in str(error):
                 raise
@@ -147,18 +158,23 @@ class ChangeLog:
 
         A table whose triggers may have missed something gets new ones, and a snapshot.
         """
+        known, version = set(self.layouts), self._oldest_layout().schema_version
+        # It takes two statements to end up with the same definition.
+        may_be_undone = version is not None and self.schema_version() - version not in (0, 1)
         for table in tables:  # First, because each new column has all triggers parsed again.
             self._widen(Triggers(table, 0).slots)
         followed = {self._follow(table, destination): table for table in tables}
         for number in self.layouts.keys() - followed.keys():
             self._drop_triggers(number)
+        for number, table in followed.items():
+            if may_be_undone and number in known and self._may_have_lost_values(number, table):
+                self._log_rows(number, table, RECHECK, 0)
+        self._store_schema_version()
         return followed
 
     def log_snapshot(self, number: int, table: SqliteTable, request: int = 0) -> None:
         """Add all rows of a table, whose layout has this ``number``."""
-        self._mark(number, BEGIN, request)
-        self._query(Triggers(table, number).snapshot())
-        self._mark(number, END, request)
+        self._log_rows(number, table, request, request)
 
     def log_request(self, number: int | None, request: int) -> None:
         """Add the end of a request that gets no snapshot, for a layout or for none."""
@@ -166,6 +182,41 @@ class ChangeLog:
 
     def _query(self, statement: str, *parameters: object) -> list[Any]:
         return self._database.execute(statement, parameters).fetchall()
+
+    def _log_rows(self, number: int, table: SqliteTable, begin: int, end: int) -> None:
+        self._mark(number, BEGIN, begin)
+        self._query(Triggers(table, number).snapshot())
+        self._mark(number, END, end)
+
+    def _oldest_layout(self) -> Layout:
+        return self.layouts[min(self.layouts)]
+
+    def _store_schema_version(self) -> None:
+        oldest, version = self._oldest_layout(), self.schema_version()
+        if oldest.schema_version != version:
+            oldest.schema_version = version
+            update = "update _pabal_layouts set layout = ? where id = ?"
+            self._query(update, json.dumps(asdict(oldest)), min(self.layouts))
+
+    def _may_have_lost_values(self, number: int, table: SqliteTable) -> bool:
+        """Return whether the last column may have been dropped and added again.
+
+        That leaves no trace in the schema. But each value other than the default has then been
+        written since, so the table cannot have more of them than the log.
+        """
+        if (last := last_addable_column(self._database, table.name)) is None:
+            return False
+        column, default = last
+        rows = f"select 1 from {quoted(table.name)} where {quoted(column)} collate binary"
+        if table.key and not self._query(f"{rows} is ? limit 1", default):
+            return False  # Either nothing has happened, or the log replaces each row.
+        ((logged,),) = self._query(
+            "select count(*) from _pabal_changes where layout = ? and operation in "
+            f"('insert', 'update') and v{list(table.types).index(column)} is not ?",
+            number,
+            default,
+        )
+        return not self._query(f"{rows} is not ? limit 1 offset ?", default, logged)
 
     def _follow(self, table: SqliteTable, destination: str) -> int:
         layout = Layout(table.name, table.types, table.key, table.definition, destination)

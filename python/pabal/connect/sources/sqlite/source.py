@@ -26,7 +26,14 @@ from pabal.connect.sources.polling import PollingSource
 from pabal.connect.sources.rows import Message, topic_name
 from pabal.connect.sources.sqlite import catalog
 from pabal.connect.sources.sqlite.catalog import SqliteTable
-from pabal.connect.sources.sqlite.change_log import BEGIN, BUSY_MILLISECONDS, END, Change, ChangeLog
+from pabal.connect.sources.sqlite.change_log import (
+    BEGIN,
+    BUSY_MILLISECONDS,
+    END,
+    RECHECK,
+    Change,
+    ChangeLog,
+)
 from pabal.connect.sources.sqlite.encoder import ChangeEncoder
 from pabal.connect.sources.sqlite.idle_periods import Lulls
 from pabal.rows import changes
@@ -197,7 +204,7 @@ class SqliteSource(PollingSource[ChangeOffset]):
             self._committed = 0
 
     def _schema_version(self) -> int:
-        return int(self._database.execute("pragma schema_version").fetchall()[0][0])
+        return self._log.schema_version()
 
     def _topic(self, table: str) -> str:
         prefix = self.topic_prefix or self.context.name
@@ -224,7 +231,8 @@ class SqliteSource(PollingSource[ChangeOffset]):
             request = ALL_ROWS
         if not (request or layout.key or topics.is_whole(topic)):  # Its rows would be doubled.
             end = next(change for change in unread if change.operation == END)
-            self._store_doubt(layout.table, possible_differences.without_key("was altered"))
+            reason = "may have been altered" if begin.values[0] == RECHECK else "was altered"
+            self._store_doubt(layout.table, possible_differences.without_key(reason))
             yield Offset(self._advance(end))
             return
         origin = Origin(layout.table, topic)
