@@ -211,6 +211,44 @@ def test_a_class_stops_at_a_dropped_column(shop, read, annotation):
     assert shop.sums() == {"a": 30, "b": 5}
 
 
+@pytest.mark.parametrize(
+    ("read", "has_schema"), [("table", False), ("table", True), ("stream", False)]
+)
+def test_a_class_stops_at_a_dropped_column_in_debeziums_format(shop, caplog, read, has_schema):
+    def write(key, **row):
+        value = {"before": None, "after": row, "source": {}, "op": "c"}
+        if has_schema:
+            types = {"shop": "string", "cents": "int64"}
+            fields = [{"field": name, "type": types[name], "optional": True} for name in row]
+            after = {"field": "after", "type": "struct", "fields": fields}
+            others = [{"field": name, "type": "string"} for name in ("source", "op")]
+            others[0] |= {"type": "struct", "fields": []}
+            value = {"schema": {"type": "struct", "fields": [after, *others]}, "payload": value}
+        topic.write([value], keys=[key])
+
+    topic = shop.cluster.create_topic(f"{shop.name}.debezium", compact=True)
+    shop.sales = topic.name
+    program = shop.report(read, make_dataclass("Sale", [("shop", str), ("cents", int | None)]))
+    write("1", shop="a")  # From before the column was added.
+    write("2", shop="a", cents=10)
+    write("3", shop="a", cents=None)
+    program.run(until="end")
+    assert "has no column" not in caplog.text
+    write("2", shop="a")
+    with pytest.raises(StreamsError, match=r"'cents' of \S+ is gone.*give it a default"):
+        program.run(until="end")
+    assert shop.sums() == {"a": 10}
+
+
+def test_a_column_that_is_added_again_sends_only_the_rows_that_differ(shop):
+    shop.run("update sales set cents = null where id = 1")
+    before = len(shop.cluster.topic(shop.sales).read())
+    shop.run("alter table sales drop cents; alter table sales add cents integer")
+    assert len(shop.cluster.topic(shop.sales).read()) == before + 2
+    rows = shop.cluster.topic(shop.sales).read(latest=True).values
+    assert [row["cents"] for row in rows] == [None] * 3
+
+
 def test_a_class_says_that_results_get_a_default(shop, caplog):
     fields = [("shop", str), ("unused", str | None), ("cents", int, 1)]
     program = shop.report("table", make_dataclass("Sale", fields))

@@ -47,6 +47,8 @@ class TopicTypes:
     ends: Mapping[int, int] = field(default_factory=dict[int, int])  # Offsets, by partition.
     # A database source of pabal writes it, so all rows are sent again when the key changes.
     is_repaired: bool = False
+    # The columns of the sample's rows in Debezium's format, with or without a schema; newest first.
+    debezium_rows: tuple[frozenset[str], ...] = ()
 
 
 def describe(
@@ -84,7 +86,8 @@ def describe(
     needs_translation = any(one.needs_translation for one in found)
     is_key_bare = any(one.is_key_bare for one in found)
     columns = best.columns if best else None
-    return TopicTypes(columns, key, needs_translation, sample, is_key_bare, ends, is_repaired)
+    rows = tuple(row for one in found for row in one.debezium_rows)
+    return TopicTypes(columns, key, needs_translation, sample, is_key_bare, ends, is_repaired, rows)
 
 
 def _announced(clients: Clients, topic: str) -> list[TopicTypes]:
@@ -133,7 +136,9 @@ def _of_record(record: Record, translator: Translator) -> TopicTypes:
     is_repaired = changes.POSITION in headers or (
         is_debezium(value) and value["source"].get("version") == changes.DEBEZIUM_VERSION
     )
-    return TopicTypes(columns, key_types, needs_translation, (), is_key_bare, {}, is_repaired)
+    row = (value.get("after") or value.get("before")) if is_debezium(value) else None
+    rows = (frozenset[str](row),) if row else ()
+    return TopicTypes(columns, key_types, needs_translation, (), is_key_bare, {}, is_repaired, rows)
 
 
 def _document(

@@ -46,13 +46,17 @@ class SourceTable:
         ChangedTableError
             If the table has changed in a way that the program cannot follow.
         """
-        key, value, _ = message
+        key, value, translated = message
         headers = dict(record.headers)
         columns = headers.get(changes.COLUMNS) or b""
         # Other streams may have events of several kinds, each with its own columns.
         is_of_table = self.is_table or changes.POSITION in headers
         if is_of_table and value is not None and columns.startswith(b"{"):
             self._require_fields(types_in_header(columns), value, record)
+        elif value is not None and changes.OPERATION not in headers:
+            own = dict(translated)
+            if changes.OPERATION in own:  # Debezium's row has all columns, also if they are null.
+                self._require_fields(changes.names_in(own, changes.UNCHANGED), value, record)
         if not self.key or changes.KEY_COLUMNS in headers:
             return message
         names = _columns_of(key)
@@ -75,14 +79,13 @@ class SourceTable:
         return (self._newest if self._newest.ends else self._newest_since(record)).is_repaired
 
     def _require_fields(self, columns: Collection[str], value: bytes, record: Context) -> None:
-        for name, has_default in self.fields.items():
-            if name in columns or name in self._reported:
+        unlisted = [one for one in self.fields if one not in columns and one not in self._reported]
+        # No header lists Debezium's columns, or a field that a transform has added.
+        present = _columns_of(value) if unlisted else None
+        for name in unlisted:
+            if name in (present or ()) or self._has_column(name, record):
                 continue
-            # The header does not list a field that a transform has added.
-            if name in (_columns_of(value) or ()):
-                continue
-            if name in (self._newest_since(record).columns or ()):
-                continue
+            has_default = self.fields[name]
             if not has_default and (name in self.required or self._had_column(name, record)):
                 raise ChangedTableError(
                     f"the column {name!r} of {self.topic} is gone, but its class has that field; "
@@ -93,11 +96,17 @@ class SourceTable:
             message = "%s has no column %r, so results get %s that field of its class"
             _log.warning(message, self.topic, name, filling)
 
+    def _has_column(self, name: str, record: Context) -> bool:
+        newest = self._newest_since(record)
+        rows = newest.debezium_rows
+        return name in (newest.columns or ()) or (bool(rows) and name in rows[0])
+
     def _had_column(self, name: str, record: Context) -> bool:
         """Look at the records before this one, and at the first of each other partition."""
         before = dict.fromkeys(self._newest.ends, 1) | {record.partition or 0: record.offset or 0}
-        found = (dict(one.headers).get(changes.COLUMNS) for one in self._described(before).sample)
-        return any(name in (_columns_of(columns) or ()) for columns in found)
+        earlier = self._described(before)
+        listed = (_columns_of(dict(one.headers).get(changes.COLUMNS)) for one in earlier.sample)
+        return any(name in (columns or ()) for columns in (*listed, *earlier.debezium_rows))
 
     def _refuse_new_key(self, key: Collection[str], delete: Context) -> None:
         """Stop before a repair's deletes empty the results, unless the old key has come back."""
