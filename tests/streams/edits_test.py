@@ -76,6 +76,21 @@ def test_a_new_filter_applies_to_all_rows_and_only_once(report, caplog):
     assert not caplog.records
 
 
+@pytest.mark.parametrize("keeps_a_branch", [False, True])
+def test_the_saved_state_is_replaced_if_all_of_it_is_outdated(report, keeps_a_branch):
+    def run(program):
+        if keeps_a_branch:
+            program.table(other.name, Sale).table("kept")
+        with program.start() as running:
+            running.wait_until_caught_up(PATIENCE)
+        return (running.state_dir / "store" / "IDENTITY").read_text()
+
+    other = report.cluster.create_topic(f"{report.id}.other", compact=True)
+    first, edited, again = map(run, [report.version(), report.version(paid), report.version(paid)])
+    assert (first == edited, edited == again) == (keeps_a_branch, True)
+    assert report.sums() == {"a": 10}
+
+
 def test_another_source_replaces_the_rows_of_an_output(report):
     report.version().run(until="end")
     report.sales = report.cluster.create_topic(f"{report.id}.newer", partitions=2, compact=True)

@@ -27,7 +27,7 @@ from pabal.streams.live.edits import Branch, Defined, Edit
 from pabal.streams.live.program_topic import Output, ProgramTopic
 from pabal.streams.live.reset import delete_topics
 from pabal.streams.live.stale_rows import stale_rows, write_deletions
-from pabal.streams.live.state_folders import remove_killed_instances
+from pabal.streams.live.state_folders import discard_saved_state, remove_killed_instances
 from pabal.streams.live.topics import Preparation
 
 __all__ = ["Recomputation"]
@@ -35,6 +35,7 @@ __all__ = ["Recomputation"]
 _log = logging.getLogger("pabal.streams")
 _CLAIM_SECONDS = 20.0  # For this long, other instances wait for one that shows no sign of life.
 _LOOK_SECONDS = 0.5
+_PROGRESS_SECONDS = 2.0  # Each look at the progress costs two requests for each topic.
 
 
 class _Run(Protocol):
@@ -169,6 +170,9 @@ class Recomputation:
             self._renew_claim()
             self._forget_branch(branch)
         self.stores = self._edit.stores
+        if all(store.name in self.stores for store in self._defined.plan.stores):
+            # Deleted keys would stay in RocksDB's files, and each merge would read them.
+            discard_saved_state(self._clients, self._id)
         self._listing.set_version(self._edit.version(is_recomputed=True), outputs)
 
     def _forget_branch(self, branch: Branch) -> None:
@@ -248,7 +252,7 @@ class Recomputation:
 
 def _ends_soon(run: _Run) -> bool:
     try:
-        run.wait(_LOOK_SECONDS)
+        run.wait(_PROGRESS_SECONDS)
     except TimeoutError:
         return False
     return True

@@ -30,6 +30,16 @@ def used_folders(clients: Clients, program_id: str) -> list[Path]:
     return [folder for folder in folders if _owner(folder) == program_id]
 
 
+def discard_saved_state(clients: Clients, program_id: str) -> None:
+    """Let the next instance in each folder of this machine begin with an empty store.
+
+    An instance replaces a store that has another history (cpp/application/state_directory.cc).
+    """
+    for folder in used_folders(clients, program_id):
+        with contextlib.suppress(OSError):  # The instance then deletes the outdated keys.
+            (folder / "history").write_text("discarded", encoding="utf-8")
+
+
 def remove_killed_instances(clients: Clients, program_id: str) -> None:
     """Take those instances out of the group whose folders on this machine no process holds."""
     killed = set(map(_last_member, used_folders(clients, program_id)))
