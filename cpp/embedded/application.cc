@@ -3,6 +3,10 @@
 #include <chrono>
 #include <mutex>
 
+#ifdef __GLIBC__
+#include <malloc.h>
+#endif
+
 #include "application/instance.h"
 #include "kv/rocks_store.h"
 #include "os/node_ports.h"
@@ -19,6 +23,14 @@ constexpr Duration stop_grace = Duration::milliseconds(500);
 
 bool is_over(State state) {
     return state == State::stopped || state == State::failed;
+}
+
+// glibc keeps freed state in the arena of the thread that allocated it, where other threads cannot
+// use it. The next instance of this process could then take as much memory again.
+void return_free_memory() {
+#ifdef __GLIBC__
+    malloc_trim(0);
+#endif
 }
 
 // An instance and its threads.
@@ -111,6 +123,9 @@ bool Application::stop(Duration timeout) {
     // A thread whose function hangs cannot be joined, nor can a thread join itself.
     if (!threads->has_ended_within(stop_grace) || os::Shard::on_any()) {
         os::destroy_in_background(std::move(threads));
+    } else {
+        threads.reset();
+        return_free_memory();
     }
     return is_in_time;
 }
