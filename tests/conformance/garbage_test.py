@@ -3,13 +3,14 @@ broker serves the others, stores no invalid records, and keeps its memory bounde
 
 from __future__ import annotations
 
-import gzip
+import functools
 import random
 import re
 import resource
 import socket
 import struct
 import uuid
+import zlib
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -161,6 +162,7 @@ def said(server: Server, content: bytes) -> bytes:
         return drained(connection)
 
 
+@functools.cache
 def schema() -> list[tuple[int, str, int, int, int]]:
     """Key, name, versions and first flexible version of each API that brokers serve."""
     found = []
@@ -508,12 +510,13 @@ def test_records_with_invalid_counts_sizes_or_timestamps_are_rejected(server: Se
 
 
 def test_a_decompression_bomb_takes_little_memory(server: Server) -> None:
-    value = bytes(300 * MIB)
-    body = b"\0\0\0\x01" + varint(len(value))
-    packed = gzip.compress(varint(len(body) + len(value) + 1) + body + value + b"\0", 6)
+    value = [bytes(MIB)] * 300
+    body = b"\0\0\0\x01" + varint(300 * MIB)
+    record = [varint(len(body) + 300 * MIB + 1), body, *value, b"\0"]
+    gzip = zlib.compressobj(wbits=31, strategy=zlib.Z_RLE)
+    packed = b"".join(map(gzip.compress, record)) + gzip.flush()
     checked = struct.pack(">hiqqqhii", 1, 0, NOW, NOW, -1, -1, -1, 1) + packed
     batch = struct.pack(">qiibI", 0, len(checked) + 9, -1, 2, crc32c(checked)) + checked
-    del value
     assert len(batch) < MIB
     before = server.resident_bytes
     with server.wire() as wire:

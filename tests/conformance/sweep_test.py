@@ -23,7 +23,7 @@ import pytest
 import pabal
 from support.batches import record_batch
 from support.messages import API_NAMES, layouts
-from support.wire import Closed, Plain, Wire, alternatives
+from support.wire import Closed, Plain, Wire, alternatives, type_hints
 
 # The versions that a broker of Apache Kafka 4.4.0 advertises on its client listener, 71 and 72
 # only with a plug-in.
@@ -115,7 +115,6 @@ NEEDED = (
     "DescribeLogDirs CreatePartitions IncrementalAlterConfigs DescribeQuorum DescribeCluster "
     "ListConfigResources DescribeTopicPartitions"
 )
-ROUNDS = 40
 MESSAGES = Path(__file__).parents[2] / "cpp" / "schema" / "messages"
 
 Versions = dict[int, tuple[int, int]]
@@ -181,7 +180,7 @@ class Chance:
         self._groups = 0
 
     def fields(self, entity_type: Plain) -> dict[str, Plain]:
-        hints = typing.get_type_hints(entity_type)
+        hints = type_hints(entity_type)
         return {
             field.name: self.value(field.name, hints[field.name])
             for field in dataclasses.fields(entity_type)
@@ -259,9 +258,10 @@ def sweeps() -> list[Plain]:
     ]
 
 
+@pytest.mark.parametrize("rounds", [10, pytest.param(40, marks=pytest.mark.exhaustive)])
 @pytest.mark.parametrize(("key", "version"), sweeps())
 def test_each_version_returns_a_readable_response(
-    cluster: pabal.Cluster, port: int, key: int, version: int
+    cluster: pabal.Cluster, port: int, key: int, version: int, rounds: int
 ) -> None:
     with Wire(port) as wire:
         api = API_NAMES[key]
@@ -274,7 +274,7 @@ def test_each_version_returns_a_readable_response(
                 wire.receive_frame()
         else:
             request_type, _ = layouts(api, version)
-            for number in range(ROUNDS):
+            for number in range(rounds):
                 fields = chance.fields(request_type)
                 try:
                     wire.ask(api, version, **fields)

@@ -6,6 +6,7 @@ The latter are derived from kio's nearest layout, so they stay independent of ``
 from __future__ import annotations
 
 import dataclasses
+import functools
 import typing
 import uuid
 from typing import Any
@@ -26,6 +27,7 @@ Field = tuple[str, Any, Any]
 _INHERITED = ("__type__", "__version__", "__flexible__", "__api_key__", "__header_schema__")
 
 
+@functools.cache
 def layouts(api: str, version: int) -> tuple[Any, Any]:
     """The classes of the request and the response."""
     return _NEWER.get((api, version)) or _of_kio(api, version)

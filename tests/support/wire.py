@@ -24,6 +24,9 @@ from support.messages import layouts
 
 Plain = Any
 
+# The types of an entity's fields, which Python would otherwise evaluate for each request.
+type_hints = functools.cache(typing.get_type_hints)
+
 
 class Closed(Exception):
     """The broker closed the connection instead of sending a response."""
@@ -148,7 +151,7 @@ def decoded(entity_type: type, content: bytes, offset: int) -> tuple[Plain, int]
 
 def build(entity_type: Plain, fields: Mapping[str, Plain]) -> Plain:
     """Converts plain values to an entity of kio."""
-    hints = typing.get_type_hints(entity_type)
+    hints = type_hints(entity_type)
     values = {}
     for field in dataclasses.fields(entity_type):
         if field.name in fields:
@@ -158,12 +161,14 @@ def build(entity_type: Plain, fields: Mapping[str, Plain]) -> Plain:
     return entity_type(**values)
 
 
+@functools.cache
 def alternatives(hint: Plain) -> tuple[Plain, ...]:
     if typing.get_origin(hint) in (types.UnionType, typing.Union):
         return typing.get_args(hint)
     return (hint,)
 
 
+@functools.cache
 def zero(hint: Plain) -> Plain:
     options = alternatives(hint)
     if type(None) in options:
