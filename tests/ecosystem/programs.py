@@ -14,7 +14,7 @@ from typing import Any
 from typing_extensions import Self
 
 from pabal._base import watchdog
-from pabal._base.real_time import is_true_by, monotonic
+from pabal._base.real_time import attempts, monotonic
 from support.kafka import QUICK_START, VERSION, KafkaMissing, _java_version, install_jars
 
 TIMEOUT = 200  # Seconds.
@@ -82,7 +82,8 @@ class Service:
                 return bool(condition())
             return False
 
-        assert is_true_by(monotonic() + TIMEOUT, holds), f"gave up waiting; {self._log_end()}"
+        tries = attempts(monotonic() + TIMEOUT, longest=0.2)
+        assert any(holds() for _ in tries), f"gave up waiting; {self._log_end()}"
 
     def _log_end(self) -> str:
         return f"the log ends with:\n{self.log.read_text()[-5000:]}"

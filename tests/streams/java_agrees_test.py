@@ -26,7 +26,8 @@ import pytest
 import pabal
 from ecosystem.programs import kafka_streams_command
 from pabal._base import watchdog
-from streams.live import BROKERS, Topics, eventually
+from pabal._base.real_time import attempts, monotonic
+from streams.live import BROKERS, PATIENCE, Topics
 from streams.shop import shop
 from support.kafka import KafkaMissing
 
@@ -108,7 +109,7 @@ def test_the_eight_programs_give_the_same_results(tmp_path: Path) -> None:
             watchdog.watch_process(java.pid)
             try:
                 shop.run(cluster, until="end")
-                eventually(java_has_ended)
+                assert any(java_has_ended() for _ in attempts(monotonic() + PATIENCE, longest=0.5))
             finally:
                 java.kill()
 
