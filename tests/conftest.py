@@ -11,17 +11,13 @@ from pathlib import Path
 import pytest
 
 import pabal
-from support.kafka import QUICK_START, KafkaBroker, KafkaMissing, KafkaReference
+from support.kafka import KafkaBroker, KafkaMissing, KafkaReference, QuickKafka
 from support.old_kafka import OldKafka, started
 
 # The files that use one of these fixtures run on one worker, which pays for the fixture once.
-SHARED_FIXTURES = {
-    "kafka_broker": "kafka",
-    "kafka_port": "kafka",
-    "old_kafka": "kafka",
-    "servers": "kafka",
-    "mypy": "mypy",
-}
+SHARED_FIXTURES = {"mypy": "mypy"}
+# So do the tests marked `reference` that use one of these, but not the other tests of their files.
+KAFKA_FIXTURES = {"any_shelf", "kafka_broker", "kafka_port", "old_kafka", "servers"}
 # These start first, so that no worker is left alone with a long file at the end.
 LONG_GROUPS = (
     "kafka",
@@ -46,10 +42,16 @@ def pytest_collection_modifyitems(
     for item in items:
         for name in SHARED_FIXTURES.keys() & getattr(item, "fixturenames", ()):
             groups[item.path] = SHARED_FIXTURES[name]
+
+    def group(item: pytest.Item) -> str:
+        may_use_kafka = KAFKA_FIXTURES.intersection(getattr(item, "fixturenames", ()))
+        is_on_kafka = may_use_kafka and item.get_closest_marker("reference")
+        return "kafka" if is_on_kafka else groups[item.path]
+
     for item in items:
-        item.add_marker(pytest.mark.xdist_group(groups[item.path]))
+        item.add_marker(pytest.mark.xdist_group(group(item)))
     yield
-    items.sort(key=lambda item: not groups[item.path].removesuffix(".py").endswith(LONG_GROUPS))
+    items.sort(key=lambda item: not group(item).removesuffix(".py").endswith(LONG_GROUPS))
 
 
 @pytest.hookimpl(wrapper=True)
@@ -92,18 +94,19 @@ def servers(request: pytest.FixtureRequest, cluster: pabal.Cluster) -> str:
 def kafka() -> Iterator[KafkaReference]:
     """A local Apache Kafka as the reference. Tests that use it are skipped if there is none."""
     try:
-        reference = KafkaReference(QUICK_START)
+        reference = QuickKafka()
     except KafkaMissing as missing:
         pytest.skip(f"NOT COMPARED WITH APACHE KAFKA: {missing}")
-    with reference.tools_in_one_jvm():
+    with reference.tools_in_one_jvm(), reference.nodes_in_one_jvm():
         yield reference
 
 
 @pytest.fixture(scope="session")
 def kafka_broker(kafka: KafkaReference) -> Iterator[KafkaBroker]:
     """A running Apache Kafka broker, shared by the whole session."""
-    # As in pabal; Kafka would let each new group wait for three seconds.
-    with kafka.broker({"group.initial.rebalance.delay.ms": "0"}) as broker:
+    # Kafka would let each new group wait for three seconds, and write twice a second when idle.
+    config = {"group.initial.rebalance.delay.ms": "0", "metadata.max.idle.interval.ms": "0"}
+    with kafka.broker(config) as broker:
         yield broker
 
 

@@ -12,8 +12,7 @@ from pabal import errors
 from pabal.balancing.throttles import LISTS, RATES
 from pabal.command.cli import main
 from support.clients_world import eventually, fresh
-from support.kafka import free_ports, wait_until_served
-from support.old_kafka import VERSION, OldKafka, _running, started
+from support.old_kafka import OldKafka, broker
 
 pytestmark = pytest.mark.reference
 
@@ -77,7 +76,7 @@ def test_groups(admin: pabal.Admin, topic: str) -> None:
 
 def test_the_cluster(admin: pabal.Admin, topic: str) -> None:
     cluster = admin.describe_cluster()
-    assert cluster.controller in [broker.id for broker in cluster.brokers]
+    assert cluster.controller in [one.id for one in cluster.brokers]
     assert "zookeeper.connect" in admin.describe_configs("broker", cluster.controller)
     leader = admin.describe_topic(topic).partitions[0].leader
     assert admin.describe_log_dirs()[leader][0].replicas[topic, 0].size > 0
@@ -133,19 +132,14 @@ def test_kafka_topics_leaves_out_what_the_broker_lacks(
 @pytest.fixture
 def two_brokers(old_kafka: OldKafka, tmp_path: Path) -> Iterator[str]:
     """The address of a separate cluster, because balancing moves all topics."""
-    libs = Path.home() / ".cache" / "pabal" / f"kafka-{VERSION}" / "libs"
-    with started(tmp_path) as first, pabal.Admin(first.bootstrap_servers) as admin:
-        (port,) = free_ports(1)
-        settings = {
-            "broker.id": 2,
-            "log.dirs": tmp_path / "second",
-            "listeners": f"PLAINTEXT://127.0.0.1:{port}",
-            "zookeeper.connect": admin.describe_configs("broker", 1)["zookeeper.connect"].value,
-        }
-        with _running(libs, "kafka.Kafka", settings, tmp_path) as process:
-            wait_until_served(port, process, 90)
-            eventually(lambda: len(admin.describe_cluster().brokers) == 2)
-            yield first.bootstrap_servers
+    zookeeper = f"{old_kafka.zookeeper}/{fresh('cluster')}"
+    with (
+        broker(1, zookeeper, tmp_path) as first,
+        broker(2, zookeeper, tmp_path),
+        pabal.Admin(first) as admin,
+    ):
+        eventually(lambda: len(admin.describe_cluster().brokers) == 2)
+        yield first
 
 
 def test_balance_fills_and_empties_a_broker(

@@ -253,6 +253,7 @@ def test_kafkas_own_tool_sees_what_was_committed(cluster: pabal.Cluster) -> None
         other.close()
 
 
+@pytest.mark.reference
 def test_read_committed_skips_aborted_records(kafka_broker: object) -> None:
     from confluent_kafka import Producer
 

@@ -93,7 +93,7 @@ def go_on_streaming(port: int, member: StreamsMember) -> Plain:
 def test_offsets_and_members_survive_a_migration_from_kafka_to_pabal(
     kafka: KafkaReference,
 ) -> None:
-    with kafka.broker(STREAMS_SETTINGS) as broker:
+    with kafka.broker(STREAMS_SETTINGS | {"group.initial.rebalance.delay.ms": "0"}) as broker:
         servers = broker.bootstrap_servers
         admin = AdminClient({"bootstrap.servers": servers})
         admin.create_topics([NewTopic("read", PARTITIONS, 1)])["read"].result(PATIENCE)
@@ -163,6 +163,6 @@ def test_offsets_and_members_survive_a_migration_from_kafka_to_pabal(
             broker.stop()
             assert group_epochs(kafka, broker.log_dir) == epochs
         finally:
-            broker.kill()
+            broker.stop()
             member.close()
             newcomer.close()

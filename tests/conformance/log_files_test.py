@@ -166,12 +166,10 @@ def test_kafka_and_pabal_continue_each_others_logs(kafka: KafkaReference) -> Non
             )
         partition = broker.log_dir / "shared-0"
 
-        # The files as a kill leaves them, with preallocated indexes.
-        broker.kill()
+        # A copy of the files of a running broker is what a kill leaves, with preallocated indexes.
         assert (partition / "00000000000000000000.index").stat().st_size == 10 << 20
         killed = read(partition)
         assert killed[0].startswith("log 0 2000 ")
-        broker.start()
         broker.stop()
 
         files = sorted(partition.glob("*.log"))

@@ -47,7 +47,7 @@ def cluster() -> Iterator[pabal.Cluster]:
 
 
 @pytest.fixture(scope="module")
-def kafka_broker(kafka: KafkaReference) -> Iterator[KafkaBroker]:
+def own_kafka(kafka: KafkaReference) -> Iterator[KafkaBroker]:
     """A broker for this file alone, because the tools would list the topics of other tests."""
     with kafka.broker() as broker:
         yield broker
@@ -57,12 +57,12 @@ Both = Callable[..., tuple[str, str]]
 
 
 @pytest.fixture
-def both(kafka: KafkaReference, kafka_broker: KafkaBroker, cluster: pabal.Cluster) -> Both:
+def both(kafka: KafkaReference, own_kafka: KafkaBroker, cluster: pabal.Cluster) -> Both:
     """Runs a tool against each broker and returns both outputs, Kafka's first."""
 
     def run(tool: str, *arguments: str, text: str | None = None) -> tuple[str, str]:
         said = []
-        for servers in (kafka_broker.bootstrap_servers, cluster.bootstrap_servers):
+        for servers in (own_kafka.bootstrap_servers, cluster.bootstrap_servers):
             where = ("--bootstrap-server", servers)
             # The feature tool expects this option before its command, all others after it.
             whole = (*where, *arguments) if "Feature" in tool else (*arguments, *where)
@@ -71,7 +71,7 @@ def both(kafka: KafkaReference, kafka_broker: KafkaBroker, cluster: pabal.Cluste
             for pattern, replacement in BY_NATURE:
                 printed = re.sub(pattern, replacement, printed, flags=re.MULTILINE)
             said.append(printed)
-        await_applied_at(kafka_broker.port)
+        await_applied_at(own_kafka.port)
         return said[0], said[1]
 
     return run

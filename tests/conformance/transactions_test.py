@@ -13,6 +13,7 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Produ
 from confluent_kafka.admin import AdminClient, NewTopic
 
 import pabal
+from support.clients_world import eventually
 from support.kafka import KafkaReference
 
 PATIENCE = 30.0
@@ -321,7 +322,7 @@ def test_transactions_survive_a_migration_from_kafka_to_pabal_and_back(
         servers = broker.bootstrap_servers
         topic = new_topic(servers, 1)
         name = fresh()
-        producer = transactional(servers, name)
+        producer = transactional(servers, name, **{"transaction.timeout.ms": 600_000})
         producer.begin_transaction()
         producer.produce(topic, "of kafka")
         producer.commit_transaction(PATIENCE)
@@ -335,14 +336,9 @@ def test_transactions_survive_a_migration_from_kafka_to_pabal_and_back(
             producer.produce(topic, "of pabal")
             producer.flush(PATIENCE)
             assert everything(servers, topic, 1, committed=True) == [b"of kafka", b"of both"]
-        try:
-            assert set(states(kafka, broker.log_dir)) == {name}
-            broker.start()
-            producer.commit_transaction(PATIENCE)
-            assert everything(servers, topic, 1, committed=True) == [
-                b"of kafka",
-                b"of both",
-                b"of pabal",
-            ]
-        finally:
-            broker.kill()
+        assert set(states(kafka, broker.log_dir)) == {name}
+        broker.start()
+        producer.commit_transaction(PATIENCE)
+        # Kafka writes the marker after it has answered the producer.
+        expected = [b"of kafka", b"of both", b"of pabal"]
+        eventually(lambda: everything(servers, topic, 1, committed=True) == expected)

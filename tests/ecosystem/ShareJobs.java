@@ -8,7 +8,6 @@ import java.util.List;
 import java.util.Properties;
 import org.apache.kafka.clients.consumer.AcknowledgeType;
 import org.apache.kafka.clients.consumer.KafkaShareConsumer;
-import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 
 public class ShareJobs {
@@ -38,10 +37,6 @@ public class ShareJobs {
           }
         }
       }
-    } catch (KafkaException failure) {
-      // Java's launcher fails to print the trace of an exception from another thread.
-      System.err.println(failure);
-      System.exit(1);
     }
   }
 }

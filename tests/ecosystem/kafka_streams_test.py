@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 import pabal
-from conformance.console.tools import kafkas_tools, pabals_tool
+from conformance.console.tools import pabals_tool
 from ecosystem.programs import kafka_streams_command
 from pabal._base import watchdog
 from support.clients_world import eventually
@@ -19,6 +19,8 @@ from support.kafka import KafkaReference
 
 pytestmark = pytest.mark.reference
 
+GROUPS_TOOL = "org.apache.kafka.tools.streams.StreamsGroupCommand"
+RESET_TOOL = "org.apache.kafka.tools.StreamsResetter"
 PATIENCE = 120  # Seconds.
 LINES = ["to be or not to be", "that is the question", "whether it is nobler in the mind"]
 WORDS = Counter(" ".join(LINES).split())
@@ -69,7 +71,6 @@ def test_words_are_counted_once_while_instances_come_and_go(
             )
         )
         ask = stack.enter_context(word_count(servers, protocol, str(tmp_path)))
-        tool = stack.enter_context(kafkas_tools(kafka))
         counts: dict[str, int] = {}
 
         def send_and_expect(times: int) -> None:
@@ -100,18 +101,19 @@ def test_words_are_counted_once_while_instances_come_and_go(
 
         eventually(queries_reach_both_instances, "queries failed", PATIENCE)
         if protocol == "streams":
-            describe = ["kafka-streams-groups", "--bootstrap-server", servers, "--describe"]
-            for view, shown in (("--topology", b"(stores: [counts])"), ("--state", b"Stable")):
-                status, output = tool([*describe, "--group", protocol, view], b"")
-                assert status == 0 and shown in output
-                assert pabals_tool([*describe, "--group", protocol, view], b"") == (0, output)
+            for view, shown in (("--topology", "(stores: [counts])"), ("--state", "Stable")):
+                words = ["--bootstrap-server", servers, "--describe", "--group", protocol, view]
+                done = kafka.tool(GROUPS_TOOL, *words)
+                assert done.returncode == 0 and shown in done.stdout
+                ours = pabals_tool(["kafka-streams-groups", *words], b"")
+                assert ours == (0, done.stdout.encode())
 
         ask("stop 1")
         send_and_expect(3)
         ask("stop 2")
         eventually(lambda: cluster.group(protocol).state == "Empty", "members remain", PATIENCE)
-        reset = ["kafka-streams-application-reset", "--bootstrap-server", servers]
-        assert tool([*reset, "--application-id", protocol, "--input-topics", "lines"], b"")[0] == 0
+        reset = ["--application-id", protocol, "--input-topics", "lines"]
+        assert kafka.tool(RESET_TOOL, "--bootstrap-server", servers, *reset).returncode == 0
         assert set(admin.list_topics()) == {"lines", "counts"}
         # A new instance reads all lines again, and counts from zero.
         counts.clear()

@@ -1,14 +1,12 @@
 """The share consumers of confluent-kafka and Java run against pabal, with ACLs and quotas."""
 
 import re
-import subprocess
 from pathlib import Path
 
 import pytest
 from confluent_kafka import AcknowledgeType, KafkaError, KafkaException, ShareConsumer
 
 import pabal
-from ecosystem.programs import TIMEOUT, kafka_streams_command
 from support.clients_world import eventually
 
 CONFIG = {
@@ -18,7 +16,6 @@ CONFIG = {
     "group.share.delivery.count.limit": 3,
     "quota.window.num": 2,
 }
-DAY = 86_400_000
 
 
 @pytest.fixture(scope="module")
@@ -144,15 +141,15 @@ def test_transaction_markers_do_not_stay_in_flight(cluster, name):
 def test_compacted_offsets_do_not_stall_a_partition(cluster, name):
     """The holes within and between batches are wider than the limit of locks."""
     configure(cluster, "group", name, {"share.partition.max.record.locks": 100})
-    configure(cluster, "topic", name, {"cleanup.policy": "compact", "segment.ms": DAY})
+    configure(cluster, "topic", name, {"cleanup.policy": "compact", "segment.ms": 600_000})
     kept = [f"kept-{number}" for number in range(3)]
     with cluster.producer() as producer:
         for value in kept:
             for values in (["old"] * 150, ["old"] * 150 + [value] + ["old"] * 150):
                 producer.send_many(name, values, keys=values).result()
-        cluster.clock.advance(days=2)
+        cluster.clock.advance(minutes=20)
         producer.send(name, "last", key="last")
-    cluster.clock.advance(days=1)
+    cluster.clock.advance(minutes=10)
     with worker(cluster, name) as consumer:
         assert take(consumer, 5, accept) == [(value, 1) for value in [*kept, "old", "last"]]
 
@@ -177,27 +174,24 @@ def test_confluent_kafka_gets_each_job_once_under_a_quota(cluster, name):
     assert re.search(r'quota="consumer_byte_rate"} [1-9]', cluster.broker(0).metrics())
 
 
-def run_java(cluster, name, count, *settings):
+def run_java(kafka, cluster, name, count, *settings):
     program = Path(__file__).with_name("ShareJobs.java")
-    arguments = [cluster.client_properties("alice"), name, name, str(count), *settings]
-    command = [*kafka_streams_command(), program, *arguments]
-    return subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT, check=False)
+    arguments = [program, cluster.client_properties("alice"), name, name, count, *settings]
+    return kafka.tool(*map(str, arguments))
 
 
 @pytest.mark.reference
-@pytest.mark.usefixtures("kafka")
 @pytest.mark.parametrize("mode", ["batch_optimized", "record_limit"])
-def test_java_accepts_releases_rejects_and_renews(cluster, name, mode):
+def test_java_accepts_releases_rejects_and_renews(kafka, cluster, name, mode):
     send(cluster, name, "accept", "release", "reject", "renew", compression="zstd")
-    done = run_java(cluster, name, 7, f"share.acquire.mode={mode}", "max.poll.records=1")
+    done = run_java(kafka, cluster, name, 7, f"share.acquire.mode={mode}", "max.poll.records=1")
     assert done.returncode == 0, done.stderr
     expected = "accept 1, reject 1, release 1, release 2, release 3, renew 1, renew 1"
     assert sorted(done.stdout.splitlines()) == expected.split(", ")
 
 
 @pytest.mark.reference
-@pytest.mark.usefixtures("kafka")
-def test_java_reports_a_missing_right(cluster, name):
+def test_java_reports_a_missing_right(kafka, cluster, name):
     send(cluster, name, "accept")
     cluster.deny("alice", "read", topic=name)
-    assert "TopicAuthorizationException" in run_java(cluster, name, 1).stderr
+    assert "TopicAuthorizationException" in run_java(kafka, cluster, name, 1).stderr

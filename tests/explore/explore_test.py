@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import io
 import random
-import subprocess
 from datetime import timedelta
 from pathlib import Path
 from typing import Any
@@ -16,7 +15,7 @@ import pytest
 from pabal import explore
 from pabal.display import WARNING_COLOR
 from pabal.serializers import json_serializer
-from support.kafka import QUICK_START, KafkaReference
+from support.kafka import KafkaReference
 
 # From UtilsTest of Apache Kafka.
 VECTORS = {
@@ -59,14 +58,9 @@ def random_keys(count: int) -> list[bytes]:
 def test_the_java_clients_hashes(kafka: KafkaReference, tmp_path: Path) -> None:
     keys = random_keys(2000)
     (tmp_path / "Murmur.java").write_text(JAVA, encoding="utf-8")
-    done = subprocess.run(
-        ["java", *QUICK_START, "-cp", str(kafka.libs / "*"), str(tmp_path / "Murmur.java")],
-        input="\n".join(key.hex() for key in keys) + "\n",
-        capture_output=True,
-        text=True,
-        check=True,
-        timeout=120,
-    )
+    lines = "".join(f"{key.hex()}\n" for key in keys)
+    done = kafka.tool(str(tmp_path / "Murmur.java"), input=lines)
+    assert done.returncode == 0, done.stderr
     answers = [tuple(map(int, line.split())) for line in done.stdout.splitlines()]
     ours = zip(map(explore.murmur2, keys), explore.partitions_for(keys, 7), strict=True)
     assert list(ours) == answers

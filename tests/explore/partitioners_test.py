@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import random
-import subprocess
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, get_args
@@ -28,7 +27,7 @@ from pabal.serializers import (
     string_serializer,
 )
 from pabal.settings import PartitionerName
-from support.kafka import QUICK_START, KafkaReference
+from support.kafka import KafkaReference
 
 PARTITIONS = 7
 pytestmark = pytest.mark.pabal_topic(partitions=PARTITIONS)
@@ -53,7 +52,7 @@ public class Send {
         Map<String, Object> config = Map.of("bootstrap.servers", arguments[0], "batch.size", 1);
         var bytes = new ByteArraySerializer();
         try (var producer = new KafkaProducer<>(config, bytes, bytes)) {
-            for (String line : Files.readAllLines(Path.of("keys"))) {
+            for (String line : Files.readAllLines(Path.of(arguments[2]))) {
                 byte[] key = line.equals("-") ? null : HexFormat.of().parseHex(line);
                 producer.send(new ProducerRecord<>(arguments[1], key, new byte[1]));
             }
@@ -125,9 +124,9 @@ def test_java(
     (tmp_path / "Send.java").write_text(JAVA, encoding="utf-8")
     lines = "".join("-\n" if key is None else f"{key.hex()}\n" for key in KEYS)
     (tmp_path / "keys").write_text(lines, encoding="utf-8")
-    java = ["java", *QUICK_START, "-cp", str(kafka.libs / "*"), "Send.java"]
-    arguments = [pabal_cluster.bootstrap_servers, pabal_topic.name]
-    subprocess.run([*java, *arguments], cwd=tmp_path, check=True, timeout=120)
+    arguments = [pabal_cluster.bootstrap_servers, pabal_topic.name, str(tmp_path / "keys")]
+    done = kafka.tool(str(tmp_path / "Send.java"), *arguments)
+    assert done.returncode == 0, done.stderr
     check_prediction(pabal_cluster, pabal_topic, "java")
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 import threading
 import uuid
 from collections.abc import Callable, Iterator, Mapping
@@ -509,16 +508,9 @@ def test_kafka_opens_the_directory_of_a_copy(kafka: KafkaReference, move: Move) 
     send(producer, move.topic, [b"open"])
     move.admin.alter_group_offsets(move.topic, {(move.topic, 0): 1})
 
-    with kafka.broker(KAFKA_SETTINGS) as broker:
+    # The copy needs another cluster id than the source.
+    with kafka.broker(KAFKA_SETTINGS, cluster_id="MkU3OEVBNTcwNTJENDM2Qg", start=False) as broker:
         servers = broker.bootstrap_servers
-        # The copy needs another cluster id than the source.
-        broker.kill()
-        shutil.rmtree(broker.log_dir)
-        kafka.tool(
-            "kafka.tools.StorageTool",
-            *("format", "--standalone", "--cluster-id", "MkU3OEVBNTcwNTJENDM2Qg"),
-            *("--config", str(broker.directory / "server.properties")),
-        ).check_returncode()
         with broker.replaced_by_pabal(), pabal.Admin(servers) as admin:
             link = admin.create_link("old", move.old, topics=move.topic, groups=move.topic)
             link.wait_until_in_sync()

@@ -151,5 +151,5 @@ def test_on_pabal(cluster: pabal.Cluster, settings: dict[str, Any]) -> None:
 
 @pytest.mark.reference
 def test_on_apache_kafka(kafka: KafkaReference, tmp_path: Path) -> None:
-    with kafka.broker() as broker:
+    with kafka.broker({"group.initial.rebalance.delay.ms": "0"}) as broker:
         run_and_check(broker.bootstrap_servers, state_dir=tmp_path)

@@ -1,7 +1,7 @@
 // Runs many of Kafka's tools in one JVM. Each line of the input has the tool's standard input, its
-// class and its arguments, separated by blanks and encoded in Base64. Each line of the output has
-// the tool's exit status. The tools' standard output goes to the file that is this program's
-// argument. If a tool leaves a client open, the JVM exits with the tool's status instead.
+// class or source file and its arguments, separated by blanks and encoded in Base64. Each line of
+// the output has the tool's exit status. The tools' standard output goes to the file that is this
+// program's argument. If a tool leaves a client open, the JVM exits with the tool's status instead.
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
@@ -15,11 +15,15 @@ import java.io.InputStreamReader;
 import java.io.OutputStream;
 import java.io.PrintStream;
 import java.lang.reflect.InvocationTargetException;
+import java.net.URL;
+import java.net.URLClassLoader;
+import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.Base64;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
+import javax.tools.ToolProvider;
 import org.apache.kafka.common.utils.internals.Exit;
 import org.apache.kafka.tools.consumer.ConsoleConsumer;
 
@@ -38,7 +42,8 @@ public class ToolRunner {
             var arguments = fields.stream().skip(2).map(field -> new String(field, UTF_8));
             System.setIn(new ByteArrayInputStream(fields.get(0)));
             var before = Thread.getAllStackTraces().keySet();
-            int status = run(new String(fields.get(1), UTF_8), arguments.toArray(String[]::new));
+            var tool = load(new String(fields.get(1), UTF_8), Path.of(outputFile[0]).getParent());
+            int status = run(tool, arguments.toArray(String[]::new));
             if (!haveClientsEnded(before)) {
                 Runtime.getRuntime().halt(status);
             }
@@ -47,8 +52,20 @@ public class ToolRunner {
         Runtime.getRuntime().halt(0);
     }
 
-    private static int run(String tool, String[] arguments) throws Exception {
-        var main = Class.forName(tool).getMethod("main", String[].class);
+    private static Class<?> load(String tool, Path classes) throws Exception {
+        if (!tool.endsWith(".java")) {
+            return Class.forName(tool);
+        }
+        var compiler = ToolProvider.getSystemJavaCompiler();
+        if (compiler.run(null, null, null, "-proc:none", "-d", classes.toString(), tool) != 0) {
+            throw new IllegalArgumentException(tool + " does not compile");
+        }
+        var name = Path.of(tool).getFileName().toString().replace(".java", "");
+        return new URLClassLoader(new URL[] {classes.toUri().toURL()}).loadClass(name);
+    }
+
+    private static int run(Class<?> tool, String[] arguments) throws Exception {
+        var main = tool.getMethod("main", String[].class);
         var consumed = ConsoleConsumer.class.getDeclaredField("messageCount");
         consumed.setAccessible(true);
         consumed.set(null, 0);

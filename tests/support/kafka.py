@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from pabal.cluster.process import ServerProcess
+from support.node_host import NodeHost
 from support.tool_runner import ToolRunner
 
 if TYPE_CHECKING:
@@ -37,12 +38,27 @@ DEPENDENCIES = [
 ]
 
 # Options of Java. The processes of tests end before the optimizing compiler pays off, and
-# verifying Kafka's classes takes a fifth of a broker's start.
+# verifying Kafka's classes takes a fifth of a broker's start. The sizes avoid full collections
+# while classes are loaded, and page faults for memory that is used only once.
 QUICK_START = (
     *("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-XX:-PrintWarnings"),
     *("-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote"),
+    *("-XX:MetaspaceSize=256m", "-Xmn32m"),
 )
 FULL_SPEED = ("-XX:+UseG1GC",)
+
+# Settings that make a broker cheaper to start and to keep.
+FEW_PARTITIONS = {
+    "offsets.topic.num.partitions": "5",
+    "share.coordinator.state.topic.num.partitions": "5",
+    "transaction.state.log.num.partitions": "5",
+}
+SMALL_BROKER = FEW_PARTITIONS | {
+    "background.threads": "2",
+    "num.io.threads": "2",
+    "num.network.threads": "1",
+    "log.cleaner.dedupe.buffer.size": str(2 << 20),
+}
 
 LOGGING = """\
 status = warn
@@ -70,13 +86,16 @@ class KafkaReference:
     Parameters
     ----------
     java_options : sequence of str
-        The options of every Java process. Measurements need the default; tests use `QUICK_START`.
+        The options of every Java process. Measurements need the default; tests use `QuickKafka`.
 
     Raises
     ------
     KafkaMissing
         If Java is missing, or the jars are missing and cannot be installed.
     """
+
+    # The settings of each node, unless it has its own.
+    settings: Mapping[str, str] = {}
 
     def __init__(self, java_options: Sequence[str] = FULL_SPEED) -> None:
         java = shutil.which("java")
@@ -85,6 +104,7 @@ class KafkaReference:
         self._java = [java, *java_options]
         self.libs = self._find_libs()
         self._runner: ToolRunner | None = None
+        self._host: NodeHost | None = None
 
     @contextlib.contextmanager
     def tools_in_one_jvm(self) -> Iterator[None]:
@@ -97,6 +117,17 @@ class KafkaReference:
                 self._runner.close()
                 self._runner = None
 
+    @contextlib.contextmanager
+    def nodes_in_one_jvm(self) -> Iterator[None]:
+        """Within this block, all new nodes share one JVM, and so they cannot be killed."""
+        with tempfile.TemporaryDirectory(prefix="pabal-kafka-") as directory:
+            self._host = NodeHost(self._command("1g", Path(directory) / "nodes.log", "warn"))
+            try:
+                yield
+            finally:
+                self._host.close()
+                self._host = None
+
     def tool(
         self,
         class_name: str,
@@ -106,7 +137,7 @@ class KafkaReference:
         heap: str = "512m",
         own_jvm: bool = False,
     ) -> subprocess.CompletedProcess[str]:
-        """Runs one of Kafka's command-line tools, given by its class.
+        """Runs one of Kafka's command-line tools, given by its class, or a ``.java`` file.
 
         A tool that shares a JVM starts within milliseconds, so it may not see the change that the
         previous tool made: see `support.propagation`.
@@ -127,24 +158,34 @@ class KafkaReference:
                 check=False,
             )
 
-    def broker(self, config: Mapping[str, str] | None = None, heap: str = "1g") -> KafkaBroker:
+    def broker(
+        self,
+        config: Mapping[str, str] | None = None,
+        heap: str = "1g",
+        *,
+        cluster_id: str = CLUSTER_ID,
+        start: bool = True,
+    ) -> KafkaBroker:
         """Formats and starts a broker; close it, or use it in ``with``."""
-        return KafkaBroker(self, config or {}, heap)
+        return KafkaBroker(self, config or {}, heap, cluster_id=cluster_id, start=start)
 
     def _tool_command(self, heap: str, directory: Path) -> list[str]:
-        logging = directory / "log4j2.properties"
-        logging.write_text(LOGGING.format(file=directory / "tool.log", level="warn"))
-        return self._command(heap, logging)
+        return self._command(heap, directory / "tool.log", "warn")
 
-    def _command(self, heap: str, logging: Path) -> list[str]:
+    def _command(self, heap: str, log: Path, level: str) -> list[str]:
         return [
             *self._java,
             f"-Xmx{heap}",
             "-Djava.awt.headless=true",
-            f"-Dlog4j2.configurationFile={logging}",
+            *self._logging_options(log, level),
             "-cp",
             f"{self.libs}/*",
         ]
+
+    def _logging_options(self, log: Path, level: str) -> list[str]:
+        logging = log.with_name("log4j2.properties")
+        logging.write_text(LOGGING.format(file=log, level=level))
+        return [f"-Dlog4j2.configurationFile={logging}"]
 
     def _find_libs(self) -> Path:
         named = os.environ.get("PABAL_KAFKA_LIBS")
@@ -156,6 +197,24 @@ class KafkaReference:
         if not list(libs.glob(f"kafka-clients-{VERSION}.jar")):
             install_jars(libs, DEPENDENCIES)
         return libs
+
+
+class QuickKafka(KafkaReference):
+    """Apache Kafka for tests: small brokers, and options of Java that favor a quick start."""
+
+    settings = SMALL_BROKER
+
+    def __init__(self) -> None:
+        super().__init__(QUICK_START)
+
+    def _logging_options(self, log: Path, level: str) -> list[str]:
+        # Configuring Log4j's usual logger would load six hundred classes.
+        package = "org.apache.logging.log4j"
+        return [
+            f"-Dlog4j2.loggerContextFactory={package}.simple.SimpleLoggerContextFactory",
+            f"-D{package}.simplelog.logFile={log}",
+            f"-D{package}.simplelog.level={level}",
+        ]
 
 
 def install_jars(libs: Path, dependencies: list[tuple[str, str, str]]) -> None:
@@ -221,7 +280,9 @@ class KafkaNode:
     cluster_id : str
         The cluster that the node belongs to.
     heap : str
-        The maximum heap size of Java.
+        The maximum heap size of Java, if the node has its own JVM.
+    start : bool
+        If false, the directory is only formatted.
     """
 
     def __init__(
@@ -231,16 +292,17 @@ class KafkaNode:
         *format_arguments: str,
         cluster_id: str = CLUSTER_ID,
         heap: str = "1g",
+        start: bool = True,
     ) -> None:
         self.directory = Path(tempfile.mkdtemp(prefix="pabal-kafka-"))
         self.log_dir = self.directory / "data"
         self._process: subprocess.Popen[bytes] | None = None
-        file = self.directory / "server.properties"
-        settings = {"log.dirs": str(self.log_dir), **properties}
+        self._host = kafka._host
+        file = self._file = self.directory / "server.properties"
+        settings = {"log.dirs": str(self.log_dir), **kafka.settings, **properties}
         file.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
-        logging = self.directory / "log4j2.properties"
-        logging.write_text(LOGGING.format(file=self.directory / "server.log", level="info"))
-        self._command = [*kafka._command(heap, logging), "kafka.Kafka", str(file)]
+        java = kafka._command(heap, self.directory / "server.log", "info")
+        self._command = [*java, "kafka.Kafka", str(file)]
         try:
             formatted = kafka.tool(
                 "kafka.tools.StorageTool",
@@ -248,7 +310,8 @@ class KafkaNode:
             )
             if formatted.returncode != 0:
                 raise KafkaMissing(f"Kafka's format failed: {formatted.stdout}{formatted.stderr}")
-            self.start()
+            if start:
+                self.start()
         except BaseException:
             self.close()
             raise
@@ -266,7 +329,10 @@ class KafkaNode:
         return self._process is not None
 
     def start(self) -> None:
-        """Starts the process on its directory."""
+        """Starts the node on its directory."""
+        if self._host is not None:
+            self._process = self._host.start(self._file)
+            return
         self._process = subprocess.Popen(
             self._command,
             stdin=subprocess.DEVNULL,
@@ -286,16 +352,22 @@ class KafkaNode:
 
     def kill(self) -> None:
         """Ends the node with SIGKILL."""
+        if self._host is not None:
+            raise RuntimeError("a node that shares its JVM cannot be killed")
         self._end(signal.SIGKILL)
 
     def close(self) -> None:
         """Ends the node and removes its directory."""
-        self.kill()
+        self._end(signal.SIGKILL)
         shutil.rmtree(self.directory, ignore_errors=True)
 
     def _end(self, sent: signal.Signals) -> None:
         process, self._process = self._process, None
-        if process is not None:
+        if process is None:
+            return
+        if self._host is not None:
+            self._host.stop(self._file)
+        else:
             process.send_signal(sent)
             process.wait(60)
 
@@ -309,7 +381,15 @@ class KafkaNode:
 class KafkaBroker(KafkaNode):
     """A combined broker and controller on loopback ports, which accepts clients at once."""
 
-    def __init__(self, kafka: KafkaReference, config: Mapping[str, str], heap: str) -> None:
+    def __init__(
+        self,
+        kafka: KafkaReference,
+        config: Mapping[str, str],
+        heap: str,
+        *,
+        cluster_id: str = CLUSTER_ID,
+        start: bool = True,
+    ) -> None:
         self.port, controller_port = free_ports(2)
         controller = f"127.0.0.1:{controller_port}"
         properties = {
@@ -324,7 +404,9 @@ class KafkaBroker(KafkaNode):
             "share.coordinator.state.topic.min.isr": "1",
             **with_listeners(config, self.port, controller_port),
         }
-        super().__init__(kafka, properties, "--standalone", heap=heap)
+        super().__init__(
+            kafka, properties, "--standalone", cluster_id=cluster_id, heap=heap, start=start
+        )
 
     @property
     def bootstrap_servers(self) -> str:
@@ -347,6 +429,7 @@ class KafkaBroker(KafkaNode):
                 "listeners": f"PLAINTEXT://{self.bootstrap_servers},CONTROLLER://127.0.0.1:0",
                 "controller.listener.names": "CONTROLLER",
                 "log.dirs": str(self.log_dir),
+                **FEW_PARTITIONS,
                 **(config or {}),
             }
         )
@@ -380,7 +463,7 @@ def wait_until_served(port: int, process: subprocess.Popen[bytes], timeout: floa
                 return
         except OSError:
             pass
-        time.sleep(0.01)
+        time.sleep(0.05)
     raise TimeoutError(f"the broker on port {port} is not ready after {timeout} s")
 
 

@@ -13,17 +13,26 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from support.kafka import QUICK_START, KafkaMissing, free_ports, install_jars, wait_until_served
+from support.kafka import (
+    QUICK_START,
+    SMALL_BROKER,
+    KafkaMissing,
+    free_ports,
+    install_jars,
+    wait_until_served,
+)
 
 # The oldest release that pabal's clients support.
 VERSION = os.environ.get("PABAL_OLD_KAFKA", "2.5.1")
+LIBS = Path.home() / ".cache" / "pabal" / f"kafka-{VERSION}" / "libs"
 
 
 @dataclass(frozen=True)
 class OldKafka:
-    """A running broker."""
+    """A running broker, and the address of its ZooKeeper."""
 
     bootstrap_servers: str
+    zookeeper: str
 
 
 @contextlib.contextmanager
@@ -31,22 +40,34 @@ def started(directory: Path) -> Iterator[OldKafka]:
     """Runs the broker, with its files in ``directory``."""
     if shutil.which("java") is None:
         raise KafkaMissing("Java is not installed")
-    libs = Path.home() / ".cache" / "pabal" / f"kafka-{VERSION}" / "libs"
-    if not libs.exists():
-        install_jars(libs, [("org.apache.kafka", "kafka_2.13", VERSION)])
-    port, zookeeper_port = free_ports(2)
-    zookeeper = {
+    if not LIBS.exists():
+        install_jars(LIBS, [("org.apache.kafka", "kafka_2.13", VERSION)])
+    (port,) = free_ports(1)
+    settings = {
         "dataDir": directory / "zookeeper",
         "clientPortAddress": "127.0.0.1",
-        "clientPort": zookeeper_port,
+        "clientPort": port,
         "admin.enableServer": "false",
         "forceSync": "no",
     }
-    broker = {
-        "broker.id": 1,
-        "log.dirs": directory / "data",
+    main, zookeeper = "org.apache.zookeeper.server.ZooKeeperServerMain", f"127.0.0.1:{port}"
+    with (
+        _running(main, settings, directory / "zookeeper.properties"),
+        broker(1, zookeeper, directory) as address,
+    ):
+        yield OldKafka(address, zookeeper)
+
+
+@contextlib.contextmanager
+def broker(node_id: int, zookeeper: str, directory: Path) -> Iterator[str]:
+    """Runs a broker and yields its address. Each path behind ``zookeeper`` is another cluster."""
+    (port,) = free_ports(1)
+    settings = {
+        **SMALL_BROKER,
+        "broker.id": node_id,
+        "log.dirs": directory / f"broker-{node_id}",
         "listeners": f"PLAINTEXT://127.0.0.1:{port}",
-        "zookeeper.connect": f"127.0.0.1:{zookeeper_port}",
+        "zookeeper.connect": zookeeper,
         "zookeeper.connection.timeout.ms": 60_000,
         "group.initial.rebalance.delay.ms": 0,
         "offsets.topic.num.partitions": 1,
@@ -55,21 +76,17 @@ def started(directory: Path) -> Iterator[OldKafka]:
         "transaction.state.log.replication.factor": 1,
         "transaction.state.log.min.isr": 1,
     }
-    with (
-        _running(libs, "org.apache.zookeeper.server.ZooKeeperServerMain", zookeeper, directory),
-        _running(libs, "kafka.Kafka", broker, directory) as process,
-    ):
+    with _running("kafka.Kafka", settings, directory / f"broker-{node_id}.properties") as process:
         wait_until_served(port, process, 90)
-        yield OldKafka(f"127.0.0.1:{port}")
+        yield f"127.0.0.1:{port}"
 
 
 @contextlib.contextmanager
 def _running(
-    libs: Path, main: str, settings: Mapping[str, object], directory: Path
+    main: str, settings: Mapping[str, object], file: Path
 ) -> Iterator[subprocess.Popen[bytes]]:
-    file = directory / f"{main}.properties"
     file.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
-    command = ["java", *QUICK_START, "-Xmx512m", "-cp", f"{libs}/*", main, str(file)]
+    command = ["java", *QUICK_START, "-Xmx512m", "-cp", f"{LIBS}/*", main, str(file)]
     with subprocess.Popen(command, stdin=subprocess.DEVNULL) as process:
         try:
             yield process

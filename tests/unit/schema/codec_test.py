@@ -19,7 +19,7 @@ from kio.schema.index import schema_name_map
 from kio.static.constants import EntityType
 from text import snake
 
-from support.kafka import QUICK_START, KafkaReference
+from support.kafka import KafkaReference
 
 HERE = Path(__file__).parent
 
@@ -76,13 +76,9 @@ def test_kafkas_classes_encode_every_message_equally(
     wire_bridge: Path, kafka: KafkaReference
 ) -> None:
     rows = emitted(wire_bridge, "2", "4")
-    done = subprocess.run(
-        ["java", *QUICK_START, "-cp", f"{kafka.libs}/*", HERE / "Recode.java"],
-        input="\n".join(" ".join(row) for row in rows) + "\n",
-        capture_output=True,
-        text=True,
-        check=True,
-    )
+    lines = "".join(" ".join(row) + "\n" for row in rows)
+    done = kafka.tool(str(HERE / "Recode.java"), input=lines)
+    assert done.returncode == 0, done.stderr
     answers = done.stdout.splitlines()
     assert len(answers) == len(rows)
     wrong = [

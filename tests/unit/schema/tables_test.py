@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import re
-import subprocess
 from pathlib import Path
 
 import configs
 import errors
 import pytest
 
-from support.kafka import QUICK_START, KafkaReference
+from support.kafka import KafkaReference
 
 pytestmark = pytest.mark.reference
 
@@ -46,13 +45,8 @@ KEPT_BY_KAFKA_ONLY = {"unclean.leader.election.interval.ms"}
 
 @pytest.fixture(scope="module")
 def facts(kafka: KafkaReference) -> list[list[str]]:
-    done = subprocess.run(
-        ["java", *QUICK_START, "-cp", f"{kafka.libs}/*",
-         Path(__file__).parent / "Facts.java"],
-        capture_output=True,
-        text=True,
-        check=True,
-    )  # fmt: skip
+    done = kafka.tool(str(Path(__file__).with_name("Facts.java")))
+    assert done.returncode == 0, done.stderr
     return [line.split("\t") for line in done.stdout.splitlines()]
 
 
