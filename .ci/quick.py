@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import argparse
 import os
+import re
 import subprocess
 import sys
 from dataclasses import dataclass, field
@@ -63,6 +64,13 @@ def own_tests(name: str) -> tuple[str, ...]:
     return (name.removeprefix("_"), *ALSO_TESTED_IN.get(name, ()))
 
 
+def unit_programs(root: Path) -> dict[str, str]:
+    """Returns the program that contains each folder of tests/unit."""
+    text = (root / "tests/unit/CMakeLists.txt").read_text(encoding="utf-8")
+    calls = re.findall(r"^pabal_unit_tests\((\w+) FOLDERS ([a-z\s]+)", text, re.MULTILINE)
+    return {folder: f"unit_{name}" for name, folders in calls for folder in folders.split()}
+
+
 def select(root: Path, changed: list[str]) -> Selection:
     found = Selection()
 
@@ -94,8 +102,8 @@ def select(root: Path, changed: list[str]) -> Selection:
                 add("repo/lint_test.py", "repo/quick_test.py")
             case _:
                 add(*BASICS, f"repo/{path.stem}_test.py")
-    units = (name for name in found.programs if any(root.glob(f"tests/unit/{name}/*_test.cc")))
-    found.programs = {f"unit_{name}" for name in units}
+    programs = unit_programs(root)
+    found.programs = {programs[name] for name in found.programs if name in programs}
     return found
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from quick import ALSO_TESTED_IN, ALWAYS, BASICS, select
+from quick import ALSO_TESTED_IN, ALWAYS, BASICS, select, unit_programs
 from support.package import BUILT_MODULES, LOOSE_MODULES, ROOT, SUBPACKAGES
 
 CPP_FOLDERS = {path.name for path in (ROOT / "cpp").iterdir() if path.is_dir()}
@@ -13,8 +13,8 @@ CPP_FOLDERS = {path.name for path in (ROOT / "cpp").iterdir() if path.is_dir()}
 @pytest.mark.parametrize(
     ("changed", "programs", "path"),
     [
-        ("cpp/log/flush.cc", {"unit_log"}, "tests/command/produce_consume_test.py"),
-        ("cpp/streams/stages/sink.cc", {"unit_streams"}, "tests/streams"),
+        ("cpp/log/flush.cc", {"unit_data"}, "tests/command/produce_consume_test.py"),
+        ("cpp/streams/stages/sink.cc", {"unit_data"}, "tests/streams"),
         ("cpp/bindings/module.cc", set(), "tests/client"),
         ("tests/scenario/raft/votes.txt", {"unit_raft"}, "tests/repo/tidy_test.py"),
         ("cpp/links/links.cc", set(), "tests/links"),
@@ -50,6 +50,11 @@ def test_a_loose_module_selects_tests_of_its_own(name):
 def test_a_folder_of_the_core_selects_tests_of_its_own(name):
     selection = select(ROOT, [f"cpp/{name}/any.cc"])
     assert selection.programs or selection.paths > select(ROOT, ["cpp/unknown/any.cc"]).paths
+
+
+def test_every_folder_of_unit_tests_is_in_a_program():
+    folders = {path.parent.name for path in ROOT.glob("tests/unit/*/*_test.cc")}
+    assert set(unit_programs(ROOT)) == folders
 
 
 def test_a_deleted_test_is_not_selected():

@@ -265,7 +265,7 @@ TEST_F(RocksStoreTest, a_killed_process_leaves_a_prefix_of_each_kind) {
         if (child == 0) {
             setenv("PABAL_DYING_STORE", path().c_str(), 1);
             setenv("PABAL_DYING_COUNT", std::to_string(count).c_str(), 1);
-            execl("/proc/self/exe", "unit_kv", "--gtest_filter=DyingProcess.*", nullptr);
+            execl("/proc/self/exe", "unit_ports", "--gtest_filter=DyingProcess.*", nullptr);
             _exit(1);
         }
         int status = 0;

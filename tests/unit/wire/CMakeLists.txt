@@ -7,5 +7,3 @@ pabal_generated_sources(pabal_wire_samples wire_samples)
 # Prints messages for the independent codecs of tests/unit/schema.
 add_executable(wire_bridge wire_bridge.cc)
 target_link_libraries(wire_bridge PRIVATE pabal_wire_samples)
-
-pabal_unit_tests(wire LINKS wire wire_samples)

@@ -15,6 +15,12 @@
 
 namespace pabal::wire {
 
+// Unlike resize(), this instantiates no code that moves elements, for hundreds of types.
+template <class T>
+void replace_elements(std::vector<T>& out, std::size_t count) {
+    std::vector<T>(count).swap(out);
+}
+
 class Sampler {
 public:
     explicit Sampler(Prng& random) : random_(random) {}
@@ -54,7 +60,7 @@ public:
     }
     template <class T>
     void value(std::vector<T>& out) {
-        out.resize(count());
+        replace_elements(out, count());
         for (T& element : out) value(element);
     }
     template <class T>
@@ -84,7 +90,7 @@ void fill_nullable_struct(Sampler& sampler, std::optional<T>& out, int version, 
 }
 template <class T>
 void fill_array(Sampler& sampler, std::vector<T>& out, int version) {
-    out.resize(sampler.count());
+    replace_elements(out, sampler.count());
     for (T& element : out) fill(sampler, element, version);
 }
 template <class T>

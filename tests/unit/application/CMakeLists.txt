@@ -1,1 +1,0 @@
-pabal_unit_tests(application LINKS application sim streams client io base)

@@ -1,1 +1,0 @@
-pabal_unit_tests(client LINKS sim client rpc record io wire base)

@@ -1,1 +1,0 @@
-pabal_unit_tests(columns LINKS columns wire base)

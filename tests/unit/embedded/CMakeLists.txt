@@ -1,1 +1,0 @@
-pabal_unit_tests(embedded LINKS embedded sim io base)

@@ -1,1 +1,0 @@
-pabal_unit_tests(kv LINKS kv os)

@@ -1,1 +1,0 @@
-pabal_unit_tests(log LINKS log io record base)

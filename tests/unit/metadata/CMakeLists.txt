@@ -1,1 +1,0 @@
-pabal_unit_tests(metadata LINKS metadata record wire base)

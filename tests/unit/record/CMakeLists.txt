@@ -1,1 +1,0 @@
-pabal_unit_tests(record LINKS record base)

@@ -1,1 +1,0 @@
-pabal_unit_tests(rpc LINKS rpc os)

@@ -1,1 +1,0 @@
-pabal_unit_tests(share LINKS share metadata record wire base)

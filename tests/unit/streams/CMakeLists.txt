@@ -1,1 +1,0 @@
-pabal_unit_tests(streams LINKS streams columns record base)
