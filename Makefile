@@ -54,7 +54,7 @@ lab: $(VENV)/.lab $(VENV)/.installed
 build: $(VENV)/.installed
 
 test: databases browser $(VENV)/.test build/.tests
-	$(CTEST) build/release
+	$(CTEST) build/release -LE exhaustive
 	$(PYTEST) -m "not exhaustive" $(PYTEST_FLAGS)
 
 quick: $(VENV)/.test $(VENV)/.installed
@@ -90,7 +90,8 @@ sanitize-build: build/.system-clang
 check-all: demo lint wheel test sanitize check-seeds check-wheels check-databases check-aarch64 \
     check-exhaustive check-macos check-compilers check-faults check-shop check-reports check-bare
 
-check-exhaustive: databases $(VENV)/.test $(VENV)/.installed
+check-exhaustive: databases $(VENV)/.test build/.tests
+	$(CTEST) build/release -L exhaustive
 	$(PYTEST) -m exhaustive
 
 # The search for faults, on all planted bugs and their corrections. Its rounds mostly wait.

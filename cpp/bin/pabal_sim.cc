@@ -15,6 +15,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <optional>
 #include <random>
 #include <string>
 #include <utility>
@@ -43,34 +44,36 @@ enum ExitCode {
 
 constexpr char usage[] =
     "usage: pabal-sim --scenario NAME|FILE [--seed N|--fresh] [--seeds COUNT] [--trace] [--twice]\n"
-    "                 [--sabotage ID] [--regressions] [--quiet|--json]\n"
-    "       pabal-sim --sabotages [--seeds COUNT]\n"
+    "                 [--sabotage ID] [--regressions] [--until-reached] [--quiet|--json]\n"
+    "       pabal-sim --sabotages [--seed N] [--seeds COUNT]\n"
     "       pabal-sim --list [--json]\n"
     "       pabal-sim --version\n"
     "\n"
-    "  --scenario     a file, or a name from --list\n"
-    "  --seed         the first seed (1)\n"
-    "  --fresh        starts with a random seed\n"
-    "  --seeds        the number of seeds to run (1)\n"
-    "  --trace        prints every event of the run\n"
-    "  --twice        runs each seed twice and compares the traces\n"
-    "  --regressions  runs the seeds that are listed in the scenario file\n"
-    "  --sabotage     injects the defect ID into the broker or its simulated world\n"
-    "  --sabotages    runs each sabotage in its scenario; each must be noticed\n"
-    "  --list         lists the scenarios and sabotages\n"
-    "  --json         prints JSON lines, with the history and progress of the run\n"
+    "  --scenario       a file, or a name from --list\n"
+    "  --seed           the first seed (1; with --sabotages, one that is known to notice each)\n"
+    "  --fresh          starts with a random seed\n"
+    "  --seeds          the number of seeds to run (1)\n"
+    "  --until-reached  stops as soon as the seeds have reached all probes of the scenario\n"
+    "  --trace          prints every event of the run\n"
+    "  --twice          runs each seed twice and compares the traces\n"
+    "  --regressions    runs the seeds that are listed in the scenario file\n"
+    "  --sabotage       injects the defect ID into the broker or its simulated world\n"
+    "  --sabotages      runs each sabotage in its scenario; each must be noticed\n"
+    "  --list           lists the scenarios and sabotages\n"
+    "  --json           prints JSON lines, with the history and progress of the run\n"
     "\n"
     "exit code: 0 passed, 1 misused, 3 crash, 4 safety, 5 liveness, 6 not deterministic,\n"
     "7 a probe was not reached, 8 a sabotage was not noticed\n";
 
 struct Arguments {
     std::string scenario;
-    std::uint64_t seed = 1;
+    std::optional<std::uint64_t> seed;
     std::uint64_t seeds = 1;
     std::string sabotage;
     bool trace = false;
     bool twice = false;
     bool regressions = false;
+    bool until_reached = false;
     bool sabotages = false;
     bool quiet = false;
     bool json = false;
@@ -266,9 +269,11 @@ int run(const Arguments& arguments) {
         }
         return passed;
     }
+    const auto is_reached = [&probes](const std::string& id) { return probes.contains(id); };
     for (std::uint64_t i = 0; i < arguments.seeds; ++i) {
-        const int code = run_seed(arguments, *scenario, arguments.seed + i, &probes);
+        const int code = run_seed(arguments, *scenario, arguments.seed.value_or(1) + i, &probes);
         if (code != passed) return code;
+        if (arguments.until_reached && std::ranges::all_of(scenario->must_reach, is_reached)) break;
     }
     if (!arguments.quiet && !arguments.json) {
         for (const auto& [id, count] : probes)
@@ -278,7 +283,7 @@ int run(const Arguments& arguments) {
     int code = passed;
     if (arguments.seeds < 10 || !arguments.sabotage.empty()) return code;
     for (const auto& id : scenario->must_reach) {
-        if (probes.contains(id)) continue;
+        if (is_reached(id)) continue;
         std::printf("%s: none of %" PRIu64 " seeds reached %s\n", arguments.scenario.c_str(),
                     arguments.seeds, id.c_str());
         code = probe_not_reached;
@@ -288,7 +293,8 @@ int run(const Arguments& arguments) {
 
 // Runs each seed in its own process, because a broken broker may crash.
 bool is_noticed(const sim::Sabotage& sabotage, const Arguments& all, std::uint64_t* seed) {
-    for (*seed = all.seed; *seed < all.seed + all.seeds; ++*seed) {
+    const std::uint64_t first = all.seed.value_or(sabotage.seed);
+    for (*seed = first; *seed < first + all.seeds; ++*seed) {
         const pid_t child = fork();
         if (child == 0) {
             std::freopen("/dev/null", "w", stdout);
@@ -344,10 +350,15 @@ bool parse_switch(const std::string& word, Arguments* out) {
         return true;
     }
     const std::pair<const char*, bool*> switches[] = {
-        {"--trace", &out->trace},         {"--twice", &out->twice},
-        {"--sabotages", &out->sabotages}, {"--regressions", &out->regressions},
-        {"--quiet", &out->quiet},         {"--json", &out->json},
-        {"--list", &out->list},           {"--version", &out->version},
+        {"--trace", &out->trace},
+        {"--twice", &out->twice},
+        {"--sabotages", &out->sabotages},
+        {"--regressions", &out->regressions},
+        {"--quiet", &out->quiet},
+        {"--json", &out->json},
+        {"--list", &out->list},
+        {"--version", &out->version},
+        {"--until-reached", &out->until_reached},
     };
     for (const auto& [name, flag] : switches) {
         if (word != name) continue;
@@ -372,7 +383,7 @@ std::string parse(int count, char** words, Arguments* out) {
         } else if (word == "--sabotage") {
             if (!is_sabotage(value)) return "unknown sabotage " + value + "; see --list";
             out->sabotage = value;
-        } else if (!parse_number(value, word == "--seed" ? &out->seed : &out->seeds)) {
+        } else if (!parse_number(value, word == "--seed" ? &out->seed.emplace() : &out->seeds)) {
             return word + " is '" + value + "'; it must be a whole number from 0 to 2^64 - 1";
         }
     }

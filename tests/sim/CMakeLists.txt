@@ -1,7 +1,15 @@
-# pabal_sim(NAME arguments of pabal-sim).
-function(pabal_sim name)
+# pabal_sim(NAME LABELS arguments of pabal-sim). A failure prints the command that repeats it.
+function(pabal_sim name labels)
     add_test(NAME sim_${name} COMMAND pabal-sim --quiet ${ARGN})
-    set_tests_properties(sim_${name} PROPERTIES TIMEOUT 600)
+    set_tests_properties(sim_${name} PROPERTIES TIMEOUT 600 LABELS "${labels}")
+endfunction()
+
+# pabal_sim_scenario(SCENARIO COUNT [--seed FIRST]): as few seeds as reach the probes that the
+# scenario names, each of them twice, because equal seeds must give equal traces. FIRST is a seed
+# that reached all probes alone. The exhaustive test runs the first COUNT seeds.
+function(pabal_sim_scenario scenario count)
+    pabal_sim(${scenario} "" --scenario ${scenario} ${ARGN} --seeds 40 --until-reached --twice)
+    pabal_sim(${scenario}_seeds exhaustive --scenario ${scenario} --seeds ${count})
 endfunction()
 
 # pabal_sim_seeded(SCENARIO COUNT): the seeds from PABAL_SEED on, which `make check-seeds` draws.
@@ -9,55 +17,57 @@ function(pabal_sim_seeded scenario count)
     add_test(NAME sim_${scenario}_seeded
         COMMAND sh -c [[exec "$0" "$@" --seed "${PABAL_SEED:-1000}"]]
             $<TARGET_FILE:pabal-sim> --quiet --scenario ${scenario} --seeds ${count})
-    set_tests_properties(sim_${scenario}_seeded PROPERTIES TIMEOUT 600 LABELS seeded)
+    set_tests_properties(sim_${scenario}_seeded PROPERTIES TIMEOUT 600 LABELS "seeded;exhaustive")
 endfunction()
 
-# Fixed seeds; ten of them must reach the probes that the scenario names. "Twice" checks that equal
-# seeds give equal traces. A failure prints the command that repeats it.
-foreach(scenario kill power_loss metadata groups members compaction)
-    pabal_sim(${scenario} --scenario ${scenario} --seeds 10)
-    pabal_sim(${scenario}_twice --scenario ${scenario} --seed 100 --seeds 2 --twice)
-    pabal_sim_seeded(${scenario} 4)
+foreach(scenario acls applications cluster_power_loss compaction cut decisions eligible groups kill
+        leader_change links members members_move metadata one_power_loss quorum reassignments
+        transactions transactions_deleted transactions_move voters votes)
+    pabal_sim_scenario(${scenario} 10)
 endforeach()
-foreach(scenario leader_change members_move cut cluster_power_loss one_power_loss quorum votes voters)
-    pabal_sim(${scenario} --scenario ${scenario} --seeds 10)
-    pabal_sim(${scenario}_twice --scenario ${scenario} --seed 100 --twice)
-    pabal_sim_seeded(${scenario} 2)
-endforeach()
-foreach(scenario transactions transactions_move decisions eligible reassignments queues)
-    pabal_sim(${scenario} --scenario ${scenario} --seeds 10)
-    pabal_sim(${scenario}_twice --scenario ${scenario} --seed 100 --twice)
-    pabal_sim_seeded(${scenario} 2)
-endforeach()
-pabal_sim(applications --scenario applications --seeds 10 --twice)
-pabal_sim(streams --scenario streams --seeds 6)
-pabal_sim(streams_twice --scenario streams --seed 100 --twice)
-pabal_sim(links --scenario links --seeds 10)
-pabal_sim(links_twice --scenario links --seed 100 --twice)
-pabal_sim(acls --scenario acls --seeds 10)
-pabal_sim(acls_twice --scenario acls --seed 100 --twice)
-pabal_sim(transactions_older --scenario transactions_older --seeds 5)
-pabal_sim(transactions_deleted --scenario transactions_deleted --seeds 10)
-pabal_sim(cluster_compaction --scenario cluster_compaction --seeds 6)
-pabal_sim(broken_directory --scenario broken_directory --seeds 4)
-pabal_sim(directory_moves --scenario directory_moves --seeds 10)
-pabal_sim(directory_moves_twice --scenario directory_moves --seed 100 --twice)
-pabal_sim(cluster_directory_moves --scenario cluster_directory_moves --seeds 4)
+pabal_sim_scenario(broken_directory 4)
+pabal_sim_scenario(cluster_compaction 6)
+pabal_sim_scenario(cluster_directory_moves 4 --seed 4)
+pabal_sim_scenario(directory_moves 10 --seed 10)
+pabal_sim_scenario(full_disk 3)
+pabal_sim_scenario(power_loss 10 --seed 3)
+pabal_sim_scenario(queues 10 --seed 4)
+pabal_sim_scenario(slow_world 3)
+pabal_sim_scenario(streams 6 --seed 3)
+pabal_sim_scenario(transactions_older 5)
+
 foreach(scenario kill power_loss leader_change members_move cut eligible transactions_move
         transactions_older)
-    pabal_sim(${scenario}_regressions --scenario ${scenario} --regressions)
+    pabal_sim(${scenario}_regressions "" --scenario ${scenario} --regressions)
 endforeach()
+
+# Each sabotage of the broker must be detected. The search starts at a seed that is known to detect
+# it, or at the first seed. These are the longest tests, so they start first.
+pabal_sim(sabotages "" --sabotages --seeds 60)
+pabal_sim(sabotages_search exhaustive --sabotages --seed 1 --seeds 60)
+set_tests_properties(sim_sabotages sim_sabotages_search PROPERTIES TIMEOUT 1800 COST 1000)
+
+# Further seeds for equal traces, and those that `make check-seeds` replaces.
+foreach(scenario kill power_loss metadata groups members compaction)
+    pabal_sim(${scenario}_twice exhaustive --scenario ${scenario} --seed 100 --seeds 2 --twice)
+    pabal_sim_seeded(${scenario} 4)
+endforeach()
+foreach(scenario leader_change members_move cut cluster_power_loss one_power_loss quorum votes
+        voters transactions transactions_move decisions eligible reassignments queues)
+    pabal_sim(${scenario}_twice exhaustive --scenario ${scenario} --seed 100 --twice)
+    pabal_sim_seeded(${scenario} 2)
+endforeach()
+foreach(scenario streams links acls directory_moves)
+    pabal_sim(${scenario}_twice exhaustive --scenario ${scenario} --seed 100 --twice)
+endforeach()
+pabal_sim(applications_twice exhaustive --scenario applications --seeds 10 --twice)
 foreach(scenario full_disk slow_world)
-    pabal_sim(${scenario} --scenario ${scenario} --seeds 3 --twice)
+    pabal_sim(${scenario}_twice exhaustive --scenario ${scenario} --seeds 3 --twice)
 endforeach()
-# Checks that each sabotage of the broker is detected. This takes about as long as all other C++
-# tests together, so it starts first.
-pabal_sim(sabotages --sabotages --seeds 60)
-set_tests_properties(sim_sabotages PROPERTIES TIMEOUT 1800 COST 1000)
 
 # One seed of a scenario for each part of the core, for the sanitizers and for qemu, which are slow.
+# `make test` has run these scenarios above.
 foreach(scenario kill power_loss compaction leader_change quorum members transactions acls
         applications streams queues)
-    pabal_sim(${scenario}_short --scenario ${scenario} --seed 1)
-    set_tests_properties(sim_${scenario}_short PROPERTIES LABELS short)
+    pabal_sim(${scenario}_short "short;exhaustive" --scenario ${scenario} --seed 1)
 endforeach()

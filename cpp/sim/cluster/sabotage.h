@@ -3,6 +3,7 @@
 // which proves that the checkers work.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -15,6 +16,8 @@ struct Sabotage {
     std::string id;
     std::string what;      // The defect, to follow "a broker that".
     std::string scenario;  // The scenario in tests/sim that must detect it.
+    // Where the search starts: a seed that detected it, as `pabal-sim --sabotages` prints it.
+    std::uint64_t seed = 1;
 };
 
 // Returns all of them.
