@@ -213,3 +213,16 @@ def test_each_part_of_a_key_is_watched(shop, customers, name, caplog):
     assert test.read("out")
     assert ("in place of its column name" in caplog.text) == ("upper" in repr(name))
     assert "its column customer_id" not in caplog.text
+
+
+def test_a_null_in_place_of_the_key_gets_a_warning(shop, customers, orders, caplog):
+    unknown = customers.with_columns(customer_id=lit(None).cast(int))
+    pairs(shop, orders.join(unknown, on="customer_id"))
+    assert "in place of its column customer_id" in caplog.text
+
+
+def test_a_join_that_is_not_used_adds_nothing_to_the_program(shop, customers, orders):
+    customers.to("out")
+    before = str(shop)
+    orders.join(customers.with_columns(col("customer_id") + 1), on="customer_id")
+    assert str(shop) == before

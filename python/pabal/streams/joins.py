@@ -56,22 +56,21 @@ class Join:
     def with_table(self, on: Exprs, left_on: Exprs, right_on: Exprs, wait: Duration) -> Node:
         """Add the join of a stream with a table."""
         key = _in_key_order(self.right, on, left_on, right_on)
-        watch_key(self.right, _key(right_on if on is None else on))
         waited = microseconds(wait, "wait")
-        return self._step("join_table", key=key, by_name=on is not None, wait=waited)
+        joined = self._step("join_table", key=key, by_name=on is not None, wait=waited)
+        return watch_key(joined, self.right, _key(right_on if on is None else on))
 
     def of_tables(self, on: Exprs, left_on: Exprs, right_on: Exprs) -> Node:
         """Add the join of two tables, by their keys, by a foreign key, or by any columns."""
         left, right = (left_on, right_on) if on is None else (on, on)
         if _is_own_key(self.left, left) and _is_own_key(self.right, right):
-            watch_key(self.left, _key(left))
-            watch_key(self.right, _key(right))
-            return self._step("join_tables")
+            joined = watch_key(self._step("join_tables"), self.left, _key(left))
+            return watch_key(joined, self.right, _key(right))
         if self._compares_other_columns(on, right_on):
             return self._of_any_columns(left, right, is_shared=on is not None)
         key = _in_key_order(self.right, on, left_on, right_on)
-        watch_key(self.right, _key(right))
-        return self._step("join_foreign", key=key, by_name=on is not None)
+        joined = self._step("join_foreign", key=key, by_name=on is not None)
+        return watch_key(joined, self.right, _key(right))
 
     def _compares_other_columns(self, on: Exprs, right_on: Exprs) -> bool:
         """Whether the right table is to be matched by something that is known not to be its key."""
@@ -108,8 +107,7 @@ class Join:
         # A key whose columns are not known cannot follow one of them to its new name.
         keeps_names = bool(self.right.step.shape.key) or list(added) == kept
         if self.how == "inner" and _is_own_key(self.left, left_on) and keeps_names:
-            watch_key(self.left, left)
-            return by_left_key(*sides, self.name)
+            return watch_key(by_left_key(*sides, self.name), self.left, left)
         return by_lists(*sides, self.how, self.name)
 
     def _step(self, kind: str, **options: object) -> Node:

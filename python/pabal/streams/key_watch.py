@@ -11,6 +11,7 @@ from collections.abc import Callable
 from functools import cache
 
 from pabal import _core
+from pabal.rows.changes import NULL_KEY
 from pabal.rows.column_types import Field
 from pabal.streams.expressions.expr import Expr, column
 from pabal.streams.expressions.functions import record
@@ -26,18 +27,21 @@ _SPELLED_AS_TEXT = ("integer", "text", "date")
 _log = logging.getLogger("pabal.streams")
 
 
-def watch_key(table: Node, on: Columns) -> None:
-    """Add a branch for the rows in which a column of ``on`` is not the part of the key so named."""
+def watch_key(joined: Node, table: Node, on: Columns) -> Node:
+    """Return a join that warns if a column of ``on`` is not the part of the key so named."""
     shape = table.step.shape
     kinds = {field.name: field.type.kind for field in shape.schema}
     for index, part in enumerate(shape.key):
         name = part.name
         is_comparable = kinds.get(name) in _SPELLED_AS_TEXT and part.type.kind in _SPELLED_AS_TEXT
         if name in dict(on) and is_comparable and not holds_key(table.step, name):
-            differs = column(name).cast(str) != _part_of_key(index, len(shape.key))
+            in_row, in_key = column(name).cast(str), _part_of_key(index, len(shape.key))
+            differs = in_row.fill_null(NULL_KEY) != in_key.fill_null(NULL_KEY)
             values = table.select("select", [(name, column(name))])
             rows = values.then("filter", f"filter({name} is not the key)", condition=differs)
-            rows.call(_warning_call(shape.name, rows.step.shape.schema[0])).keep()
+            check = rows.call(_warning_call(shape.name, rows.step.shape.schema[0]))
+            joined.program._steps.add_check(joined.step, check.step)
+    return joined
 
 
 def _part_of_key(index: int, count: int) -> Expr:

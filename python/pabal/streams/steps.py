@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, NamedTuple
-from weakref import WeakValueDictionary
+from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from pabal import _core
 from pabal._base.cells import Run, current_run
@@ -49,6 +49,7 @@ class Steps:
     def __init__(self) -> None:
         self._ends: list[_End] = []
         self._by_definition: WeakValueDictionary[object, Step] = WeakValueDictionary()
+        self._checks: WeakKeyDictionary[Step, dict[Step, Step]] = WeakKeyDictionary()
 
     def add(self, step: Step) -> Step:
         """Return ``step``, or an equal one that was written before, whose state it shares."""
@@ -73,6 +74,10 @@ class Steps:
                 raise ValueError(f"two tables are named {step.name!r}; give one another name")
         self._ends = [*kept, new]
 
+    def add_check(self, step: Step, check: Step) -> None:
+        """Keep ``check`` in the program as long as ``step``, in place of one with its input."""
+        self._checks.setdefault(step, {})[check.inputs[0]] = check
+
     def ordered(self, *ends: Step) -> dict[Step, list[int]]:
         """Return the steps that ``ends`` need, by default all, with the indexes of their inputs."""
         tables = {end.step.name: end.step for end in self._ends if end.step.kind == "table"}
@@ -87,6 +92,8 @@ class Steps:
                 step = newest
             if step not in indexes:
                 visiting.add(step)
+                for check in self._checks.get(step, {}).values():
+                    visit(check)
                 inputs[step] = [visit(source) for source in step.inputs]
                 visiting.discard(step)
                 indexes[step] = len(indexes)
