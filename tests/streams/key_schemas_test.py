@@ -7,6 +7,7 @@ from dataclasses import dataclass
 import pytest
 
 import pabal
+from pabal.serializers import integer_deserializer
 from pabal.streams import col, record
 from streams.live import BROKERS
 
@@ -75,3 +76,31 @@ def test_a_running_program_stops_before_an_old_delete(cluster):
         running.wait_until_caught_up()
     program(time=record.timestamp).run(until="end")
     assert cluster.topic("lagging-copy").read(latest=True).values == [{"id": 50, "cents": 20}]
+
+
+def test_a_delete_with_the_new_schema_removes_the_old_row(cluster):
+    cluster.create_topic("deleted", partitions=2)
+    began = int(time.time() * 1000) - 1000
+    with cluster.producer() as producer:
+        for id_type, number, cents, partition, after in [
+            ("int64", 7, 3, 1, 5),
+            ("int32", 50, 1, 0, 10),
+            ("int64", 50, None, 1, 30),
+        ]:
+            value = cents and with_schema(id_type, id=number, cents=cents)
+            key = with_schema(id_type, id=number)
+            producer.send("deleted", value, key=key, partition=partition, timestamp=began + after)
+    assert run(cluster, "deleted") == [3]
+
+
+def test_a_number_is_not_taken_for_the_id_of_a_schema(cluster):
+    cluster.create_topic("numbers", partitions=2)
+    began = int(time.time() * 1000) - 1000
+    program = cluster.streams("numbers", application_server="off")
+    program.table("numbers", int, key=int, key_deserializer=integer_deserializer).to("numbers-copy")
+    with program.start() as running, cluster.producer() as producer:
+        for number in (2, 1):
+            key = number.to_bytes(4, "big")
+            producer.send("numbers", b"9", key=key, timestamp=began + number).result()
+            running.wait_until_caught_up()
+    assert len(cluster.topic("numbers-copy").read().values) == 2

@@ -325,8 +325,10 @@ private:
         std::vector<Time> times(rows.row_count);
         const Time furthest = time_limit();
         Time greatest = std::max<Time>(times_.at(partition).seen(), 0);
+        const bool reads_value = !time_->reads().empty() && time_->reads().back() >= meta::count;
         for (std::uint32_t row = 0; row < rows.row_count; ++row) {
-            if (source_.is_table && numbers_in(rows, meta::deleted)[row] != 0) {
+            const bool is_tombstone = source_.is_table && numbers_in(rows, meta::deleted)[row] != 0;
+            if (is_tombstone && (reads_value || !given->is_valid(row))) {
                 times[row] = greatest;  // A tombstone has no columns, and follows all earlier rows.
             } else if (!given->is_valid(row)) {
                 errors->push_back(
@@ -337,6 +339,7 @@ private:
                     given->kind == columns::Kind::integer
                         ? clamped_time(number)
                         : std::clamp(number, clamped_time(INT64_MIN), clamped_time(INT64_MAX));
+                if (is_tombstone) times[row] = std::max(times[row], greatest);
                 if (times[row] <= furthest) greatest = std::max(greatest, times[row]);
             }
         }

@@ -6,18 +6,26 @@ old records of a key may therefore be in another partition than the new ones, an
 
 from __future__ import annotations
 
+import logging
 from dataclasses import replace
 
 from pabal import errors
 from pabal.descriptions import TopicPartition
 from pabal.internal_topics.clients import Clients
+from pabal.schemas.schema_ids import registry_of
 from pabal.streams.expressions.functions import record
-from pabal.streams.functions.key_order import KeyOrder, schema_of
+from pabal.streams.functions.key_order import KeyOrder
 from pabal.streams.steps import Step
 
 __all__ = ["ordered_across_key_schemas"]
 
 _SAMPLE_OFFSETS = 8  # At each end of a partition. Some may be the markers of transactions.
+_NOT_ORDERED = (
+    "the keys of %s have several schemas, so a table with everywhere=True may keep an outdated "
+    "row; read it without that option"
+)
+
+_log = logging.getLogger("pabal.streams")
 
 
 def ordered_across_key_schemas(step: Step, clients: Clients) -> Step:
@@ -29,10 +37,15 @@ def ordered_across_key_schemas(step: Step, clients: Clients) -> Step:
     partitions = _partitions(clients, options["topic"])
     if len(partitions) <= 1:
         return step
-    if len(_key_schemas(clients, partitions)) > 1:
+    translation = options["translator"]
+    deserializer = translation.key_deserializer
+    registry = translation.registry if deserializer is None else registry_of(deserializer)
+    order = KeyOrder(options["topic"], has_schema_ids=registry is not None)
+    if len(set(map(order.schema_of, _outer_keys(clients, partitions)))) > 1:
+        if options["is_global"]:
+            _log.warning(_NOT_ORDERED, options["topic"])
         return replace(step, options={**options, "time": record.timestamp})
-    guarded = replace(options["translator"], key_order=KeyOrder(options["topic"]))
-    return replace(step, options={**options, "translator": guarded})
+    return replace(step, options={**options, "translator": replace(translation, key_order=order)})
 
 
 def _partitions(clients: Clients, topic: str) -> list[TopicPartition]:
@@ -43,8 +56,8 @@ def _partitions(clients: Clients, topic: str) -> list[TopicPartition]:
     return [TopicPartition(topic, index) for index in range(count)]
 
 
-def _key_schemas(clients: Clients, partitions: list[TopicPartition]) -> set[bytes]:
-    """Return the schemas of the oldest and the newest keys."""
+def _outer_keys(clients: Clients, partitions: list[TopicPartition]) -> set[bytes]:
+    """Return the oldest and the newest keys."""
     with clients.consumer(fetch_max_wait_ms=10) as consumer:
         starts, ends = consumer.beginning_offsets(*partitions), consumer.end_offsets(*partitions)
         logs = {at: range(starts[at], ends[at]) for at in partitions if starts[at] < ends[at]}
@@ -53,7 +66,7 @@ def _key_schemas(clients: Clients, partitions: list[TopicPartition]) -> set[byte
         oldest = {at: log[:_SAMPLE_OFFSETS] for at, log in logs.items()}
         newest = {at: log[-_SAMPLE_OFFSETS:] for at, log in logs.items()}
         return {
-            schema_of(one.key)
+            one.key
             for ranges in (oldest, newest)
             for one in consumer.read(ranges, timeout=clients.timeout)
             if one.key is not None
