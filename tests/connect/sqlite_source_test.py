@@ -145,7 +145,8 @@ def test_other_changes_of_the_schema_cause_no_snapshot(
         insert into orders (item) values ('tea'), ('milk'), (null);
         create table required (a, b not null); insert into required values (1, 1);
         create table keyed (a, b primary key); insert into keyed values (1, null);
-        create table unused (a, b); insert into unused values (1, null);
+        create table unused (a primary key, b); insert into unused values (1, null);
+        create table keyless (a, b); insert into keyless values (1, null);
     """)
     reader.read()
     database.execute("create view one as select 1")
@@ -153,6 +154,54 @@ def test_other_changes_of_the_schema_cause_no_snapshot(
     # Only a column that has nothing but its default looks like one that was added again.
     database.executescript("drop view one; vacuum")
     assert [record.topic for record in reader.read()] == ["shop.unused"]
+
+
+@pytest.mark.parametrize(
+    ("column", "between"), [("b", ""), ("b default 5", "delete from t where a = 2;")]
+)
+def test_a_table_without_a_key_is_in_doubt_only_if_its_last_column_lost_values(
+    database: sqlite3.Connection,
+    cluster: Cluster,
+    worker: Worker,
+    tmp_path: Path,
+    column: str,
+    between: str,
+) -> None:
+    def run(script: str) -> None:
+        database.executescript(f"begin immediate; {script}; commit")
+        worker.wait_until_caught_up()
+
+    database.executescript(f"create table t (a, {column}); insert into t (a) values (1)")
+    source = SqliteSource(tmp_path / "shop.db", tables=["t"])
+    worker.create("shop", source, topic_settings={"cleanup.policy": "delete"})
+    worker.wait_until_caught_up()
+    with cluster.admin() as admin:
+        admin.delete_records(admin.list_offsets("shop.t"))
+    unrelated = "create index unrelated on orders (item); drop index unrelated"
+    run(unrelated)
+    run("update t set b = 7")
+    run("delete from t; insert into t (a) values (1)")
+    run(unrelated)
+    run(f"insert into t values (2, 7); {unrelated}")
+    worker.restart("shop")
+    with pytest.raises(ConnectorFailed, match="may have been altered, has no key"):
+        run(f"alter table t drop b; {between} alter table t add {column}")
+
+
+def test_the_layouts_of_earlier_versions_are_read_and_stay_readable(
+    database: sqlite3.Connection, reader: Reader
+) -> None:
+    database.executescript("create table t (a, b); insert into t values (1, 1)")
+    reader.read()
+    database.executescript("""
+        alter table _pabal_layouts drop schema_version; alter table _pabal_layouts drop checksum
+    """)
+    assert reader.read() == []
+    database.executescript("alter table t drop b; alter table t add b")
+    assert summary(reader.read()) == [("snapshot", 1, None)]
+    fields = database.execute("select key from _pabal_layouts, json_each(layout)")
+    known = {"table", "types", "key", "definition", "destination", "keeps_rows"}
+    assert {name for (name,) in fields} == known  # Earlier versions refuse any other.
 
 
 def test_a_new_topic_gets_all_rows(database: sqlite3.Connection, reader: Reader) -> None:

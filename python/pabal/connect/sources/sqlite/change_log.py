@@ -3,6 +3,10 @@
 A row of ``_pabal_changes`` is one change. Its columns ``v0``, ``v1``... have no type, so they hold
 the values exactly; a row of ``_pabal_layouts`` gives them names and an owner. The rows of a
 snapshot are changes too, between a ``begin`` and an ``end``.
+
+Two columns of ``_pabal_layouts`` help to notice a last column that was dropped and added again. A
+connector's oldest layout has the ``schema_version`` at which its tables were last followed. That of
+a table without a key has the ``checksum`` of the last column as it was before the logged changes.
 """
 
 from __future__ import annotations
@@ -11,7 +15,7 @@ import json
 import sqlite3
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import contextmanager
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import asdict, dataclass, field, fields, replace
 from typing import Any, NamedTuple
 
 from pabal.connect.drivers import quoted
@@ -26,7 +30,8 @@ RECHECK = -1  # In place of that id, it begins a snapshot that may find nothing 
 _START = "start"  # The operation of a connector's first change.
 _PAGE_ROWS = 500
 _CREATE_LAYOUTS = """create table if not exists _pabal_layouts (
-    id integer primary key autoincrement, connector text not null, layout text not null)"""
+    id integer primary key autoincrement, connector text not null, layout text not null,
+    schema_version, checksum)"""
 _CREATE_CHANGES = f"""create table if not exists _pabal_changes (
     id integer primary key autoincrement, layout integer not null, operation text not null,
     time integer default ({NOW}), {{slots}})"""
@@ -44,8 +49,12 @@ class Layout:
     destination: str = ""  # The setting that names the topic.
     # The triggers before these have seen all deletes of the table, with the same key.
     keeps_rows: bool = field(default=False, compare=False)
-    # Only in the oldest layout: the database's, when the tables were last followed.
-    schema_version: int | None = field(default=None, compare=False)
+
+    @classmethod
+    def from_json(cls, text: str) -> Layout:
+        """Return a stored layout, without the fields that only other versions know."""
+        stored = json.loads(text)
+        return cls(**{one.name: stored[one.name] for one in fields(cls) if one.name in stored})
 
 
 class Change(NamedTuple):
@@ -71,6 +80,8 @@ class ChangeLog:
         self.layouts: dict[int, Layout] = {}
         self._database = database
         self._connector = connector
+        # By layout: the name of a last column that could be added again, and its default.
+        self._last_columns: dict[int, tuple[str, object]] = {}
 
     def last_id(self) -> int:
         """Return the id of the newest change, of any connector."""
@@ -100,9 +111,11 @@ class ChangeLog:
         """
         self._query("pragma busy_timeout = 0")
         try:
-            if self.schema_version() == self._oldest_layout().schema_version:
-                delete = f"delete from _pabal_changes where id < ? and {_OWN}"
-                self._query(delete, change_id, self._connector)
+            with self.locked():
+                if self.schema_version() == self._stored(min(self.layouts), "schema_version"):
+                    self._update_checksums(change_id)
+                    delete = f"delete from _pabal_changes where id < ? and {_OWN}"
+                    self._query(delete, change_id, self._connector)
         except sqlite3.OperationalError as error:
             if "locked" not in str(error):
                 raise
@@ -133,11 +146,12 @@ class ChangeLog:
         """
         slots = max((Triggers(table, 0).slots for table in tables), key=len, default=["v0"])
         self._query(_CREATE_LAYOUTS)
+        self._widen("_pabal_layouts", ["schema_version", "checksum"])  # That of an earlier version.
         self._query(_CREATE_CHANGES.format(slots=", ".join(slots)))
         self._query(CONFLICT_INDEX)
         select = "select id, layout from _pabal_layouts where connector = ? order by id"
         rows = self._query(select, self._connector)
-        self.layouts = {number: Layout(**json.loads(text)) for number, text in rows}
+        self.layouts = {number: Layout.from_json(text) for number, text in rows}
 
     def rewind(self) -> None:
         """Start anew, unless all changes since the start are still there."""
@@ -158,18 +172,29 @@ class ChangeLog:
 
         A table whose triggers may have missed something gets new ones, and a snapshot.
         """
-        known, version = set(self.layouts), self._oldest_layout().schema_version
+        known, version = set(self.layouts), self._stored(min(self.layouts), "schema_version")
         # It takes two statements to end up with the same definition.
         may_be_undone = version is not None and self.schema_version() - version not in (0, 1)
         for table in tables:  # First, because each new column has all triggers parsed again.
-            self._widen(Triggers(table, 0).slots)
+            self._widen("_pabal_changes", Triggers(table, 0).slots)
         followed = {self._follow(table, destination): table for table in tables}
         for number in self.layouts.keys() - followed.keys():
             self._drop_triggers(number)
-        for number, table in followed.items():
-            if may_be_undone and number in known and self._may_have_lost_values(number, table):
-                self._log_rows(number, table, RECHECK, 0)
-        self._store_schema_version()
+        self._last_columns = {
+            number: last
+            for number, table in followed.items()
+            if may_be_undone or not table.key
+            if (last := last_addable_column(self._database, table.name))
+        }
+        for number in self._last_columns:
+            is_suspect = may_be_undone and number in known and self._may_have_lost_values(number)
+            is_keyless = not followed[number].key
+            if is_keyless and (is_suspect or self._stored(number, "checksum") is None):
+                # Such a table cannot always be repaired, so the checksum has to differ too.
+                is_suspect &= self._store(number, "checksum", self._checksum_before_log(number))
+            if is_suspect:
+                self._log_rows(number, followed[number], RECHECK, 0)
+        self._store(min(self.layouts), "schema_version", self.schema_version())
         return followed
 
     def log_snapshot(self, number: int, table: SqliteTable, request: int = 0) -> None:
@@ -188,31 +213,51 @@ class ChangeLog:
         self._query(Triggers(table, number).snapshot())
         self._mark(number, END, end)
 
-    def _oldest_layout(self) -> Layout:
-        return self.layouts[min(self.layouts)]
+    def _stored(self, number: int, column: str) -> int | None:
+        rows = self._query(f"select {column} from _pabal_layouts where id = ?", number)
+        return rows[0][0] if rows else None
 
-    def _store_schema_version(self) -> None:
-        oldest, version = self._oldest_layout(), self.schema_version()
-        if oldest.schema_version != version:
-            oldest.schema_version = version
-            update = "update _pabal_layouts set layout = ? where id = ?"
-            self._query(update, json.dumps(asdict(oldest)), min(self.layouts))
+    def _store(self, number: int, column: str, value: int) -> bool:
+        """Set a column of a layout, and return whether it was different."""
+        update = f"update _pabal_layouts set {column} = ? where id = ? and {column} is not ?"
+        return self._database.execute(update, (value, number, value)).rowcount > 0
 
-    def _may_have_lost_values(self, number: int, table: SqliteTable) -> bool:
+    def _checksum_before_log(self, number: int) -> int:
+        """Return what the last column's checksum must have been, if the log has missed nothing."""
+        column, default = self._last_columns[number]
+        table = quoted(self.layouts[number].table)
+        select = f"select coalesce(sum({_weight(quoted(column))}), 0) from {table}"
+        return int(self._query(select, default)[0][0]) - self._logged_checksum(number)
+
+    def _logged_checksum(self, number: int, before: int | None = None) -> int:
+        """Return what the logged changes, or those before an id, add to the checksum."""
+        column, default = self._last_columns[number]
+        weight = _weight(f"v{list(self.layouts[number].types).index(column)}")
+        sign = "case operation when 'insert' then 1 when 'delete' then -1 end"
+        select = f"select sum({sign} * {weight}) from _pabal_changes where layout = ? and id < ?"
+        return self._query(select, default, number, before or self.last_id() + 1)[0][0] or 0
+
+    def _update_checksums(self, before: int) -> None:
+        """Add the changes that are about to be deleted."""
+        if keyless := {number for number in self._last_columns if not self.layouts[number].key}:
+            changed = self._query("select distinct layout from _pabal_changes where id < ?", before)
+            for number in keyless & {layout for (layout,) in changed}:
+                update = "update _pabal_layouts set checksum = checksum + ? where id = ?"
+                self._query(update, self._logged_checksum(number, before), number)
+
+    def _may_have_lost_values(self, number: int) -> bool:
         """Return whether the last column may have been dropped and added again.
 
         That leaves no trace in the schema. But each value other than the default has then been
         written since, so the table cannot have more of them than the log.
         """
-        if (last := last_addable_column(self._database, table.name)) is None:
-            return False
-        column, default = last
-        rows = f"select 1 from {quoted(table.name)} where {quoted(column)} collate binary"
-        if table.key and not self._query(f"{rows} is ? limit 1", default):
+        layout, (column, default) = self.layouts[number], self._last_columns[number]
+        rows = f"select 1 from {quoted(layout.table)} where {quoted(column)} collate binary"
+        if layout.key and not self._query(f"{rows} is ? limit 1", default):
             return False  # Either nothing has happened, or the log replaces each row.
         ((logged,),) = self._query(
             "select count(*) from _pabal_changes where layout = ? and operation in "
-            f"('insert', 'update') and v{list(table.types).index(column)} is not ?",
+            f"('insert', 'update') and v{list(layout.types).index(column)} is not ?",
             number,
             default,
         )
@@ -273,15 +318,24 @@ class ChangeLog:
         self.layouts[number] = layout
         return number
 
-    def _widen(self, slots: Iterable[str]) -> None:
-        present = set(self._query("select name from pragma_table_info('_pabal_changes')"))
-        for slot in slots:
-            if (slot,) not in present:
-                self._query(f"alter table _pabal_changes add column {slot}")
+    def _widen(self, table: str, columns: Iterable[str]) -> None:
+        present = set(self._query("select name from pragma_table_info(?)", table))
+        for column in columns:
+            if (column,) not in present:
+                self._query(f"alter table {table} add column {column}")
 
     def _mark(self, number: int, operation: str, request: int = 0) -> None:
         insert = "insert into _pabal_changes (layout, operation, v0) values (?, ?, ?)"
         self._query(insert, number, operation, request)
+
+
+def _weight(value: str) -> str:
+    """Return the SQL for what a value adds to a checksum. Its parameter is the column's default.
+
+    Nulls count apart, because triggers log them while the column is missing.
+    """
+    is_default = f"{value} collate binary is ?"
+    return f"case when {is_default} then 0 when {value} is null then 1 << 31 else 1 end"
 
 
 def _trigger_names(layout: int) -> str:
