@@ -240,6 +240,37 @@ def test_a_class_stops_at_a_dropped_column_in_debeziums_format(shop, caplog, rea
     assert shop.sums() == {"a": 10}
 
 
+@pytest.mark.parametrize(
+    ("read", "is_debezium"), [("table", True), ("stream", True), ("stream", False)]
+)
+def test_a_class_stops_only_if_the_same_table_of_a_topic_had_the_column(
+    shop, caplog, read, is_debezium
+):
+    def write(table, key, **row):
+        if is_debezium:
+            value = {"before": None, "after": row, "source": {"table": table}, "op": "c"}
+            topic.write([value], keys=[key])
+        else:
+            types = json.dumps({name: "text" if name == "shop" else "int64" for name in row})
+            headers = {"op": "insert", "table": table, "position": key, "columns": types}
+            with shop.cluster.producer() as producer:
+                producer.send(topic.name, json.dumps(row), key=key, headers=headers)
+
+    topic = shop.cluster.create_topic(f"{shop.name}.mixed", compact=True)
+    shop.sales = topic.name
+    program = shop.report(read, make_dataclass("Sale", [("shop", str), ("cents", int | None)]))
+    write("sales", "1", shop="a", cents=10)
+    write("visits", "2", shop="a", minutes=3)
+    program.run(until="end")
+    assert shop.sums() == {"a": 10}
+    assert f"visits in {topic.name} has no column 'cents'" in caplog.text
+    write("visits", "3", shop="a", minutes=4)
+    write("sales", "4", shop="a")
+    write("refunds", "5", shop="a", cents=-1)
+    with pytest.raises(StreamsError, match=r"'cents' of \S+ is gone"):
+        program.run(until="end")
+
+
 def test_a_column_that_is_added_again_sends_only_the_rows_that_differ(shop):
     shop.run("update sales set cents = null where id = 1")
     before = len(shop.cluster.topic(shop.sales).read())

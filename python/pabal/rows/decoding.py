@@ -140,6 +140,14 @@ def is_debezium(document: object) -> bool:
     )
 
 
+def table_of(document: Any, headers: Mapping[str, bytes | None]) -> str:
+    """Return the table that a change record or Debezium's envelope is from; empty if unknown."""
+    if is_debezium(document):
+        parts = (document["source"].get(name) for name in ("db", "schema", "table"))
+        return ".".join(str(part) for part in parts if part)
+    return (headers.get(changes.TABLE) or b"").decode(errors="replace")
+
+
 def _foreign_record(document: object) -> Change:
     payload, schema = _unwrapped(document)
     change = Change(_as_row(payload), had_schema=payload is not document)

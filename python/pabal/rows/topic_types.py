@@ -15,7 +15,7 @@ from pabal.records import Record
 from pabal.rows import announced_columns, changes
 from pabal.rows.column_types import Type, type_named
 from pabal.rows.connect_json import column_of, fields_of, has_schema
-from pabal.rows.decoding import is_debezium, types_in_header
+from pabal.rows.decoding import is_debezium, table_of, types_in_header
 from pabal.rows.json_values import from_json
 from pabal.rows.translation import Translator
 
@@ -47,8 +47,8 @@ class TopicTypes:
     ends: Mapping[int, int] = field(default_factory=dict[int, int])  # Offsets, by partition.
     # A database source of pabal writes it, so all rows are sent again when the key changes.
     is_repaired: bool = False
-    # The columns of the sample's rows in Debezium's format, with or without a schema; newest first.
-    debezium_rows: tuple[frozenset[str], ...] = ()
+    # The table and the columns of each change record in the sample, newest first.
+    rows: tuple[tuple[str, frozenset[str]], ...] = ()
 
 
 def describe(
@@ -86,7 +86,7 @@ def describe(
     needs_translation = any(one.needs_translation for one in found)
     is_key_bare = any(one.is_key_bare for one in found)
     columns = best.columns if best else None
-    rows = tuple(row for one in found for row in one.debezium_rows)
+    rows = tuple(row for one in found for row in one.rows)
     return TopicTypes(columns, key, needs_translation, sample, is_key_bare, ends, is_repaired, rows)
 
 
@@ -136,8 +136,11 @@ def _of_record(record: Record, translator: Translator) -> TopicTypes:
     is_repaired = changes.POSITION in headers or (
         is_debezium(value) and value["source"].get("version") == changes.DEBEZIUM_VERSION
     )
-    row = (value.get("after") or value.get("before")) if is_debezium(value) else None
-    rows = (frozenset[str](row),) if row else ()
+    if is_debezium(value):
+        row = value.get("after") or value.get("before")
+    else:
+        row = types_in_header(header) if header else None
+    rows = ((table_of(value, headers), frozenset[str](row)),) if row else ()
     return TopicTypes(columns, key_types, needs_translation, (), is_key_bare, {}, is_repaired, rows)
 
 

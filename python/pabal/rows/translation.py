@@ -8,7 +8,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, Literal
 
 from pabal.rows.changes import Headers, Message
-from pabal.rows.decoding import decode
+from pabal.rows.decoding import decode, table_of
 from pabal.rows.json_values import to_json, to_text
 
 if TYPE_CHECKING:
@@ -55,6 +55,12 @@ class Translator:
         new_key, value, headers = change.encoded(headers)
         # Other keys stay as they are: they need not be text.
         return new_key if key and key[:1] == b"{" else key, value, headers
+
+    def table(self, value: bytes | None, headers: Headers) -> str:
+        """Return the table that a record is from; empty if it does not say."""
+        if value is not None and self.is_avro(value, headers, "value"):
+            value, headers = self.avro.as_json(value, headers, "value")
+        return table_of(decode(None, value, headers).envelope, dict(headers))
 
     @cached_property
     def avro(self) -> AvroReader:

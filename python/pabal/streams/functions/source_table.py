@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 
 from pabal.errors import PabalError
 from pabal.rows import changes
-from pabal.rows.decoding import types_in_header
+from pabal.rows.decoding import table_of, types_in_header
 from pabal.rows.json_values import from_json, to_json
 from pabal.rows.topic_types import TopicTypes
 from pabal.streams.functions.calls import ChangedTableError
@@ -36,10 +36,15 @@ class SourceTable:
     required: Collection[str]  # The fields that cannot be null.
     describe: Callable[[Mapping[int, int] | None], TopicTypes]
     _newest: TopicTypes = field(default=TopicTypes(), init=False)
-    _reported: set[str] = field(default_factory=set[str], init=False)
+    # Tables, each with a column that it lacks.
+    _reported: set[tuple[str, str]] = field(default_factory=set[tuple[str, str]], init=False)
 
-    def followed(self, message: changes.Message, record: Context) -> changes.Message | None:
+    def followed(
+        self, message: changes.Message, record: Context, table: Callable[[], str]
+    ) -> changes.Message | None:
         """Return a change record as the program can read it; None if later records replace it.
+
+        ``table`` returns the table that the record is from, because a topic may mix several.
 
         Raises
         ------
@@ -52,11 +57,11 @@ class SourceTable:
         # Other streams may have events of several kinds, each with its own columns.
         is_of_table = self.is_table or changes.POSITION in headers
         if is_of_table and value is not None and columns.startswith(b"{"):
-            self._require_fields(types_in_header(columns), value, record)
+            self._require_fields(types_in_header(columns), value, record, table, self.required)
         elif value is not None and changes.OPERATION not in headers:
             own = dict(translated)
             if changes.OPERATION in own:  # Debezium's row has all columns, also if they are null.
-                self._require_fields(changes.names_in(own, changes.UNCHANGED), value, record)
+                self._require_fields(changes.names_in(own, changes.UNCHANGED), value, record, table)
         if not self.key or changes.KEY_COLUMNS in headers:
             return message
         names = _columns_of(key)
@@ -78,35 +83,54 @@ class SourceTable:
             return False
         return (self._newest if self._newest.ends else self._newest_since(record)).is_repaired
 
-    def _require_fields(self, columns: Collection[str], value: bytes, record: Context) -> None:
-        unlisted = [one for one in self.fields if one not in columns and one not in self._reported]
+    def _require_fields(
+        self,
+        columns: Collection[str],
+        value: bytes,
+        record: Context,
+        find_table: Callable[[], str],
+        presumed: Collection[str] = (),
+    ) -> None:
+        """Stop or warn. A topic's only table is taken to have had the ``presumed`` columns."""
+        unlisted = [name for name in self.fields if name not in columns]
         # No header lists Debezium's columns, or a field that a transform has added.
         present = _columns_of(value) if unlisted else None
-        for name in unlisted:
-            if name in (present or ()) or self._has_column(name, record):
+        missing = [name for name in unlisted if name not in (present or ())]
+        table = find_table() if missing else ""
+        for name in missing:
+            if (table, name) in self._reported or self._has_column(table, name, record):
                 continue
-            has_default = self.fields[name]
-            if not has_default and (name in self.required or self._had_column(name, record)):
+            has_default, is_mixed = self.fields[name], self._has_other_tables(table)
+            is_presumed = name in presumed and not is_mixed
+            if not has_default and (is_presumed or self._had_column(table, name, record)):
                 raise ChangedTableError(
                     f"the column {name!r} of {self.topic} is gone, but its class has that field; "
                     "remove the field or give it a default, and start the program again"
                 )
-            self._reported.add(name)
-            filling = "the default of" if has_default else "null for"
-            message = "%s has no column %r, so results get %s that field of its class"
-            _log.warning(message, self.topic, name, filling)
+            self._reported.add((table, name))
+            if has_default:
+                effect = "results get the default of"
+            else:
+                effect = "its rows fail for" if name in self.required else "results get null for"
+            where = f"{table} in {self.topic}" if is_mixed else self.topic
+            _log.warning("%s has no column %r, so %s that field of its class", where, name, effect)
 
-    def _has_column(self, name: str, record: Context) -> bool:
+    def _has_other_tables(self, table: str) -> bool:
+        return any(other != table for other, _ in self._newest.rows)
+
+    def _has_column(self, table: str, name: str, record: Context) -> bool:
         newest = self._newest_since(record)
-        rows = newest.debezium_rows
-        return name in (newest.columns or ()) or (bool(rows) and name in rows[0])
+        if name in (newest.columns or ()) and not self._has_other_tables(table):
+            return True
+        return name in next((columns for one, columns in newest.rows if one == table), ())
 
-    def _had_column(self, name: str, record: Context) -> bool:
+    def _had_column(self, table: str, name: str, record: Context) -> bool:
         """Look at the records before this one, and at the first of each other partition."""
         before = dict.fromkeys(self._newest.ends, 1) | {record.partition or 0: record.offset or 0}
         earlier = self._described(before)
-        listed = (_columns_of(dict(one.headers).get(changes.COLUMNS)) for one in earlier.sample)
-        return any(name in (columns or ()) for columns in (*listed, *earlier.debezium_rows))
+        deletes = (dict(one.headers) for one in earlier.sample if one.value is None)
+        listed = ((table_of(None, one), _columns_of(one.get(changes.COLUMNS))) for one in deletes)
+        return any(one == table and name in (has or ()) for one, has in (*listed, *earlier.rows))
 
     def _refuse_new_key(self, key: Collection[str], delete: Context) -> None:
         """Stop before a repair's deletes empty the results, unless the old key has come back."""

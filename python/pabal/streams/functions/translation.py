@@ -77,6 +77,7 @@ class Translation:
         return dict(zip(_PARTS, (key, value, _core.encode_headers(headers)), strict=True))
 
     def _change(self, value: bytes | None, context: Context) -> changes.Message | None:
+        table = partial(self._translator.table, value, context.headers)
         key, value, headers = self._translator(context.key, value, context.headers)
         known, given = self.known_columns, dict(context.headers).get(changes.COLUMNS)
         # The engine reads records by itself while their header comes back as it was.
@@ -84,7 +85,7 @@ class Translation:
             headers = changes.with_headers(headers, {changes.COLUMNS: given})
         message: changes.Message | None = key, value, headers
         if self.source_table is not None:
-            message = self.source_table.followed((key, value, headers), context)
+            message = self.source_table.followed((key, value, headers), context, table)
         if message is None or known is None:
             return message
         return known.followed(message, context.partition or 0, context.offset or 0)
