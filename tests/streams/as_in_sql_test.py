@@ -80,6 +80,19 @@ QUERIES = {
             .select("id", "id_right")
         )
     ),
+    "select a.id, b.id, c.id from posts a, posts b, posts c where a.city = b.city "
+    "and a.city = c.city and c.likes > 1": (
+        lambda posts, _: (
+            posts.join(posts, left_on="city", right_on="city", suffix="_b")
+            .join(posts.filter(col("likes") > 1), left_on="city", right_on="city", suffix="_c")
+            .select("id", "id_b", "id_c")
+        )
+    ),
+    "select id, n from posts join (select likes b, count(*) n from posts group by 1) on b = id": (
+        lambda posts, _: posts.join(
+            posts.group_by(a="likes", b="likes").agg(n=col("id").len()), left_on="id", right_on="b"
+        ).select("id", "n")
+    ),
     # The rows for which these three fail are in no result.
     "select city, sum(60 / likes) from posts where likes > 0 group by 1": (
         lambda posts, _: (

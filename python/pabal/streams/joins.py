@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections import Counter
 from dataclasses import dataclass
 from itertools import product
 from typing import Literal, get_args
@@ -78,7 +79,7 @@ class Join:
         given = _key(right_on if on is None else on)
         key = lineage.of_key(table)
         origins = [lineage.of_value(table, part) for _, part in given]
-        if is_record_key(given) or (None not in key and key and set(origins) == set(key)):
+        if is_record_key(given) or (None not in key and key and Counter(origins) == Counter(key)):
             return False
         if on is None:
             return not _is_own_key(self.right, right_on)

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import re
+from functools import partial
 from typing import Any, Literal, NamedTuple
 
 from pabal.streams.expressions.expr import Expr, column
 from pabal.streams.expressions.functions import struct
 from pabal.streams.node import Columns, Node, labelled
+from pabal.streams.steps import Step
 
 __all__ = ["Side", "by_left_key", "by_lists"]
 
@@ -34,13 +37,27 @@ def by_lists(left: Side, right: Side, how: Literal["inner", "left"], name: str |
     """Let each left row look up the list of its matches, and make a row of each of them."""
     parts = _parts(right.on)
     rights = _steps_of(right.node).filter(*(part.is_not_null() for part in parts.values()))
-    named = {} if name is None else {"name": f"{name}-matches"}
-    lists = rights.group_by(**parts).agg(_packed(right, _MATCH).implode(), **named)
+    collect = partial(rights.group_by(**parts).agg, _packed(right, _MATCH).implode())
+    lists = collect()
+    if state := f"{name}-matches" if name else _numbered(lists._node.step, left.node.step):
+        lists = collect(name=state)
     wanted = {f"left {one}": part for one, (_, part) in zip(parts, left.on, strict=True)}
     lefts = _steps_of(left.node).select(_packed(left, _LEFT), **wanted)
     found: Node = lefts.join(lists, left_on=list(wanted), how=how, name=name)._node
     pairs = found.then("explode", found.step.label, column=_MATCH, keeps_empty=how == "left")
     return _unpacked(pairs, left, right, keyed=left)
+
+
+def _numbered(lists: Step, left: Step) -> str | None:
+    """Name the lists if an earlier join of the left side has others with their usual name."""
+    usual = lists.shape.name
+    namesakes = {one for one in _upstream(left) if one.kind == "aggregate" and one is not lists}
+    names = [one.name for one in namesakes if one.shape.name == usual]
+    return f"{re.sub(r'[^A-Za-z0-9._-]', '_', usual)}-{len(names) + 1}" if "" in names else None
+
+
+def _upstream(step: Step) -> set[Step]:
+    return {step}.union(*map(_upstream, step.inputs))
 
 
 def _steps_of(table: Node) -> Any:
