@@ -298,7 +298,9 @@ class SqlWriter:
 
     def _collation_hint(self, message: Message) -> str:
         table = self.database.describe(self.table_of(message.place[0]))
-        if not (table and (loose := table.loose_among(table.key))):
+        # Without a primary key, a unique constraint on the record's key may have refused the row.
+        key = message.changes[-1].key_fields()
+        if not (table and (loose := table.loose_among(table.key or key))):
             return ""
         return (
             f"; keys that differ only in case, accents or spaces may be equal in {named(loose)} of "
