@@ -183,6 +183,13 @@ def test_keys_that_a_collation_merges_do_not_replace_each_other(target: SqlTarge
     assert [row["name"] for row in target.read()] == ["AB3"]
 
 
+@pytest.mark.parametrize("kind", ["postgres", "sqlite"])
+def test_the_collation_of_a_unique_column_is_named_as_the_cause(target: SqlTarget) -> None:
+    task = create_ignoring_case(target, "unique")
+    task.write(*(change({"name": name, "id": 1}, key="name") for name in ("Tea", "tea")))
+    assert "unless it has a binary collation" in task.rejected[1]
+
+
 @pytest.mark.parametrize("kind", ["postgres", "mysql", "sqlite"])
 def test_the_collation_decides_for_plain_records(target: SqlTarget) -> None:
     task = create_ignoring_case(target, "primary key")
