@@ -158,3 +158,12 @@ def test_postgresql_gets_columns_for_long_numbers_and_odd_documents(target: SqlT
     task.write(f'{{"id":2,"v":{LONG},"doc":"1"}}', {"id": 3, "doc": ["\0"]})
     assert texts(target) == [str(0.1 + 0.2), LONG, None]
     assert [row["doc"] for row in target.rows()] == [{}, "1", ["\0"]]
+
+
+@pytest.mark.parametrize("kind", SQL)
+def test_a_column_that_only_the_key_has_follows_it_from_numbers_to_texts(target: SqlTarget) -> None:
+    headers, task = {"columns": {"cups": "int64"}, "key_columns": ["id"]}, target.task()
+    for cups, key in enumerate([20, "020", "tea"]):
+        task.write(record({"cups": cups}, {"id": key}, **headers))
+    assert task.rejected == {}
+    assert {row["id"]: row["cups"] for row in target.read()} == {"20": 0, "020": 1, "tea": 2}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import zlib
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -23,6 +24,7 @@ from pabal.records import Record, TopicPartition
 from pabal.rows.changes import Change, Row
 from pabal.rows.json_values import to_text
 
+_INTEGER = re.compile(r"0|-?[1-9][0-9]*")  # Spelled as a database gives it back.
 _OFFSET_COLUMNS = METADATA[:3]
 
 
@@ -249,10 +251,8 @@ class SqlSink(Sink, ABC):
         types = change.types
         if change.key_type and len(key) == 1:
             types = {**dict.fromkeys(key, change.key_type), **types}
-        if change.has_named_key and change.row is not None and None in key.values():
-            # A column that only the key has declares no type, and a null does not show one.
-            known = {*types, *(table.types if table else ())}
-            types = {name: "text" for name in key.keys() - known if key[name] is None} | {**types}
+        if change.has_named_key and change.row is not None and not key.keys() <= types.keys():
+            types = _text_columns(key, table.types if table else {}) | {**types}
         is_plain = change.operation is None
         if (unchanged := change.unchanged) and self.columns:
             unchanged = [one for one in unchanged if one in self.columns]
@@ -350,6 +350,20 @@ def _shortened(name: str, max_bytes: int) -> str:
     if len(data := name.encode()) <= max_bytes:
         return name
     return f"{data[: max_bytes - 9].decode(errors='ignore')}_{zlib.crc32(data):08x}"
+
+
+def _text_columns(key: Row, existing: Mapping[str, str]) -> dict[str, str]:
+    """Return the columns that have to be text, of a key that declares no types.
+
+    A null shows no type, and after an edit a program's key may be a text where it was a number.
+    """
+
+    def needs_text(value: object, kind: str | None) -> bool:
+        if isinstance(value, str) and kind in ("int64", "any"):  # SQLite has the latter.
+            return not _INTEGER.fullmatch(value)
+        return value is None and kind is None
+
+    return {name: "text" for name, value in key.items() if needs_text(value, existing.get(name))}
 
 
 def _is_null_in_key(change: Change, column: str) -> bool:
