@@ -25,7 +25,7 @@ _DRAFTS = 8  # How many reports the analyst tries, until one has rows.
 _OF_OWN_TABLES = {
     "the user's primary key takes no null": r"null in \w+, which is in the primary key of table {}",
     "the user's key ignores case": r"may be equal in \(.*\) of table {}\b",
-    "the user's unique key refuses a row": r"{}\b.*Duplicate entry",
+    "the user's unique key refuses a row": r"{}\b.*(?i:duplicate (entry|key)|unique constraint f)",
     "the user's key has too few columns": r"equal in the key \(.*\) of table {}\b",
     "the user's foreign key cascades": r"cascade to (\w+\.)?{}\b",
     "the user's foreign key refuses a row": r"{}\b.*(?i:foreign key)",
