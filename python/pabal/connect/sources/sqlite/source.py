@@ -108,7 +108,7 @@ class SqliteSource(PollingSource[ChangeOffset]):
         self._log = ChangeLog(database, self.context.name)
         self._lulls = Lulls(database)
         try:
-            self._schema_version()
+            self._log.schema_version()
         except sqlite3.OperationalError:  # E.g. it is locked.
             raise
         except sqlite3.DatabaseError as error:
@@ -137,7 +137,7 @@ class SqliteSource(PollingSource[ChangeOffset]):
         }
         if problems := problems | self._problems:
             facts["problems"] = problems
-        if self._schema_version() != self._followed_version:
+        if self._log.schema_version() != self._followed_version:
             facts["waiting_for"] = "a pause of the writers, to follow a change of the schema"
         return facts
 
@@ -189,7 +189,7 @@ class SqliteSource(PollingSource[ChangeOffset]):
 
     def _maintain(self, offset: ChangeOffset | None) -> None:
         """Do what writes to the database: in a lull, or at once if somebody waits for it."""
-        is_altered = self._schema_version() != self._followed_version
+        is_altered = self._log.schema_version() != self._followed_version
         is_urgent = self._followed_version is None or self._is_awaited or self._new_requests()
         if is_urgent or ((is_altered or self._committed) and self._lulls.may_write()):
             if is_altered:
@@ -202,9 +202,6 @@ class SqliteSource(PollingSource[ChangeOffset]):
     def _discard(self) -> None:
         if self._committed and self._log.discard_before(self._committed):
             self._committed = 0
-
-    def _schema_version(self) -> int:
-        return self._log.schema_version()
 
     def _topic(self, table: str) -> str:
         prefix = self.topic_prefix or self.context.name
@@ -283,7 +280,7 @@ class SqliteSource(PollingSource[ChangeOffset]):
     def _take_requests(self) -> None:
         for request in self._new_requests():
             with self._log.transaction():
-                if self._schema_version() != self._followed_version:
+                if self._log.schema_version() != self._followed_version:
                     return  # The next read renews the triggers first.
                 error = self._take(request)
                 if error:
@@ -308,7 +305,7 @@ class SqliteSource(PollingSource[ChangeOffset]):
 
     def _check_keys(self, number: int) -> None:
         table = self._followed.get(number)
-        if table is None or self._schema_version() != self._followed_version:
+        if table is None or self._log.schema_version() != self._followed_version:
             return  # The next read checks all tables.
         if catalog.has_equal_keys(self._database, table):
             self._problems[table.name] = (
@@ -359,7 +356,7 @@ class SqliteSource(PollingSource[ChangeOffset]):
             else:
                 self._check_offset(offset)
             self._followed = log.follow(tables, self.topic or self.topic_prefix or "")
-            version = self._schema_version()
+            version = self._log.schema_version()
             announcements = {
                 self._topic(one.name): Announcement(
                     one.types, one.key, collations=catalog.collations(self._database, one)
