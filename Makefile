@@ -111,7 +111,7 @@ check-seeds: export PABAL_SEED := $(or $(PABAL_SEED),$(strip $(shell od -An -N4 
 check-seeds: $(VENV)/.test build/.tests
 	@echo "To repeat this run: make check-seeds PABAL_SEED=$$PABAL_SEED"
 	$(CTEST) build/release -L seeded
-	$(PYTEST) $$(grep -rl --include='*_test.py' '^from support.seed import' tests)
+	$(PYTEST) $$(grep -rl --include='*_test.py' '^from support.seed import SEED' tests)
 
 # All C++ tests with each compiler, under the sanitizers above and under ThreadSanitizer.
 check-compilers: export TSAN_OPTIONS = suppressions=$(CURDIR)/tests/thread_sanitizer.txt $(SYMBOLIZER)

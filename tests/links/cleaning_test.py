@@ -24,7 +24,7 @@ from links.inspection import (
     values,
 )
 from pabal.links import LinkError
-from support.seeds import seeds
+from support.seed import seeds
 
 FORGETFUL = {**COMPACTED, "delete.retention.ms": 0}
 

@@ -21,7 +21,7 @@ from pabal.streams import (
     tumbling,
 )
 from streams.random_rows import Row, assert_same, frame_of, results, rows_of
-from support.seeds import seeds
+from support.seed import seeds
 
 SEEDS = seeds(1, of=3)
 

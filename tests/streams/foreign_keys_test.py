@@ -16,7 +16,7 @@ import pytest
 import pabal
 from pabal.streams import Failure, TableView, TestDriver, col
 from streams.live import START, Topics
-from support.seeds import seeds
+from support.seed import seeds
 
 How = Literal["inner", "left"]
 Row = dict[str, Any]

@@ -17,7 +17,7 @@ import pytest
 
 from pabal.explore import partition_for
 from pabal.streams import Stream, Streams, TestDriver, col, hopping, record, session, tumbling
-from support.seeds import seeds
+from support.seed import seeds
 
 PARTITIONS = 3
 START = 1_700_000_000  # All times are in seconds.

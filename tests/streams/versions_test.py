@@ -7,7 +7,7 @@ from random import Random
 import pytest
 
 from pabal.streams import Streams, TestDriver, col
-from support.seeds import seeds
+from support.seed import seeds
 
 KEYS = "abcd"
 

@@ -1,6 +1,17 @@
-"""The seed of the tests that kill processes and cut networks at random."""
+"""The seeds of random tests: one that ``make check-seeds`` varies, and series of fixed ones."""
+
+from __future__ import annotations
 
 import os
 
-# `make check-seeds` sets a new one for each run.
+import pytest
+
 SEED = int(os.environ.get("PABAL_SEED", "1"))
+
+
+def seeds(usual: int, *, of: int, first: int = 0) -> list[object]:
+    """Parameters for ``of`` seeds from ``first`` on. All after the ``usual`` are exhaustive."""
+    return [
+        pytest.param(first + index, marks=() if index < usual else pytest.mark.exhaustive)
+        for index in range(of)
+    ]

@@ -16,8 +16,7 @@ import pytest
 from polars.testing import assert_frame_equal
 
 from pabal import Cluster, Topic
-from support.seed import SEED
-from support.seeds import seeds
+from support.seed import SEED, seeds
 
 INSTANTS = [0, -1, 1_700_000_000_123, 10**13 + 1]
 SCALARS: list[tuple[Any, list[Any]]] = [
