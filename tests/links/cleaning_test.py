@@ -23,7 +23,8 @@ from links.inspection import (
     table,
     values,
 )
-from pabal.links import LinkError
+from pabal.links import LinkError, failback
+from pabal.links.programs import forget_positions
 from support.seed import seeds
 
 FORGETFUL = {**COMPACTED, "delete.retention.ms": 0}
@@ -186,6 +187,29 @@ def test_what_only_the_old_source_has_deleted_comes_back_unless_expired(seoul, l
     delete_before(seoul, 1)
     link.reverse().promote()
     assert values(seoul) == (["b"] if is_expired else ["a", "b"])
+
+
+def test_what_retention_deletes_at_the_old_source_during_the_way_back_comes_back(
+    seoul, link, monkeypatch
+):
+    configure(seoul, {"segment.ms": 1})
+    with seoul.producer() as producer:
+        now = seoul.clock.timestamp()
+        for age, value in [(20, b"a"), (10, b"b")]:
+            producer.send("orders", value, partition=0, timestamp=now - age).result()
+    link.wait_until_in_sync()
+    link.fail_over()
+    send(seoul, "lost")
+    configure(seoul, {"retention.bytes": 100})
+
+    def after_retention(*arguments):
+        seoul.clock.advance(minutes=10)
+        assert "a" not in values(seoul)
+        return forget_positions(*arguments)
+
+    monkeypatch.setattr(failback, "forget_positions", after_retention)
+    link.reverse(discard=True).wait_until_in_sync()
+    assert values(seoul) == ["a", "b"]
 
 
 def test_a_topic_that_differs_before_the_fail_over_is_not_deleted_unasked(tokyo, tmp_path):

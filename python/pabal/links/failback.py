@@ -209,9 +209,7 @@ class WayBack:
             is_alike = all(compacts) and old["delete.retention.ms"] == home["delete.retention.ms"]
             if (any(compacts) or topic in compacted) and (topic in cut_topics or not is_alike):
                 outdated.add(topic)
-        return outdated | {
-            topic for topic in (*self._kept, *self._turned) if self._starts_late(found, topic)
-        }
+        return outdated | {topic for topic in self._kept if self._starts_late(found, topic)}
 
     def _starts_late(self, found: Survey, topic: str) -> bool:
         """Whether the old source has deleted records that the new home is not about to delete."""
@@ -224,9 +222,8 @@ class WayBack:
             return False
         settings = self.home.topic_settings(topic)
         retention = int(settings["retention.ms"])
-        if retention < 0 or "delete" not in settings["cleanup.policy"]:
-            return True
-        oldest = max(int(since_1970() * 1000) - retention, 0)
+        expires = retention >= 0 and "delete" in settings["cleanup.policy"]
+        oldest = max(int(since_1970() * 1000) - retention, 0) if expires else LOG_START
         needed = _requests.offsets.of_topic(self.home.admin, topic, oldest).items()
         return any(0 <= offset < starts.get(index, 0) for index, offset in needed)
 
@@ -254,9 +251,11 @@ class WayBack:
             copy_again(self.old, link, deleted)
         # Outdated topics are compared too: after an unclean election, they differ before the cut.
         found = settle(self.old, topics, {one: cuts[one] for one in cuts if one.topic not in again})
+        # The old source's retention went on until now.
+        late = {topic for topic in topics if self._starts_late(found, topic)}
         outdated = {
             one: cuts[one].start if one in cuts else entry["end"]
-            for one, entry in found.of(again)
+            for one, entry in found.of({*again, *late})
             if entry
         }
         return end_stops(self.old, link, found, sorted(topics), allowed, save_to, outdated=outdated)
