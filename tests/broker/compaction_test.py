@@ -13,6 +13,7 @@ from confluent_kafka.admin import AdminClient, ConfigResource, ResourceType
 import pabal
 
 PATIENCE = 30.0
+BEGIN = int((time.time() - 100_000) * 1000)
 SETTINGS = {
     "cleanup.policy": "compact",
     "segment.ms": "100",  # Of record timestamps, which are a second apart: a segment per record.
@@ -34,9 +35,9 @@ def produce(cluster: pabal.Cluster, topic: str, records: list[tuple[str, str | N
             "compression.type": "zstd",
         }
     )
-    begin = int((time.time() - 100_000) * 1000)
-    for number, (key, value) in enumerate(records):
-        producer.produce(topic, value, key=key, timestamp=begin + number * 1000)
+    ((_, end),) = cluster.topic(topic).offsets()
+    for offset, (key, value) in enumerate(records, end):
+        producer.produce(topic, value, key=key, timestamp=BEGIN + offset * 1000)
         assert producer.flush(PATIENCE) == 0
 
 
