@@ -1,5 +1,6 @@
 #include "broker/security.h"
 
+#include <algorithm>
 #include <set>
 
 #include "rpc/http.h"
@@ -144,6 +145,7 @@ io::Task<void> Security::reload() {
         const security::Texts dynamic_key = key_settings_in(dynamic_);
         auto loaded = co_await load(*each, dynamic_, dynamic_key == each->dynamic_key);
         const bool is_new = std::exchange(each->problem, loaded.problem) != loaded.problem;
+        each->inputs = std::move(loaded.inputs);
         if (loaded.problem.empty()) {
             each->dynamic_key = dynamic_key;
         } else if (is_new && each->current) {
@@ -172,7 +174,21 @@ io::Task<Security::Loaded> Security::load(Listener listener, security::Texts dyn
     const security::Texts key_sets = key_sets_;
     const WallTime now = ports_->clock.wall_now();
     dynamic.insert(provided_.begin(), provided_.end());
-    Loaded loaded{listener.current};
+    Loaded loaded{listener.current, "", {dynamic, key_sets, {}}};
+    const auto read = [&](const std::string& path) {
+        auto content = io::read_file(ports_->disk, path, security::max_file_bytes);
+        if (content.ok()) loaded.inputs.files[path] = *content;
+        return content;
+    };
+    // Making the settings takes milliseconds, and most reloads find nothing new.
+    const auto is_unchanged = [&] {
+        const Inputs& last = listener.inputs;
+        return listener.current && listener.problem.empty() && last.dynamic == dynamic &&
+               last.key_sets == key_sets && std::ranges::all_of(last.files, [&](const auto& file) {
+                   const auto content = read(file.first);
+                   return content.ok() && *content == file.second;
+               });
+    };
     const auto use = [&](const ListenerSettings& settings) -> Status {
         if (listener.current && listener.current->settings == settings) return {};
         PABAL_TRY_ASSIGN(auto made, ListenerSecurity::make(settings));
@@ -182,9 +198,6 @@ io::Task<Security::Loaded> Security::load(Listener listener, security::Texts dyn
         return {};
     };
     const auto read_and_use = [&]() -> Status {
-        const auto read = [this](const std::string& path) {
-            return io::read_file(ports_->disk, path, security::max_file_bytes);
-        };
         PABAL_TRY_ASSIGN(
             auto settings,
             ListenerSettings::read(*config_, all_settings(*config_, dynamic), listener.name, read));
@@ -199,6 +212,7 @@ io::Task<Security::Loaded> Security::load(Listener listener, security::Texts dyn
         return used;
     };
     std::function<void()> work = [&] {
+        if (is_unchanged()) return;
         if (const Status used = read_and_use(); !used.ok())
             loaded.problem = "listener " + listener.name + ": " + used.error().message;
     };

@@ -39,16 +39,24 @@ public:
     void add_metrics(Metrics* sum) const;
 
 private:
+    // What a listener's settings were made of, besides the properties.
+    struct Inputs {
+        security::Texts dynamic;
+        security::Texts key_sets;
+        security::Texts files;  // By path.
+    };
     struct Loaded {
         // With a problem: the current one, or all changes except that of the key store.
         std::shared_ptr<const ListenerSecurity> security;
         std::string problem;
+        Inputs inputs;
     };
     struct Listener {
         std::string name;
         std::shared_ptr<const ListenerSecurity> current;
         std::string problem;  // The last one that was logged.
         security::Texts dynamic_key;  // The dynamic settings of the key store of `current`.
+        Inputs inputs;
     };
 
     io::Task<void> watch();
