@@ -174,13 +174,9 @@ io::Task<void> Quorum::deliver_vote(raft::Message message, io::Address address) 
     partition.last_offset_epoch = vote.log_end.epoch;
     partition.last_offset = vote.log_end.offset;
     partition.pre_vote = vote.pre_vote;
-    // A voter that does not respond in time is asked again, and gets longer. On a busy machine, TLS
-    // handshakes that are always abandoned would keep each other from finishing.
-    const auto missed = misses_.find(message.to);
-    const auto miss_count = static_cast<std::int64_t>(missed == misses_.end() ? 0 : missed->second);
-    const Duration patience = Duration::milliseconds(
-        options_.settings.election_timeout.to_milliseconds() * (miss_count + 1));
-    const Instant deadline = ports_.clock.now() + std::min(options_.request_timeout, patience);
+    // A voter that does not respond in time is asked again.
+    const Instant deadline =
+        ports_.clock.now() + std::min(options_.request_timeout, options_.settings.election_timeout);
     io::Address target = address;
     auto response = co_await peers_.call<wire::VoteResponse>(std::move(target), Purpose::quorum,
                                                              std::move(request), deadline);

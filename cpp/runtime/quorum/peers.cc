@@ -54,11 +54,15 @@ io::Task<Result<std::shared_ptr<Peers::Link>>> Peers::acquire(Key key, io::Addre
     }
     link->busy = true;
     if (!stopped_ && !link->connection) {
-        const Instant greeted = std::min(deadline, clock_->now() + greeting);
         std::string client_id = client_id_;
         const bool is_broker =
             key.second == Purpose::participation || key.second == Purpose::markers;
         const auto credentials = is_broker ? credentials_.brokers : credentials_.controllers;
+        // A TLS handshake is finished even if that takes longer than this call has left. On a busy
+        // machine, handshakes that are abandoned and begun again keep each other from finishing.
+        const bool is_costly = credentials && credentials->profile()->tls;
+        const Instant greeted =
+            std::min(is_costly ? Instant::never() : deadline, clock_->now() + greeting);
         auto made = co_await rpc::Connection::open(ports_, std::move(address), std::move(client_id),
                                                    greeted, credentials);
         if (!made.ok()) {
@@ -66,6 +70,10 @@ io::Task<Result<std::shared_ptr<Peers::Link>>> Peers::acquire(Key key, io::Addre
             co_return made.error();
         }
         link->connection = std::move(*made);
+        if (clock_->now() > deadline) {
+            release(link, true);
+            co_return Error{ErrorCode::request_timed_out, "timed out connecting to " + key.first};
+        }
     }
     if (stopped_) {
         release(link, false);
