@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import fcntl
 import gc
+import os
 import sys
+import tempfile
 from collections.abc import Generator, Iterator
 from pathlib import Path
 
@@ -29,6 +31,21 @@ LONG_GROUPS = (
     "notebooks_test",
     "wheel_test",
 )
+MEMORY = "/dev/shm"
+NEEDED_BYTES = 4 << 30
+
+
+def pytest_configure() -> None:
+    """Keeps temporary clusters in memory, which halves the cost of a short-lived one.
+
+    ``tmp_path`` stays on the disk, for the tests of stored data. Set ``TMPDIR`` to place both.
+    """
+    if "TMPDIR" in os.environ or not os.access(MEMORY, os.W_OK):
+        return
+    memory = os.statvfs(MEMORY)
+    if memory.f_bavail * memory.f_frsize >= NEEDED_BYTES and not memory.f_flag & os.ST_NOEXEC:
+        os.environ.setdefault("PYTEST_DEBUG_TEMPROOT", tempfile.gettempdir())
+        os.environ["TMPDIR"] = tempfile.tempdir = MEMORY
 
 
 @pytest.hookimpl(wrapper=True)
