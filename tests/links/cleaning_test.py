@@ -23,8 +23,8 @@ from links.inspection import (
     table,
     values,
 )
-from pabal.links import LinkError, failback
-from pabal.links.programs import forget_positions
+from pabal.links import LinkError, drill, failback
+from pabal.links.truncation import save
 from support.seed import seeds
 
 FORGETFUL = {**COMPACTED, "delete.retention.ms": 0}
@@ -189,27 +189,31 @@ def test_what_only_the_old_source_has_deleted_comes_back_unless_expired(seoul, l
     assert values(seoul) == (["b"] if is_expired else ["a", "b"])
 
 
-def test_what_retention_deletes_at_the_old_source_during_the_way_back_comes_back(
-    seoul, link, monkeypatch
-):
-    configure(seoul, {"segment.ms": 1})
-    with seoul.producer() as producer:
-        now = seoul.clock.timestamp()
-        for age, value in [(20, b"a"), (10, b"b")]:
-            producer.send("orders", value, partition=0, timestamp=now - age).result()
-    link.wait_until_in_sync()
-    link.fail_over()
-    send(seoul, "lost")
-    configure(seoul, {"retention.bytes": 100})
+@pytest.mark.parametrize("is_drill", [False, True])
+def test_what_retention_deletes_while_a_topic_becomes_a_copy_comes_back(monkeypatch, is_drill):
+    with pabal.Cluster() as seoul, pabal.Cluster() as tokyo, seoul.producer() as producer:
+        seoul.create_topic("orders", config={"segment.ms": 1})
+        link, now = tokyo.link(seoul), seoul.clock.timestamp()
+        for age, value in [(20, "old"), (10, "x" * 1000)]:
+            producer.send("orders", value, timestamp=now - age).result()
+            link.wait_until_in_sync()  # So that each record has a segment in the copy too.
+        link.fail_over()
+        copy, operation = (tokyo, drill) if is_drill else (seoul, failback)
+        send(copy, "lost")
+        configure(copy, {"retention.bytes": 1000})
 
-    def after_retention(*arguments):
-        seoul.clock.advance(minutes=10)
-        assert "a" not in values(seoul)
-        return forget_positions(*arguments)
+        def save_after_retention(records, folder):
+            copy.clock.advance(minutes=10)
+            assert "old" not in values(copy)
+            return save(records, folder)
 
-    monkeypatch.setattr(failback, "forget_positions", after_retention)
-    link.reverse(discard=True).wait_until_in_sync()
-    assert values(seoul) == ["a", "b"]
+        monkeypatch.setattr(operation, "save", save_after_retention)
+        if is_drill:
+            link.resume(truncate=True, discard=True)
+        else:
+            link = link.reverse(discard=True)
+        link.wait_until_in_sync()
+        assert values(copy) == ["old", "x" * 1000]
 
 
 def test_a_topic_that_differs_before_the_fail_over_is_not_deleted_unasked(tokyo, tmp_path):

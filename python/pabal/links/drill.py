@@ -76,6 +76,9 @@ def undo_fail_over(
         notes = programs_beyond(session, written, found.topics) + sinks_beyond(session, cuts)
         rewound = _reset_groups(session, link, topics, inventory, back)
         session.alter_topics({topic: {STATE: "paused"} for topic in topics}, found.sizes)
+    # This cluster's retention went on until now.
+    paused = await_state(session, topics, "paused", is_idle=False)
+    again |= {one for one in {*topics} - again if _starts_late(session, paused, one, there[one])}
     memos.update(session, link, memos.PROMOTED, remove=topics)
     if is_all or again:
         session.alter_link(link, {"paused": None})
@@ -153,21 +156,18 @@ def _outdated(
 
     def is_outdated(topic: str) -> bool:
         source, here, settings = there[topic], found.topics[topic], session.topic_settings(topic)
-        entries = {one.partition: entry for one, entry in found.of([topic]) if entry}
+        entries = [entry for _, entry in found.of([topic]) if entry]
         # Replicas tell the two histories apart by their leader epochs.
         if here.partitions > source.partitions or source.leader_epoch >= (here.epoch or 0):
             return True
-        if any(one["end"] and _has_only_own_records(one) for one in entries.values()):
+        if any(one["end"] and _has_only_own_records(one) for one in entries):
             return True
         if "compact" in settings["cleanup.policy"] or topic in found.compacted:
             # Any record after the fail-over's own may have displaced an earlier one.
             is_written = any(cut.end - cut.start > 1 for cut in _cuts(found, [topic]).values())
             if is_written or not source.is_compacted:
                 return True
-        starts = {
-            at: one["start"] for at, one in entries.items() if one["start"] > source.starts[at]
-        }
-        return bool(starts) and not _have_expired(session, topic, settings, starts)
+        return _starts_late(session, found, topic, source)
 
     return set(filter(is_outdated, topics))
 
@@ -176,16 +176,23 @@ def _has_only_own_records(entry: Entry) -> bool:
     return has_deleted_fail_over(entry) or entry["start"] > entry["copied.end"]
 
 
-def _have_expired(
-    session: Session, topic: str, settings: Mapping[str, str], starts: Mapping[int, int]
-) -> bool:
-    """Whether the logs begin with expired records, so that the source will delete as much."""
+def _starts_late(session: Session, found: Survey, topic: str, source: SourceTopic) -> bool:
+    """Whether this cluster has deleted records that the source is not about to delete."""
+    starts = {
+        one.partition: entry["start"]
+        for one, entry in found.of([topic])
+        if entry and entry["start"] > source.starts[one.partition]
+    }
+    if not starts:
+        return False
+    settings = session.topic_settings(topic)
     retention = int(settings["retention.ms"])
     if retention < 0 or "delete" not in settings["cleanup.policy"]:
-        return False
+        return True
+    # If a log begins with an expired record, the source will delete as much.
     oldest = max(int(since_1970() * 1000) - retention, 0)
     needed = _requests.offsets.of_topic(session.admin, topic, oldest, starts)
-    return all(needed[index] != start for index, start in starts.items())
+    return any(needed[index] == start for index, start in starts.items())
 
 
 def _gaps(
