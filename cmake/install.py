@@ -26,8 +26,10 @@ class Progress:
         self._rewrites = sys.stdout.isatty()
         self._started = self._shown = time.monotonic()
         self._done = self._total = 0
+        self._is_configured = False
 
     def read(self, line: str) -> None:
+        self._is_configured |= "Build files have been written" in line
         if step := NINJA_STEP.match(line):
             self._done, self._total = int(step[1]), int(step[2])
 
@@ -44,8 +46,8 @@ class Progress:
             print()
 
     def _state(self) -> str:
-        if self._total == 0:
-            return "Configuring the build"
+        if self._total == 0:  # Ninja reports a step when it has ended.
+            return "Compiling pabal" if self._is_configured else "Configuring the build"
         return f"Compiling pabal: step {self._done} of {self._total}"
 
     def _left(self, now: float) -> str:
