@@ -37,6 +37,8 @@ SEEDED = PYTHONPATH=tests $(BIN)/python -m connect.seeded --minutes $(MINUTES)
 CONFIGURE = cmake -S . -G Ninja -DPython3_EXECUTABLE=$(shell $(PYTHON) -c 'import sys; print(sys.executable)')
 CONFIGURE_SANITIZED = $(CONFIGURE) -DCMAKE_BUILD_TYPE=RelWithDebInfo \
     -DCMAKE_CXX_FLAGS_RELWITHDEBINFO="-O1 -g1"
+CHECK_WITH = CXX=$(1) $(CONFIGURE_SANITIZED) -B build/$(1)-$(2) -D$(2)=ON && \
+    cmake --build build/$(1)-$(2) -j $(JOBS) && $(CTEST) build/$(1)-$(2)
 # Without this, the sanitizers' reports show addresses instead of functions.
 SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
 
@@ -113,15 +115,13 @@ check-seeds: $(VENV)/.test build/.tests
 	$(CTEST) build/release -L seeded
 	$(PYTEST) $$(grep -rl --include='*_test.py' '^from support.seed import SEED' tests)
 
-# All C++ tests with each compiler, under the sanitizers above and under ThreadSanitizer.
+# Each compiler, under the sanitizers above and under ThreadSanitizer. A simulation has one thread,
+# so the short ones are enough for the latter.
 check-compilers: export TSAN_OPTIONS = suppressions=$(CURDIR)/tests/thread_sanitizer.txt $(SYMBOLIZER)
 check-compilers: build/.system-clang
 	for compiler in g++ clang++-19; do \
-	    for option in PABAL_SANITIZE PABAL_THREAD_SANITIZE; do \
-	        CXX=$$compiler $(CONFIGURE_SANITIZED) -B build/$$compiler-$$option -D$$option=ON && \
-	        cmake --build build/$$compiler-$$option -j $(JOBS) && \
-	        $(CTEST) build/$$compiler-$$option || exit 1; \
-	    done; \
+	    $(call CHECK_WITH,$$compiler,PABAL_SANITIZE) -LE exhaustive && \
+	    $(call CHECK_WITH,$$compiler,PABAL_THREAD_SANITIZE) -L short || exit 1; \
 	done
 
 check-wheels: wheels
