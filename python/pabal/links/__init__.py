@@ -3,7 +3,8 @@
 `pabal.Cluster.link`, `pabal.Admin.create_link` and ``pabal link`` return or use a `Link`.
 """
 
-from pabal.links.link import Link
+from typing import TYPE_CHECKING
+
 from pabal.links.reports import (
     AbortedTransaction,
     FailOver,
@@ -14,6 +15,22 @@ from pabal.links.reports import (
     Verification,
 )
 from pabal.links.session import LinkError
+
+if TYPE_CHECKING:
+    from pabal.links.link import Link
+else:
+
+    def __getattr__(name: str) -> object:
+        """Import `Link` on first use, because stream programs need only `commit_log`."""
+        if name != "Link":
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        from pabal.links.link import Link
+
+        return Link
+
+    def __dir__() -> list[str]:
+        return [*globals(), "Link"]
+
 
 __all__ = [
     "AbortedTransaction",
