@@ -318,7 +318,7 @@ def _interruptions(admin: Client, moves: Sequence[Move]) -> Iterator[str]:
         if move.adding and move.size_bytes >= _NOTICEABLE_BYTES:
             fewest[move.topic] = min(len(move.before), fewest.get(move.topic, _MOST_REPLICAS))
     for topic, replicas in fewest.items():
-        settings = _requests.configs.describe(admin, "topic", topic)
+        settings = _requests.configs.describe(admin, "topic", topic, ["min.insync.replicas"])
         least = int(settings["min.insync.replicas"].value or 1)
         if replicas < least:
             yield (
@@ -351,7 +351,7 @@ def _settled(admin: Client, moves: Sequence[Move]) -> ClusterState:
 
 def _cordon(admin: Client, broker: str, undo: ExitStack) -> None:
     """Keep new partitions off a broker, if it has the setting: Kafka does from 4.3 on."""
-    if entry := _requests.configs.describe(admin, "broker", broker).get(CORDON):
+    if entry := _requests.configs.describe(admin, "broker", broker, [CORDON]).get(CORDON):
         earlier = entry.value if entry.source == "broker" else None
         _requests.configs.alter(admin, "broker", broker, {CORDON: "*"})
         undo.callback(_requests.configs.alter, admin, "broker", broker, {CORDON: earlier})

@@ -112,7 +112,7 @@ def _disk(directories: tuple[LogDir, ...]) -> tuple[int, int]:
 
 
 def _directories(admin: Client, broker: int, found: tuple[LogDir, ...]) -> tuple[Directory, ...]:
-    entry = _requests.configs.describe(admin, "broker", str(broker)).get(CORDON)
+    entry = _requests.configs.describe(admin, "broker", str(broker), [CORDON]).get(CORDON)
     cordoned = {path.strip() for path in ((entry and entry.value) or "").split(",")}
     return tuple(
         Directory(

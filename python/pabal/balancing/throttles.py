@@ -101,7 +101,7 @@ class Throttles:
 
     def _own(self, kind: str, name: str, settings: tuple[str, ...]) -> _Settings:
         """The values that are set for this very topic or broker."""
-        entries = _requests.configs.describe(self._admin, kind, name)
+        entries = _requests.configs.describe(self._admin, kind, name, settings)
         own = {key: one.value for key, one in entries.items() if one.source == kind}
         for key in settings:
             if key in own and own[key] is None:  # Old brokers treat the rates as secrets.

@@ -12,19 +12,21 @@ import contextlib
 import logging
 from collections.abc import Mapping
 
-from pabal import errors
+from pabal import _requests, errors
 from pabal._base.real_time import retry
+from pabal.admin import client_of
 from pabal.descriptions import TopicDescription
 from pabal.internal_topics.clients import Clients
 
 _REPLICAS = 3
+_CLEANING = ("cleanup.policy", "delete.retention.ms")
 
 _log = logging.getLogger("pabal")
 
 
 def ensure(
     clients: Clients, name: str, config: Mapping[str, object], writer: str | None = None
-) -> dict[str, str | None]:
+) -> dict[str, str]:
     """Create a topic of one partition if it is missing, and return the result of `check`.
 
     ``writer`` is the transactional id whose coordinator to wait for; None if the caller has waited.
@@ -57,10 +59,11 @@ def describe(clients: Clients, name: str) -> TopicDescription:
 
 def check(
     clients: Clients, name: str, config: Mapping[str, object], replicas: int | None = None
-) -> dict[str, str | None]:
+) -> dict[str, str]:
     """Warn if a topic has too few replicas, or another ``cleanup.policy`` than ``config``.
 
-    Returns the topic's settings if ``config`` has a policy and the user may read them.
+    If ``config`` has a policy and the user may read the topic's settings, returns its
+    ``cleanup.policy`` and ``delete.retention.ms``.
     """
     fewest = min(len(partition.replicas) for partition in describe(clients, name).partitions)
     wanted = min(replicas or _REPLICAS, len(clients.admin.describe_cluster().brokers))
@@ -72,9 +75,14 @@ def check(
         )
     if (policy := config.get("cleanup.policy")) is None:
         return {}
+
+    def read(left: float) -> dict[str, str]:
+        client = client_of(clients.admin).within(left)
+        return _requests.configs.values(client, "topic", [name], _CLEANING).one()
+
     try:
         settings = retry(
-            lambda left: clients.admin.describe_configs("topic", name, timeout=left),
+            read,
             errors.UnknownTopicOrPartitionError,
             f"the settings of topic {name} were not found",
             clients.timeout,
@@ -82,10 +90,10 @@ def check(
     except errors.TopicAuthorizationFailedError as error:
         _log.warning("cannot check that topic %s has cleanup.policy=%s: %s", name, policy, error)
         return {}
-    if (actual := settings["cleanup.policy"].value) != policy:
+    if (actual := settings["cleanup.policy"]) != policy:
         _log.warning(
             "topic %s has cleanup.policy=%s, so the brokers will delete records that are still "
             "needed: set cleanup.policy=%s",
             *(name, actual, policy),
         )
-    return {key: entry.value for key, entry in settings.items()}
+    return settings

@@ -85,8 +85,8 @@ class Table(Generic[S]):
         self._read_at = 0.0
         watch_truncations(self._consumer, lambda _: self._start_over(was_truncated=True))
 
-    def prepare(self, config: Mapping[str, object], writer: str) -> dict[str, str | None]:
-        """Create or check the topic, and return its settings; see `creation.ensure`."""
+    def prepare(self, config: Mapping[str, object], writer: str) -> dict[str, str]:
+        """Create or check the topic, and return how it is cleaned; see `creation.ensure`."""
         config = {"cleanup.policy": "compact", **config}
         settings = creation.ensure(self._clients, self.topic, config, writer)
         kept_seconds = int(settings.get("delete.retention.ms") or 0) / 1000

@@ -19,6 +19,7 @@ from pabal.streams.live.clients import Clients
 
 _BATCH_OVERHEAD_BYTES = 128  # A batch's header, and the fields of one record.
 _SAMPLED_RECORDS = 1000
+_SETTINGS = ("cleanup.policy", "delete.retention.ms", "max.message.bytes", "pabal.link.epoch")
 # In a task's checkpoint: the wall time at which it last read a record. See stages/source.cc.
 _READ_AT = re.compile(r"[0-9a-f]{8}:-?\d+:(\d+);")
 
@@ -109,9 +110,9 @@ def warn_of_missed_deletions(
 
 
 def _config(clients: Clients, topic: str) -> dict[str, str]:
-    """Return the settings of a topic, or none if the user may not see them."""
+    """Return the `_SETTINGS` of a topic, or none if the user may not see them."""
+    client = client_of(clients.admin)
     try:
-        entries = clients.admin.describe_configs("topic", topic)
+        return _requests.configs.values(client, "topic", [topic], _SETTINGS).one()
     except TopicAuthorizationFailedError:
         return {}
-    return {name: entry.value for name, entry in entries.items() if entry.value is not None}
