@@ -3,12 +3,13 @@
 import pytest
 
 import pabal
+from links.clusters import small_cluster
 from pabal.acls import Acl
 from pabal.links import LinkError
 
 
 def secured(*users):
-    return pabal.Cluster(security=pabal.Security(tls=False, users=users))
+    return small_cluster(security=pabal.Security(tls=False, users=users))
 
 
 @pytest.fixture
@@ -150,7 +151,7 @@ def test_a_user_who_may_not_see_everything(seoul, tokyo):
 
 def test_a_copy_without_an_authorizer(seoul):
     seoul.allow("shop", "read", topic="orders")
-    with pabal.Cluster() as tokyo:
+    with small_cluster() as tokyo:
         with pytest.raises(LinkError, match="of this cluster: it has no authorizer"):
             tokyo.link(seoul, acls=True)
         with pytest.raises(LinkError, match="has no authorizer and allows all"):

@@ -6,7 +6,7 @@ from contextlib import ExitStack, contextmanager
 
 import pytest
 
-import pabal
+from links.clusters import small_cluster
 from links.inspection import (
     COMPACTED,
     QUICK_CLEANER,
@@ -32,7 +32,7 @@ FORGETFUL = {**COMPACTED, "delete.retention.ms": 0}
 
 @pytest.fixture
 def tokyo():
-    with pabal.Cluster(config=QUICK_CLEANER) as cluster:
+    with small_cluster(config=QUICK_CLEANER) as cluster:
         yield cluster
 
 
@@ -82,7 +82,7 @@ def test_an_aborted_transaction_stays_listed_when_it_is_removed(seoul, tokyo, li
 
 
 def test_a_replica_that_is_added_after_compaction_knows_the_place_of_the_fail_over(seoul):
-    with pabal.Cluster(brokers=2, config={**QUICK_CLEANER, "min.insync.replicas": 1}) as tokyo:
+    with small_cluster(brokers=2, config={**QUICK_CLEANER, "min.insync.replicas": 1}) as tokyo:
 
         def move_to(broker):
             with tokyo.admin() as admin:
@@ -146,6 +146,7 @@ def test_truncation_restores_what_a_lost_update_displaced(seoul, tokyo, link, tm
     send(seoul, "kept", key=b"tea")
     with forgotten(seoul, link, tmp_path):
         send(seoul, "lost", key=b"tea")
+        link.wait_until_in_sync()  # Hurries the link, which has lost its connection.
         tokyo.wait_until(lambda: send(seoul, "rice", key=b"rice") and values(tokyo)[:1] == ["lost"])
     link.pause()
     with pytest.raises(LinkError, match="copies no topic anew while paused"):
@@ -217,7 +218,7 @@ def test_what_retention_deletes_while_a_topic_becomes_a_copy_comes_back(monkeypa
 
 
 def test_a_topic_that_differs_before_the_fail_over_is_not_deleted_unasked(tokyo, tmp_path):
-    with pabal.Cluster(brokers=3) as seoul:
+    with small_cluster(brokers=3) as seoul:
         with seoul.admin() as admin:
             config = {"min.insync.replicas": 1, "unclean.leader.election.enable": True}
             admin.create_topic("orders", replicas=[[0, 1]], config=config)

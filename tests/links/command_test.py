@@ -3,6 +3,7 @@
 import json
 
 import pabal
+from links.clusters import small_cluster
 from links.inspection import send, values
 from pabal.command.cli import main
 
@@ -56,7 +57,7 @@ def test_mistakes_and_problems_end_with_an_error(run, seoul, tokyo, link):
 
 def test_a_secured_source_and_its_acls(run):
     security = pabal.Security(users=["alice"])
-    with pabal.Cluster(security=security) as seoul, pabal.Cluster(security=security) as tokyo:
+    with small_cluster(security=security) as seoul, small_cluster(security=security) as tokyo:
         seoul.create_topic("orders")
         rules = seoul.allow("alice", "read", topic="orders")
         own = f"--command-config {tokyo.client_properties()}"

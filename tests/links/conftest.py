@@ -2,21 +2,21 @@
 
 import pytest
 
-import pabal
+from links.clusters import small_cluster
 from links.inspection import QUICK_CLEANER
 from pabal.command.cli import main
 
 
 @pytest.fixture
 def seoul():
-    with pabal.Cluster(config=QUICK_CLEANER) as cluster:
+    with small_cluster(config=QUICK_CLEANER) as cluster:
         cluster.create_topic("orders", partitions=2)
         yield cluster
 
 
 @pytest.fixture
 def tokyo():
-    with pabal.Cluster() as cluster:
+    with small_cluster() as cluster:
         yield cluster
 
 

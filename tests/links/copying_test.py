@@ -5,7 +5,7 @@ import re
 import pytest
 from confluent_kafka.admin import AdminClient, NewTopic
 
-import pabal
+from links.clusters import small_cluster
 from links.inspection import COMPACTED, commit, committed, records, send, setting, stored, values
 from pabal.errors import PolicyViolationError
 from pabal.links import LinkError
@@ -44,7 +44,7 @@ def test_later_topics_partitions_and_settings_follow(seoul, tokyo, link):
 
 
 def test_the_defaults_of_this_cluster_do_not_delete_what_the_source_keeps(seoul):
-    with pabal.Cluster(config={"log.retention.ms": 1000, "log.cleanup.policy": "compact"}) as tokyo:
+    with small_cluster(config={"log.retention.ms": 1000, "log.cleanup.policy": "compact"}) as tokyo:
         tokyo.link(seoul).wait_until_in_sync()
         assert setting(tokyo, "retention.ms") == "604800000"
         assert setting(tokyo, "cleanup.policy") == "delete"
@@ -217,7 +217,7 @@ def test_links_in_both_directions_make_no_loop(seoul, tokyo, link):
 def test_a_copy_can_be_copied(seoul, tokyo, link):
     send(seoul, "tea")
     link.wait_until_in_sync()
-    with pabal.Cluster() as osaka:
+    with small_cluster() as osaka:
         further = osaka.link(tokyo)
         further.wait_until_in_sync()
         link.fail_over()

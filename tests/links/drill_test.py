@@ -2,7 +2,7 @@
 
 import pytest
 
-import pabal
+from links.clusters import small_cluster
 from links.inspection import (
     COMPACTED,
     QUICK_CLEANER,
@@ -54,7 +54,7 @@ def test_what_was_written_since_a_fail_over_is_not_removed_unasked(run, tokyo, l
 
 
 def test_every_replica_and_group_forgets_the_drills(seoul, tmp_path):
-    with pabal.Cluster(brokers=3, config={"default.replication.factor": 3}) as tokyo:
+    with small_cluster(brokers=3, config={"default.replication.factor": 3}) as tokyo:
         link = tokyo.link(seoul, groups="billing")
         for turn in range(2):
             with seoul.producer(transactional_id="t") as producer, producer.transaction():
@@ -82,7 +82,7 @@ def test_every_replica_and_group_forgets_the_drills(seoul, tmp_path):
 
 def test_only_topics_that_a_cut_cannot_restore_are_copied_anew(seoul):
     names = ["idle", "retyped", "trimmed", "widened"]
-    with seoul.admin() as admin, pabal.Cluster(config=QUICK_CLEANER) as tokyo:
+    with seoul.admin() as admin, small_cluster(config=QUICK_CLEANER) as tokyo:
         admin.alter_configs("topic", "orders", COMPACTED)
         for name in names:
             seoul.create_topic(name, config=COMPACTED if name == "idle" else None)

@@ -16,6 +16,7 @@ import pytest
 from confluent_kafka import KafkaError, TopicPartition
 
 import pabal
+from links.clusters import small_cluster
 from pabal.links import Link, LinkError
 from support.clients_world import eventually, read
 from support.kafka import KafkaBroker, KafkaReference
@@ -69,7 +70,7 @@ def source(kafka: KafkaReference) -> Iterator[KafkaBroker]:
 
 @pytest.fixture
 def move(source: KafkaBroker) -> Iterator[Move]:
-    with pabal.Admin(source.bootstrap_servers) as admin, pabal.Cluster() as copy:
+    with pabal.Admin(source.bootstrap_servers) as admin, small_cluster() as copy:
         yield Move(source, admin, copy)
 
 
@@ -431,7 +432,7 @@ def test_a_group_moves_without_repeating_or_skipping(
 
 def test_new_producers_are_not_taken_for_those_of_the_source(kafka: KafkaReference) -> None:
     """Two new clusters give out the same producer ids, and sequences start at zero in both."""
-    with kafka.broker(KAFKA_SETTINGS) as broker, pabal.Cluster() as copy:
+    with kafka.broker(KAFKA_SETTINGS) as broker, small_cluster() as copy:
         for value in numbers(0, 3):
             send(producer_for(broker.bootstrap_servers), "orders", [value])
         copy.link(broker.bootstrap_servers).promote(writers_stopped=True)

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 import pytest
 
 import pabal
+from links.clusters import small_cluster
 from links.inspection import commit, committed, records, send, stored, values
 from pabal.connect import SqliteSink
 from pabal.links import LinkError
@@ -98,7 +99,7 @@ def test_a_sink_warns_if_its_target_is_ahead_of_a_fail_over(seoul, tokyo, link, 
 
 
 def test_a_stream_program_starts_while_another_cluster_is_down(seoul):
-    with pabal.Cluster() as one, pabal.Cluster() as other:
+    with small_cluster() as one, small_cluster() as other:
         one.broker(0).kill()
         other.broker(0).kill()
         assert totals_after(seoul, {"ann": 1}) == {"ann": 1}
@@ -119,7 +120,7 @@ def test_a_topic_that_was_recreated_after_a_promotion_can_fail_back(seoul, tokyo
 
 def test_copies_move_between_shards_and_brokers(seoul):
     seoul.create_topic("events", partitions=6)
-    with pabal.Cluster(config=RESTLESS_SHARDS) as tokyo, seoul.producer() as producer:
+    with small_cluster(config=RESTLESS_SHARDS) as tokyo, seoul.producer() as producer:
         link = tokyo.link(seoul)
         for turn in range(40):
             producer.send_many("events", [b"x" * 1000] * 100, partition=turn // 10)
@@ -160,7 +161,7 @@ def test_a_group_keeps_its_offset_in_a_partition_that_is_empty_by_now(seoul, tok
 
 
 def test_records_and_groups_go_on_while_brokers_are_down():
-    with pabal.Cluster(brokers=3) as seoul, pabal.Cluster(brokers=3) as tokyo:
+    with small_cluster(brokers=3) as seoul, small_cluster(brokers=3) as tokyo:
         seoul.create_topic("orders")
         link = tokyo.link(seoul, groups=".*")
         for turn in range(3):
@@ -178,7 +179,7 @@ def test_records_and_groups_go_on_while_brokers_are_down():
 
 
 def test_a_partition_without_a_leader_here_fails_over_later(seoul):
-    with pabal.Cluster(brokers=3, config={"default.replication.factor": 1}) as tokyo:
+    with small_cluster(brokers=3, config={"default.replication.factor": 1}) as tokyo:
         send(seoul, "tea")
         link = tokyo.link(seoul)
         link.wait_until_in_sync()
@@ -197,7 +198,7 @@ def test_names_that_collide_in_metrics_are_a_problem(seoul, tokyo, link):
 
 
 def test_two_sources_fill_one_cluster(seoul, tokyo, link):
-    with pabal.Cluster() as osaka:
+    with small_cluster() as osaka:
         osaka.create_topic("payments")
         second = tokyo.link(osaka, name="osaka")
         second.wait_until_in_sync()
@@ -218,10 +219,10 @@ def test_an_old_consumer_of_the_copy_reads_across_the_fail_over(seoul, tokyo, li
 
 
 def test_a_link_survives_the_restart_of_its_cluster(seoul, tmp_path):
-    with pabal.Cluster(data_dir=tmp_path) as tokyo:
+    with small_cluster(data_dir=tmp_path) as tokyo:
         tokyo.link(seoul).wait_until_in_sync()
     send(seoul, "tea")
-    with pabal.Cluster(data_dir=tmp_path) as tokyo:
+    with small_cluster(data_dir=tmp_path) as tokyo:
         tokyo.links()["source"].promote()
         assert values(tokyo) == ["tea"]
 

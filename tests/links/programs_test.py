@@ -6,6 +6,7 @@ from dataclasses import dataclass
 import pytest
 
 import pabal
+from links.clusters import small_cluster
 from links.inspection import commit, committed, send, values
 from pabal.links import steps
 from pabal.streams import col
@@ -255,7 +256,7 @@ def test_a_cut_names_a_program_that_keeps_the_removed_records(seoul, tokyo, is_d
 
 
 def test_a_program_that_may_not_add_the_partition_runs_and_warns(caplog):
-    with pabal.Cluster(security=pabal.Security(tls=False, users={"ann": "tea"})) as cluster:
+    with small_cluster(security=pabal.Security(tls=False, users={"ann": "tea"})) as cluster:
         cluster.create_topic("orders")
         cluster.create_topic("payouts", partitions=2)
         cluster.create_topic("shop-program", config={"cleanup.policy": "compact"})

@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 import pabal
+from links.clusters import small_cluster
 from links.inspection import commit, committed, send, values
 from pabal.links import Link
 
@@ -227,7 +228,7 @@ def test_settings_follow_the_source_until_the_group_is_in_use_here(
 
 def test_the_dry_run_names_what_this_cluster_lacks_for_a_queue(tokyo: pabal.Cluster) -> None:
     config = {f"group.{TRIES}": 7, "group.share.min.record.lock.duration.ms": 1000}
-    with pabal.Cluster(config=config) as seoul:
+    with small_cluster(config=config) as seoul:
         configure(seoul, "packers", {"share.record.lock.duration.ms": 9000})
         fill(seoul, 1)
         drain(seoul, isolation_level="read_committed", dead_letters=True)
@@ -270,7 +271,7 @@ def test_workers_that_move_first_go_on_while_a_dead_letter_waits(
 
 
 def test_missing_rights_are_named_and_stop_nothing_else(tokyo: pabal.Cluster) -> None:
-    with pabal.Cluster(security=pabal.Security(users=["link"])) as seoul:
+    with small_cluster(security=pabal.Security(users=["link"])) as seoul:
         for topic in ("orders", "secrets"):
             send(seoul, *"abcde", topic=topic)
         seoul.allow("link", "read", "describe_configs", topic="orders")
@@ -301,7 +302,7 @@ def test_missing_rights_are_named_and_stop_nothing_else(tokyo: pabal.Cluster) ->
 
 def test_a_coordinator_that_is_away_stops_only_its_own_groups(tokyo: pabal.Cluster) -> None:
     config = {"offsets.topic.replication.factor": 1, "offsets.topic.num.partitions": 3}
-    with pabal.Cluster(brokers=3, config=config) as seoul:
+    with small_cluster(brokers=3, config=config) as seoul:
         send(seoul, *"abc")
         for group in "ab":  # Their hashes differ by one, so their coordinators differ.
             commit(seoul, group, 1)

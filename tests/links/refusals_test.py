@@ -5,6 +5,7 @@ import socket
 import pytest
 
 import pabal
+from links.clusters import small_cluster
 from links.inspection import send, values
 from pabal.errors import InvalidConfigError, PolicyViolationError
 from pabal.links import LinkError
@@ -107,7 +108,7 @@ def test_a_source_that_was_made_anew(seoul, tokyo, link):
     link.wait_until_in_sync()
     port = int(seoul.bootstrap_servers.rpartition(":")[2])
     seoul.close()
-    with pabal.Cluster(port=port) as other:
+    with small_cluster(port=port) as other:
         other.create_topic("orders", partitions=2)
         send(other, "other", "other")
         with pytest.raises(LinkError, match="the source is another cluster now"):
@@ -120,7 +121,7 @@ def test_a_source_that_was_made_anew(seoul, tokyo, link):
 
 
 def test_a_secured_source(tokyo):
-    with pabal.Cluster(security=pabal.Security(users={"mirror": "secret"})) as seoul:
+    with small_cluster(security=pabal.Security(users={"mirror": "secret"})) as seoul:
         seoul.create_topic("orders")
         send(seoul, "tea")
         login = seoul.client_settings("mirror")
@@ -154,7 +155,7 @@ def test_a_secured_source(tokyo):
 
 def test_two_secured_clusters_go_there_and_back():
     security = pabal.Security(mutual_tls=True)
-    with pabal.Cluster(security=security) as seoul, pabal.Cluster(3, security=security) as tokyo:
+    with small_cluster(security=security) as seoul, small_cluster(3, security=security) as tokyo:
         seoul.create_topic("orders")
         send(seoul, "tea")
         with seoul.admin() as admin:

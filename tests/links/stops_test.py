@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-import pabal
+from links.clusters import small_cluster
 from links.inspection import (
     COMPACTED,
     commit,
@@ -43,7 +43,7 @@ def test_a_gap_stops_the_partition_until_it_is_skipped(seoul, tokyo, link):
 
 
 def test_a_source_that_lost_records_stops_every_replica_from_losing_them(tmp_path):
-    with pabal.Cluster(brokers=3) as seoul, pabal.Cluster(brokers=3) as tokyo:
+    with small_cluster(brokers=3) as seoul, small_cluster(brokers=3) as tokyo:
         with seoul.admin() as admin:
             config = {"min.insync.replicas": 1, "unclean.leader.election.enable": True}
             admin.create_topic("orders", replicas=[[0, 1]], config=config)
@@ -152,7 +152,7 @@ def test_an_empty_copy_that_is_made_anew_at_once_gets_in_sync(tokyo, link):
 
 
 def test_a_copy_is_not_made_anew_while_a_broker_may_have_the_old_one(seoul):
-    with pabal.Cluster(brokers=3) as tokyo:
+    with small_cluster(brokers=3) as tokyo:
         link = tokyo.link(seoul)
         link.wait_until_in_sync()
         tokyo.broker(2).stop()
@@ -162,7 +162,7 @@ def test_a_copy_is_not_made_anew_while_a_broker_may_have_the_old_one(seoul):
 
 
 def test_a_source_that_is_restored_from_a_backup_is_noticed(tokyo, tmp_path):
-    with pabal.Cluster(data_dir=tmp_path / "seoul") as seoul:
+    with small_cluster(data_dir=tmp_path / "seoul") as seoul:
         seoul.create_topic("orders")
         send(seoul, "a")
         link = tokyo.link(seoul)
@@ -194,7 +194,7 @@ def test_a_source_that_is_restored_from_a_backup_is_noticed(tokyo, tmp_path):
 
 @pytest.mark.parametrize("at_source", ["", "bcdef"], ids=["shorter", "longer"])
 def test_every_replica_gives_up_what_it_wrote_after_a_fail_over(seoul, at_source):
-    with pabal.Cluster(brokers=2, config={"default.replication.factor": 2}) as tokyo:
+    with small_cluster(brokers=2, config={"default.replication.factor": 2}) as tokyo:
         link = tokyo.link(seoul)
         send(seoul, "a")
         link.wait_until_in_sync()

@@ -6,7 +6,7 @@ from contextlib import suppress
 
 import pytest
 
-import pabal
+from links.clusters import small_cluster
 from links.inspection import (
     COMPACTED,
     QUICK_CLEANER,
@@ -90,7 +90,7 @@ def test_kafka_finds_no_reason_to_replay_a_log_with_a_fail_over(seoul, tokyo, li
 
 
 def test_a_follower_that_takes_over_has_forgotten_the_producers_too():
-    with pabal.Cluster(brokers=3) as seoul, pabal.Cluster(brokers=3) as tokyo:
+    with small_cluster(brokers=3) as seoul, small_cluster(brokers=3) as tokyo:
         seoul.create_topic("orders")
         for _ in range(6):  # Each broker hands out ids of its own block.
             send(seoul, "seoul")
@@ -237,7 +237,7 @@ def test_an_old_log_that_is_empty_by_now_is_copied_from_the_start(seoul, tokyo, 
 
 
 def test_the_way_back_brings_no_deleted_key_back(seoul, tmp_path):
-    with pabal.Cluster(config=QUICK_CLEANER) as tokyo:
+    with small_cluster(config=QUICK_CLEANER) as tokyo:
         seoul.create_topic("prices", config={**COMPACTED, "delete.retention.ms": 1})
         send(seoul, "3", topic="prices", key=b"tea")
         link = tokyo.link(seoul)
@@ -294,7 +294,7 @@ def test_a_promotion_takes_along_a_topic_that_is_created_meanwhile(seoul, tokyo,
 
 
 def test_only_one_of_two_copies_can_be_promoted(seoul, link):
-    with pabal.Cluster() as osaka:
+    with small_cluster() as osaka:
         other = osaka.link(seoul)
         link.promote()
         with pytest.raises(LinkError, match="orders is already promoted to cluster"):
@@ -372,7 +372,7 @@ def everything(cluster):
 
 def test_histories_survive_fail_overs_and_kills_and_a_group_moves_along(tmp_path):
     options = {"brokers": 3, "isolation": "process"}
-    with pabal.Cluster(**options) as seoul, pabal.Cluster(**options) as tokyo:
+    with small_cluster(**options) as seoul, small_cluster(**options) as tokyo:
         source, copy = seoul, tokyo
         source.create_topic("orders", partitions=3)
         link = copy.link(source, groups=".*")
