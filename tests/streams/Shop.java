@@ -42,6 +42,8 @@ public class Shop {
         settings.put("default.key.serde", Serdes.StringSerde.class);
         settings.put("default.value.serde", Json.class);
         settings.put("default.dsl.store", "in_memory");
+        settings.put("metric.reporters", "");
+        settings.put("enable.metrics.push", false);
         settings.put("commit.interval.ms", 100);
         settings.put("statestore.cache.max.bytes", 0);
         settings.put("processing.exception.handler",

@@ -8,6 +8,7 @@ import resource
 import signal
 import subprocess
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -155,14 +156,16 @@ def test_each_input_has_one_effect_while_instances_and_brokers_are_killed(spawn:
                 offsets = admin.list_group_offsets("ledger")
                 return sum(offset for (topic, _), offset in offsets.items() if topic == "entries")
 
+            def reaches(goal: int) -> bool:
+                assert all(one.process.poll() is None for one in instances.values()), [
+                    one.log for one in instances.values()
+                ]
+                send_more(topics, sent, chance.randint(1, 20))
+                return committed() >= goal
+
             for kill in range(KILLS):
                 # Kills while records are on their way.
-                goal = len(sent) + chance.randint(1, 200)
-                while committed() < goal:
-                    assert all(one.process.poll() is None for one in instances.values()), [
-                        one.log for one in instances.values()
-                    ]
-                    send_more(topics, sent, chance.randint(1, 20))
+                eventually(partial(reaches, len(sent) + chance.randint(1, 200)))
                 send_more(topics, sent)
                 if kill % 4 == 1:
                     (broker := chance.choice(cluster.brokers)).kill()

@@ -15,7 +15,7 @@ from urllib.request import ProxyHandler, Request, build_opener
 import confluent_kafka
 
 import pabal
-from pabal._base.real_time import is_true_by, monotonic, since_1970
+from pabal._base.real_time import attempts, monotonic, since_1970
 
 T = TypeVar("T")
 
@@ -34,7 +34,8 @@ _DIRECT = build_opener(ProxyHandler({}))
 
 
 def eventually(condition: Callable[[], object]) -> None:
-    assert is_true_by(monotonic() + PATIENCE, lambda: bool(condition()))
+    """Waits for a condition that stays true. Frequent requests would slow the instances down."""
+    assert any(condition() for _ in attempts(monotonic() + PATIENCE, longest=0.05))
 
 
 class Topics:
