@@ -11,6 +11,7 @@ import shlex
 import subprocess
 import sys
 import sysconfig
+from itertools import chain
 from pathlib import Path
 from typing import get_origin
 
@@ -22,20 +23,27 @@ from support.package import EARLIER_PATHS
 
 ROOT = Path(__file__).parents[2]
 README = (ROOT / "README.md").read_text(encoding="utf-8")
-MODULES = [
+MODULES = ["pabal"] + [
     module.name
     for module in pkgutil.walk_packages(pabal.__path__, "pabal.")
     if module.name not in ("pabal._core", "pabal.__main__", *EARLIER_PATHS)
 ]
 
 
-@pytest.mark.parametrize("name", ["pabal", *MODULES])
-def test_docstring_examples_run(name: str) -> None:
+def part_of(module: str) -> str:
+    """The subpackage or top-level module."""
+    return ".".join(module.split(".")[:2])
+
+
+@pytest.mark.parametrize("part", sorted(set(map(part_of, MODULES))))
+def test_docstring_examples_run(part: str) -> None:
     # The docstring of `pabal` says how these are made.
     at_hand = re.compile(r"\b(cluster|admin|producer)\.")
+    modules = [importlib.import_module(name) for name in MODULES if part_of(name) == part]
     runner = doctest.DocTestRunner(optionflags=doctest.ELLIPSIS)
-    for example in doctest.DocTestFinder().find(importlib.import_module(name)):
-        if not at_hand.search(example.docstring or ""):
+    for example in chain.from_iterable(map(doctest.DocTestFinder().find, modules)):
+        code = "".join(line.source for line in example.examples)
+        if not at_hand.search(code) or re.search(r"\bas cluster\b|\bcluster = ", code):
             runner.run(example)
             continue
         is_secured = re.search(r"\.Admin\.\w+_(acl|user|quota|token)s?$", example.name)
@@ -50,12 +58,12 @@ def test_docstring_examples_run(name: str) -> None:
     assert runner.summarize(verbose=False).failed == 0
 
 
-@pytest.mark.parametrize("name", ["pabal", *MODULES])
-def test_every_public_name_is_documented(name: str) -> None:
-    module = importlib.import_module(name)
-    assert module.__doc__
+def test_every_public_name_is_documented() -> None:
+    modules = list(map(importlib.import_module, MODULES))
+    assert [module.__name__ for module in modules if not module.__doc__] == []
     undocumented = [
-        public
+        f"{module.__name__}.{public}"
+        for module in modules
         for public in getattr(module, "__all__", ())
         if callable(getattr(module, public)) and not getattr(module, public).__doc__
         if get_origin(getattr(module, public)) is None  # A type alias cannot have a docstring.
