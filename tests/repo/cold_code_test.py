@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 import subprocess
 from bisect import bisect_right
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -55,6 +56,9 @@ class Binary:
         return self._sections[bisect_right(self._sections, (address, True)) - 1][1]
 
 
+binary_of = cache(Binary)
+
+
 def is_cold(source):
     return "_cold.dir/" in source
 
@@ -69,14 +73,17 @@ def functions(path, kinds="TtW", *options):
     return [(int(words[0], 16), words[2]) for words in lines if words[0] and words[1] in kinds]
 
 
-def calls(path):
-    """For each function's address, the addresses that it calls, jumps to or passes on."""
-    found = {}
+def disassembled(path):
+    """The instructions of each function, by its address."""
     code = output("objdump", "--disassemble", "--no-show-raw-insn", "--section=.text", path)
-    for start, body in re.findall(r"^(\w+) <.*>:\n((?:.+\n)*)", code, re.MULTILINE):
-        targets = re.findall(r"\s([0-9a-f]+) <[^+>]*>$", body, re.MULTILINE)
-        found[int(start, 16)] = {int(target, 16) for target in targets}
-    return found
+    parts = (part.partition(">:\n") for part in code.split("\n\n"))
+    return {int(label.split()[0], 16): body for label, is_function, body in parts if is_function}
+
+
+def callees(instructions):
+    """The addresses that a function calls, jumps to or passes on."""
+    targets = (line.split()[-2:] for line in instructions.splitlines() if line.endswith(">"))
+    return {int(address, 16) for address, name in targets if "+" not in name}
 
 
 def handlers_with_records():
@@ -92,7 +99,7 @@ def handlers_with_records():
 
 @pytest.mark.parametrize("link_map", [CORE, EXTENSION], ids=["core", "extension"])
 def test_no_inline_function_of_hot_code_comes_from_a_cold_object(link_map):
-    binary = Binary(link_map)
+    binary = binary_of(link_map)
     hot = [BUILD / source for source in binary.objects if not is_cold(source)]
     assert 0 < len(hot) < len(binary.objects)
     inline = {name for source in hot for _, name in functions(source, "W")}
@@ -102,7 +109,7 @@ def test_no_inline_function_of_hot_code_comes_from_a_cold_object(link_map):
 
 
 def test_records_reach_no_cold_function():
-    binary = Binary(CORE)
+    binary = binary_of(CORE)
     names = dict(functions(binary.path, "TtW", "-C"))
     handlers = handlers_with_records()
     assert {"pabal::broker::handle_produce(", "pabal::broker::handle_fetch("} <= set(handlers)
@@ -110,17 +117,18 @@ def test_records_reach_no_cold_function():
     own = {name for path in binary.objects for _, name in functions(BUILD / path, "T", "-C")}
     roots = {name for name in own if name.startswith(handlers) or HOT.match(name)}
     callers = {address: "a record" for address, name in names.items() if name in roots}
-    graph, waiting, leaks = calls(binary.path), list(callers), []
+    code, waiting, leaks = disassembled(binary.path), list(callers), []
     while waiting:
         address = waiting.pop()
         name = names[address]
         if binary.is_cold_at(address):
             leaks += [] if ALLOWED.match(name) else [f"{callers[address]} -> {name}"]
             continue
-        for callee in graph.get(address, ()):
-            if callee in graph and callee not in callers:
+        for callee in callees(code.get(address, "")):
+            if callee in code and callee not in callers:
                 callers[callee] = name
                 waiting.append(callee)
+    assert len(callers) > len(roots), "no call was found in the output of objdump"
     assert not leaks, "\n".join(leaks)
 
 
@@ -129,5 +137,5 @@ def test_only_the_simulator_can_switch_the_probes_on():
         return "pabal::probe::begin(" in output("nm", "--demangle", path)
 
     assert can_begin(BUILD / "bin" / "pabal-sim")
-    installed = (Binary(CORE).path, Binary(EXTENSION).path, BUILD / "bin" / "pabal-server")
+    installed = (binary_of(CORE).path, binary_of(EXTENSION).path, BUILD / "bin" / "pabal-server")
     assert [path for path in installed if can_begin(path)] == []

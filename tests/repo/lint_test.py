@@ -20,11 +20,11 @@ set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 add_library(sample old.cc)
 add_custom_target(pabal_schema)
 """
-USED_AFTER_MOVE = """#include <string>
+USED_AFTER_MOVE = """#include <utility>
 
-inline std::string twice(std::string text) {
-    const std::string taken = std::move(text);
-    return taken + text;
+inline int sum(std::pair<int, int> both) {
+    const std::pair<int, int> taken = std::move(both);
+    return taken.first + both.second;
 }
 """
 

@@ -46,21 +46,23 @@ class Part:
     def add(self, path: Path, tree: ast.Module) -> None:
         self.globals.update(defined_in(tree.body))
         origins: dict[str, str] = {}
-        for node in ast.walk(tree):
+        kinds = (ast.ImportFrom, ast.ClassDef, ast.Attribute)
+        nodes = [node for node in ast.walk(tree) if isinstance(node, kinds)]
+        for node in nodes:
             if isinstance(node, ast.ImportFrom) and (node.module or "").startswith("pabal"):
                 for one in node.names:
                     origin = f"{node.module}.{one.name}".split(".")[1]
                     origins[one.asname or one.name] = origin
                     self.uses.append((f"{path}:{node.lineno}", one.name, origin))
         self.imported_parts.update(origins.values())
-        for node in ast.walk(tree):
+        for node in nodes:
             match node:
                 case ast.ClassDef(bases=bases, body=body):
                     is_protocol = any(ast.unparse(one).startswith("Protocol") for one in bases)
                     (self.in_protocols if is_protocol else self.members).update(defined_in(body))
                 case ast.Attribute(ast.Name("self" | "cls"), name, ast.Store()):
                     self.members.add(name)
-                case ast.Attribute(owner, name):
+                case ast.Attribute(owner, name) if is_private(name):
                     source = origins.get(owner.id) if isinstance(owner, ast.Name) else None
                     self.uses.append((f"{path}:{node.lineno}", name, source))
 
