@@ -2,7 +2,7 @@
 
 Each cell runs twice in a row, and has to show the same text both times unless it has the tag
 ``varies``. A cell with the tag ``exercise`` gets the solution below it for its second run. Of the
-long notebooks, ``make test`` repeats only the exercises.
+long notebooks, ``make test`` repeats only the exercises, and draws each figure only once.
 """
 
 from __future__ import annotations
@@ -24,7 +24,20 @@ NOTEBOOKS = {path.stem: path for path in sorted(FOLDER.glob("*.ipynb"))}
 # Notebooks that print the same in every run and on every machine.
 REPEATABLE = {"02-partitioning"}
 # Notebooks that spend most of their time on drawing or waiting.
-LONG = {"02-partitioning", "03-consumer-groups", "06-streams"}
+LONG = {
+    "02-partitioning",
+    "03-consumer-groups",
+    "04-replication-and-failover",
+    "05-retention-and-compaction-in-fast-forward",
+    "06-streams",
+}
+# By default, Matplotlib also draws a figure to crop it, and to update a window.
+DRAW_ONCE = """
+%config InlineBackend.print_figure_kwargs = {"bbox_inches": None}
+%matplotlib inline
+import matplotlib.pyplot
+matplotlib.pyplot.uninstall_repl_displayhook()
+"""
 
 # Runs in a process of its own, because nbclient leaves sockets open.
 EXECUTE = FOLDER / "execute.py"
@@ -54,19 +67,21 @@ def test_a_notebook_was_saved_after_a_complete_run(name: str) -> None:
     [pytest.param(one, marks=pytest.mark.exhaustive) if one in LONG else one for one in NOTEBOOKS],
 )
 def test_each_cell_runs_twice(name: str, tmp_path: Path) -> None:
-    check_run(name, tmp_path, only_exercises=False)
+    check_run(name, tmp_path, quickly=False)
 
 
 @pytest.mark.parametrize("name", sorted(LONG))
 def test_a_long_notebook_runs(name: str, tmp_path: Path) -> None:
-    check_run(name, tmp_path, only_exercises=True)
+    check_run(name, tmp_path, quickly=True)
 
 
-def check_run(name: str, folder: Path, *, only_exercises: bool) -> None:
+def check_run(name: str, folder: Path, *, quickly: bool) -> None:
     notebook = nbformat.read(NOTEBOOKS[name], as_version=4)
-    before = texts(notebook)
+    before, figures = texts(notebook), figure_count(notebook)
     path = folder / "notebook.ipynb"
-    nbformat.write(doubled(notebook, only_exercises=only_exercises), path)
+    if quickly:
+        notebook.cells.insert(0, nbformat.v4.new_code_cell(DRAW_ONCE))
+    nbformat.write(doubled(notebook, only_exercises=quickly), path)
     done = subprocess.run(
         [sys.executable, str(EXECUTE), str(path)],
         cwd=folder,
@@ -88,6 +103,7 @@ def check_run(name: str, folder: Path, *, only_exercises: bool) -> None:
         elif "varies" not in tags:
             assert shown(second) == shown(first), first.source
     after.cells = [cell for cell in after.cells if not cell.id.endswith(AGAIN)]
+    assert figure_count(after) == figures
     if name in REPEATABLE:
         assert texts(after) == before
 
@@ -115,6 +131,10 @@ def shown(cell: Any) -> str:
 def outputs(notebook: Any) -> list[Any]:
     cells = [cell for cell in notebook.cells if cell.cell_type == "code"]
     return [output for cell in cells for output in cell.outputs]
+
+
+def figure_count(notebook: Any) -> int:
+    return sum("image/png" in output.get("data", ()) for output in outputs(notebook))
 
 
 def texts(notebook: Any) -> list[str]:
