@@ -159,10 +159,11 @@ def measure(options: Options) -> Iterator[dict[str, Any]]:
                     beside_neighbour(target, 3 * seconds) for _ in range(options.runs)
                 ]
             yield results
-    with scaling_targets(options) as targets:
-        for name in progress("shards", [row for row in rows if row in WORKLOADS]):
-            results["scaling"][name] = scaling(targets, WORKLOADS[name], seconds, options.runs)
-            yield results
+    if names := [row for row in rows if row in WORKLOADS]:
+        with scaling_targets(options) as targets:
+            for name in progress("shards", names):
+                results["scaling"][name] = scaling(targets, WORKLOADS[name], seconds, options.runs)
+                yield results
 
 
 def describe(results: dict[str, Any], folder: Path) -> Iterator[str]:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import functools
 import random
-import struct
 import time
 from dataclasses import dataclass
 
@@ -13,8 +12,7 @@ import pyarrow
 from support import batches
 
 CODECS = {"none": 0, "lz4": 3, "zstd": 4}
-# Positions in a record batch.
-ATTRIBUTES, RECORDS = 21, 61
+RECORDS = 61  # Their position in a record batch.
 
 
 @dataclass(frozen=True)
@@ -66,11 +64,12 @@ def _value(generator: random.Random, size: int) -> bytes:
 def _encode(record_bytes: int, count: int, codec: str) -> bytes:
     generator = random.Random(0)
     values = [_value(generator, record_bytes) for _ in range(count)]
-    plain = batches.record_batch(values, int(time.time() * 1000), attributes=CODECS[codec])
-    if codec == "none":
-        return plain
-    checked = plain[ATTRIBUTES:RECORDS] + bytes(pyarrow.compress(plain[RECORDS:], codec))
-    return struct.pack(">qiibI", 0, len(checked) + 9, -1, 2, batches.crc32c(checked)) + checked
+
+    def compress(records: bytes) -> bytes:
+        return records if codec == "none" else bytes(pyarrow.compress(records, codec))
+
+    now = int(time.time() * 1000)
+    return batches.record_batch(values, now, attributes=CODECS[codec], compress=compress)
 
 
 @functools.cache

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import struct
+from collections.abc import Callable
 
 
 def _crc32c_table() -> list[int]:
@@ -49,6 +50,7 @@ def record_batch(
     producer_epoch: int = -1,
     sequence: int = -1,
     attributes: int = 0,
+    compress: Callable[[bytes], bytes] = bytes,
     damage: bool = False,
 ) -> bytes:
     """A record batch of version 2; ``damage`` makes its checksum wrong."""
@@ -68,6 +70,6 @@ def record_batch(
         producer_epoch,
         sequence,
         len(values),
-    ) + bytes(records)
+    ) + compress(bytes(records))
     checksum = crc32c(checked) ^ (1 if damage else 0)
     return struct.pack(">qiibI", 0, len(checked) + 9, -1, 2, checksum) + checked
