@@ -22,7 +22,7 @@ ONLY_LOOPBACK = [
     "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
     "--no-proxy-server",
 ]
-PRECEDING = 2  # A bit in the result of compareDocumentPosition.
+DISCONNECTED, PRECEDING = 1, 2  # Bits in the result of compareDocumentPosition.
 MARKUP = '<img src=x onerror="window.ran=1"><script>window.ran=1</script>'
 FIND_VIOLATIONS = "async () => (await axe.run({resultTypes: ['violations']})).violations"
 RIGHTS = [pabal.Acl("ann", "all", "topic", "orders"), pabal.Acl("ann", "all", "group", "billing")]
@@ -71,11 +71,15 @@ def visit(page, console, address=""):
 def tab_to(page, target):
     """Presses Tab or Shift+Tab, whichever leads towards the target, until the focus is there."""
     expect(target).to_be_visible()
+    element = target.element_handle()  # A locator would search the page again at each step.
     for _ in range(200):
-        position = target.evaluate("one => document.activeElement.compareDocumentPosition(one)")
+        position = element.evaluate("one => document.activeElement.compareDocumentPosition(one)")
         if position == 0:
             return
-        page.keyboard.press("Shift+Tab" if position & PRECEDING else "Tab")
+        if position & DISCONNECTED:
+            element = target.element_handle()
+        else:
+            page.keyboard.press("Shift+Tab" if position & PRECEDING else "Tab")
     raise AssertionError(f"the keyboard does not reach {target}")
 
 

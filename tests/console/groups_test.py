@@ -126,7 +126,7 @@ def test_an_open_transaction_and_where_it_holds_readers_back(cluster, admin, vie
 
 
 def test_a_user_without_rights_is_told_what_was_not_checked():
-    with pabal.Cluster(security=pabal.Security(users=["guest"])) as cluster:
+    with pabal.Cluster(security=pabal.Security(tls=False, users=["guest"])) as cluster:
         text = text_of(Viewer(cluster.console(user="guest")).page("#/", "Could not check disks"))
     assert "Could not check disks: not authorized for DESCRIBE on the cluster." in text
     assert "Nothing needs attention" not in text

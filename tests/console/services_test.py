@@ -62,7 +62,7 @@ def test_empty_pages_say_what_would_appear_and_create_nothing(cluster, viewer):
 
 
 def test_security_lists_rules_users_and_quotas():
-    with pabal.Cluster(security=pabal.Security(users=["alice"])) as cluster:
+    with pabal.Cluster(security=pabal.Security(tls=False, users=["alice"])) as cluster:
         cluster.allow("alice", "consume", topic="orders", group="<kitchen>")
         cluster.deny("alice", "write", topic="logs-", prefixed=True, host="192.0.2.7")
         with cluster.admin() as admin:
@@ -82,7 +82,7 @@ def test_security_lists_rules_users_and_quotas():
 
 
 def test_a_missing_right_empties_one_panel():
-    with pabal.Cluster(security=pabal.Security(users=["alice"])) as cluster:
+    with pabal.Cluster(security=pabal.Security(tls=False, users=["alice"])) as cluster:
         cluster.create_topic("drinks")
         counting("shop").start(cluster)
         cluster.worker().create("quiet", Quiet(), topics=["drinks"])
