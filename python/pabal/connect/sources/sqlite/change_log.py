@@ -4,9 +4,8 @@ A row of ``_pabal_changes`` is one change. Its columns ``v0``, ``v1``... have no
 the values exactly; a row of ``_pabal_layouts`` gives them names and an owner. The rows of a
 snapshot are changes too, between a ``begin`` and an ``end``.
 
-Two columns of ``_pabal_layouts`` help to notice a last column that was dropped and added again. A
-connector's oldest layout has the ``schema_version`` at which its tables were last followed. That of
-a table without a key has the ``checksum`` of the last column as it was before the logged changes.
+A connector's oldest layout has the ``schema_version`` at which its tables were last followed. The
+column ``checksum`` belongs to `LastColumns`.
 """
 
 from __future__ import annotations
@@ -19,7 +18,8 @@ from dataclasses import asdict, dataclass, field, fields, replace
 from typing import Any, NamedTuple
 
 from pabal.connect.drivers import quoted
-from pabal.connect.sources.sqlite.catalog import SqliteTable, last_addable_column
+from pabal.connect.sources.sqlite.catalog import SqliteTable
+from pabal.connect.sources.sqlite.last_columns import LastColumns
 from pabal.connect.sources.sqlite.triggers import CONFLICT_INDEX, NOW, Triggers
 
 __all__ = ["BEGIN", "BUSY_MILLISECONDS", "END", "RECHECK", "Change", "ChangeLog", "Layout"]
@@ -80,8 +80,7 @@ class ChangeLog:
         self.layouts: dict[int, Layout] = {}
         self._database = database
         self._connector = connector
-        # By layout: the name of a last column that could be added again, and its default.
-        self._last_columns: dict[int, tuple[str, object]] = {}
+        self._last_columns = LastColumns(database)
 
     def last_id(self) -> int:
         """Return the id of the newest change, of any connector."""
@@ -112,8 +111,8 @@ class ChangeLog:
         self._query("pragma busy_timeout = 0")
         try:
             with self.locked():
-                if self.schema_version() == self._stored(min(self.layouts), "schema_version"):
-                    self._update_checksums(change_id)
+                if self.schema_version() == self._followed_version():
+                    self._last_columns.update_checksums(change_id)
                     delete = f"delete from _pabal_changes where id < ? and {_OWN}"
                     self._query(delete, change_id, self._connector)
         except sqlite3.OperationalError as error:
@@ -172,7 +171,7 @@ class ChangeLog:
 
         A table whose triggers may have missed something gets new ones, and a snapshot.
         """
-        known, version = set(self.layouts), self._stored(min(self.layouts), "schema_version")
+        known, version = set(self.layouts), self._followed_version()
         # It takes two statements to end up with the same definition.
         may_be_undone = version is not None and self.schema_version() - version not in (0, 1)
         for table in tables:  # First, because each new column has all triggers parsed again.
@@ -180,21 +179,9 @@ class ChangeLog:
         followed = {self._follow(table, destination): table for table in tables}
         for number in self.layouts.keys() - followed.keys():
             self._drop_triggers(number)
-        self._last_columns = {
-            number: last
-            for number, table in followed.items()
-            if may_be_undone or not table.key
-            if (last := last_addable_column(self._database, table.name))
-        }
-        for number in self._last_columns:
-            is_suspect = may_be_undone and number in known and self._may_have_lost_values(number)
-            is_keyless = not followed[number].key
-            if is_keyless and (is_suspect or self._stored(number, "checksum") is None):
-                # Such a table cannot always be repaired, so the checksum has to differ too.
-                is_suspect &= self._store(number, "checksum", self._checksum_before_log(number))
-            if is_suspect:
-                self._log_rows(number, followed[number], RECHECK, 0)
-        self._store(min(self.layouts), "schema_version", self.schema_version())
+        for number in self._last_columns.follow(followed, known if may_be_undone else ()):
+            self._log_rows(number, followed[number], RECHECK, 0)
+        self._store_followed_version()
         return followed
 
     def log_snapshot(self, number: int, table: SqliteTable, request: int = 0) -> None:
@@ -213,55 +200,16 @@ class ChangeLog:
         self._query(Triggers(table, number).snapshot())
         self._mark(number, END, end)
 
-    def _stored(self, number: int, column: str) -> int | None:
-        rows = self._query(f"select {column} from _pabal_layouts where id = ?", number)
+    def _followed_version(self) -> int | None:
+        select = "select schema_version from _pabal_layouts where id = ?"
+        rows = self._query(select, min(self.layouts))
         return rows[0][0] if rows else None
 
-    def _store(self, number: int, column: str, value: int) -> bool:
-        """Set a column of a layout, and return whether it was different."""
-        update = f"update _pabal_layouts set {column} = ? where id = ? and {column} is not ?"
-        return self._database.execute(update, (value, number, value)).rowcount > 0
-
-    def _checksum_before_log(self, number: int) -> int:
-        """Return what the last column's checksum must have been, if the log has missed nothing."""
-        column, default = self._last_columns[number]
-        table = quoted(self.layouts[number].table)
-        select = f"select coalesce(sum({_weight(quoted(column))}), 0) from {table}"
-        return int(self._query(select, default)[0][0]) - self._logged_checksum(number)
-
-    def _logged_checksum(self, number: int, before: int | None = None) -> int:
-        """Return what the logged changes, or those before an id, add to the checksum."""
-        column, default = self._last_columns[number]
-        weight = _weight(f"v{list(self.layouts[number].types).index(column)}")
-        sign = "case operation when 'insert' then 1 when 'delete' then -1 end"
-        select = f"select sum({sign} * {weight}) from _pabal_changes where layout = ? and id < ?"
-        return self._query(select, default, number, before or self.last_id() + 1)[0][0] or 0
-
-    def _update_checksums(self, before: int) -> None:
-        """Add the changes that are about to be deleted."""
-        if keyless := {number for number in self._last_columns if not self.layouts[number].key}:
-            changed = self._query("select distinct layout from _pabal_changes where id < ?", before)
-            for number in keyless & {layout for (layout,) in changed}:
-                update = "update _pabal_layouts set checksum = checksum + ? where id = ?"
-                self._query(update, self._logged_checksum(number, before), number)
-
-    def _may_have_lost_values(self, number: int) -> bool:
-        """Return whether the last column may have been dropped and added again.
-
-        That leaves no trace in the schema. But each value other than the default has then been
-        written since, so the table cannot have more of them than the log.
-        """
-        layout, (column, default) = self.layouts[number], self._last_columns[number]
-        rows = f"select 1 from {quoted(layout.table)} where {quoted(column)} collate binary"
-        if layout.key and not self._query(f"{rows} is ? limit 1", default):
-            return False  # Either nothing has happened, or the log replaces each row.
-        ((logged,),) = self._query(
-            "select count(*) from _pabal_changes where layout = ? and operation in "
-            f"('insert', 'update') and v{list(layout.types).index(column)} is not ?",
-            number,
-            default,
-        )
-        return not self._query(f"{rows} is not ? limit 1 offset ?", default, logged)
+    def _store_followed_version(self) -> None:
+        version = self.schema_version()
+        if version != self._followed_version():
+            update = "update _pabal_layouts set schema_version = ? where id = ?"
+            self._query(update, version, min(self.layouts))
 
     def _follow(self, table: SqliteTable, destination: str) -> int:
         layout = Layout(table.name, table.types, table.key, table.definition, destination)
@@ -327,15 +275,6 @@ class ChangeLog:
     def _mark(self, number: int, operation: str, request: int = 0) -> None:
         insert = "insert into _pabal_changes (layout, operation, v0) values (?, ?, ?)"
         self._query(insert, number, operation, request)
-
-
-def _weight(value: str) -> str:
-    """Return the SQL for what a value adds to a checksum. Its parameter is the column's default.
-
-    Nulls count apart, because triggers log them while the column is missing.
-    """
-    is_default = f"{value} collate binary is ?"
-    return f"case when {is_default} then 0 when {value} is null then 1 << 31 else 1 end"
 
 
 def _trigger_names(layout: int) -> str:
