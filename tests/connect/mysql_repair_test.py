@@ -11,10 +11,12 @@ from typing import Any
 import pytest
 
 import pabal
+from connect import reading
 from connect.databases import PASSWORD, Mariadb, Mysql
-from connect.reading import Reader
+from connect.reading import Reader, summary
 from connect.samples import records_of
 from pabal.connect import ConfigError, ConnectorFailed, MysqlSource
+from pabal.connect.sources.copier import Copier
 from pabal.connect.sources.mysql.binlog import Statement
 from pabal.connect.sources.mysql.statements import Effect
 
@@ -131,6 +133,25 @@ def test_a_statement_without_rows_leads_to_a_repair(shop: Shop, is_stopped: bool
     shop.assert_equal(*CHANGES)
     shop.run(CHANGES["by_text"][1])  # Alone, because it has all tables of its database repaired.
     shop.assert_equal("by_text")
+
+
+def test_catching_up_includes_a_table_that_was_gone_a_moment_ago(
+    shop: Shop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(Copier, "_is_discovery_due", lambda _: True)
+    shop.run(f"create table t {PLAIN}; insert into t values (1, 1)")
+    reader = Reader(MysqlSource(shop.dsn, tables=["t"]))
+    reader.read()
+    shop.run("rename table t to away; update away set v = 2")
+    with closing(reader.instance()) as source:
+        source.open()
+        with closing(source.read(reader.offset)) as items:
+            next(items)  # The source has missed the table, and is about to give it up.
+            shop.run("rename table away to t")
+            end, sent = source.end(), []
+            while not source.has_reached(end):
+                sent += reading.records_of(next(items))
+    assert summary(sent)[-1:] == [("snapshot", 1, 2)]
 
 
 def test_load_data_as_a_statement_leads_to_a_repair(shop: Shop, mariadb: Mariadb) -> None:

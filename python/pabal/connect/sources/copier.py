@@ -362,7 +362,9 @@ class Copier:
         with ExitStack() as stack:
             stack.callback(self._end_round)
             for each in chosen:
-                self._begin(each, tables.get(each), stack)
+                is_back = each in self._tables and each not in tables
+                if not is_back:  # Otherwise its need stays for the next round, and is awaited.
+                    self._begin(each, tables.get(each), stack)
             if not self._copies:
                 yield Offset(self._offset.copy())
                 return
