@@ -334,9 +334,11 @@ class Connectors(Connected):
         for kind in ("source", "sink"):
             if some := [name for name in chosen if self._entry(name, entries).type == kind]:
                 self._catch_up(some, deadline, math.inf if retries is None else retries)
+        entries = self._entries()
+        statuses = self._statuses({name: self._entry(name, entries) for name in chosen})
         problems = [
             f"connector {status.name} has a problem with {what}: {reason}"
-            for status in self._statuses({name: self._entry(name) for name in chosen}).values()
+            for status in statuses.values()
             for what, reason in status.problems.items()
         ]
         if problems:

@@ -162,7 +162,9 @@ class Catalog:
         keys: dict[int, dict[int, str]] = {oid: {} for oid in by_oid}
         rows = self.connection.execute(_COLUMNS, [list(by_oid)]).fetchall()
         own_types = list({row[2] for row in rows if row[2] >= _FIRST_USER_OID})
-        type_versions = dict(self.connection.execute(_TYPE_VERSIONS, [own_types]).fetchall())
+        type_versions: dict[int, str] = {}
+        if own_types:
+            type_versions.update(self.connection.execute(_TYPE_VERSIONS, [own_types]).fetchall())
         special = set(self.connection.execute(_OWN_COMPARISONS, [list(by_oid)]))
         collated = self.connection.execute(_COLLATIONS, [list(by_oid)])
         collations = {(oid, name): kind for oid, name, kind in collated}

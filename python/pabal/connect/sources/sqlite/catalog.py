@@ -98,7 +98,8 @@ def describe(database: sqlite3.Connection, name: str) -> SqliteTable:
     if has_rowid:
         unique.append(UniqueIndex([("_pabal_row._rowid_", "binary")]))
     types = {column: affinity(declared) for column, declared, _ in described}
-    writers = [trigger for trigger, sql in triggers.items() if _updates_early(sql, name)]
+    foreign = [trigger for trigger in triggers if not trigger.startswith("_pabal_")]
+    writers = [trigger for trigger in foreign if _updates_early(triggers[trigger], name)]
     required = 'select name, dflt_value from pragma_table_info(?) where "notnull"'
     defaults = database.execute(required, [name]).fetchall()
     substitutes = {column: sql for column, sql in defaults if _CONSTANT.fullmatch(sql or "")}
