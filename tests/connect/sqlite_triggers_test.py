@@ -83,7 +83,14 @@ def change_at_random(database: sqlite3.Connection, choose: random.Random) -> Non
         assert any(one in str(error) for one in ("constraint", "mismatch", "rowid", "recurs"))
 
 
-@pytest.mark.parametrize(("table", "trigger"), all_pairs(TABLES, TRIGGERS))
+# The source has other triggers on tables without a key, so both sorts meet each trigger.
+KEYLESS = ["no key", "unique only"]
+KEYED = [table for table in TABLES if table not in KEYLESS]
+
+
+@pytest.mark.parametrize(
+    ("table", "trigger"), all_pairs(KEYED, TRIGGERS) + all_pairs(KEYLESS, TRIGGERS)
+)
 def test_random_changes_give_an_equal_copy(
     database: sqlite3.Connection, reader: Reader, table: str, trigger: str
 ) -> None:

@@ -45,7 +45,8 @@ def test_the_topic_of_another_cluster_is_read_from_its_start(
     assert "orders-0 is read from its start, not from offset 3" in caplog.text
 
 
-@pytest.mark.parametrize(("halt", "count"), all_pairs(["stop", "pause", "resume"], [1, 5]))
+@pytest.mark.parametrize("halt", ["stop", "pause", "resume"])
+@pytest.mark.parametrize("count", [1, 5])
 def test_a_topic_is_replaced_under_sinks_of_a_user(
     cluster: Cluster, worker: Worker, tmp_path: Path, halt: str, count: int
 ) -> None:
