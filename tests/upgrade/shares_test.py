@@ -38,7 +38,7 @@ def write(directory):
         queue.close(0)
 
 
-def finish(cluster, topic):
+def finish(cluster, topic, **settings):
     """Releases every job until the group has none left, and returns the deliveries."""
     deliveries = []
 
@@ -46,7 +46,7 @@ def finish(cluster, topic):
         deliveries.append((job.value.decode(), job.delivery_count))
         job.release()
 
-    with cluster.queue(topic, group="senders") as queue:
+    with cluster.queue(topic, group="senders", **settings) as queue:
         queue.run(release, until_empty=True)
     return sorted(deliveries)
 
@@ -72,7 +72,7 @@ def test_a_cluster_from_before_share_groups_gets_them_with_the_feature(tmp_path)
     with opened(extract(archive, tmp_path)) as cluster:
         with cluster.admin() as admin:
             admin.update_features({"share.version": 2})
-        assert finish(cluster, "payments") == [
+        assert finish(cluster, "payments", retry_delay=0.01) == [
             (f"{number} euros", count) for number in range(5) for count in range(1, 6)
         ]
 

@@ -22,5 +22,6 @@ def unpacked(
 ) -> None:
     """Unpacks an archive into the working directory."""
     with tarfile.open(request.param) as archive:
-        archive.extractall(tmp_path, filter="data")
+        # Other filters would resolve each of the 800 paths, which doubles the time.
+        archive.extractall(tmp_path, filter="fully_trusted")
     monkeypatch.chdir(tmp_path)
