@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import subprocess
 import sys
@@ -35,8 +36,11 @@ TIMEOUT = 240
 class WorkerProcess:
     """The command ``pabal connect run``."""
 
-    def __init__(self, cluster: pabal.Cluster, file: Path) -> None:
-        self.command = [sys.executable, "-m", "pabal", "connect", "run", str(file)]
+    def __init__(self, cluster: pabal.Cluster, configs: dict[str, Any], folder: Path) -> None:
+        self.command = [sys.executable, "-m", "pabal", "connect", "run"]
+        for name, config in configs.items():
+            (folder / f"{name}.json").write_text(json.dumps({"name": name, "config": config}))
+            self.command.append(str(folder / f"{name}.json"))
         self.command += ["--bootstrap-server", cluster.bootstrap_servers]
 
     def start(self) -> None:
@@ -47,8 +51,13 @@ class WorkerProcess:
         self.process.kill()
         self.process.wait()
 
-    def catch_up(self) -> None:
-        subprocess.run([*self.command, "--once"], check=True, timeout=TIMEOUT)
+
+def catch_up(cluster: pabal.Cluster, configs: dict[str, Any]) -> None:
+    with cluster.worker(timeout=TIMEOUT) as worker:
+        for name, config in configs.items():
+            worker.create(name, config)
+        worker.wait_until_caught_up(timeout=TIMEOUT)
+        assert not any(status.rejected for status in worker.statuses().values())
 
 
 def query(server: Server, database: str, statement: str) -> list[Any]:
@@ -112,20 +121,21 @@ def test_no_change_is_lost_or_repeated(
         cluster = stack.enter_context(pabal.Cluster(3, isolation="process", config=QUICK_BROKERS))
         schema = "public" if kind == "postgres" else shop
         topic = cluster.create_topic(f"shop.{schema}.orders", partitions=3)
-        file = tmp_path / "shop.toml"
-        file.write_text(f"""
-            [connectors.shop]
-            class = "{"postgres" if kind == "postgres" else "mysql"}"
-            dsn = "{server.dsn(shop)}"
-            repair = false  # Its records would hide a lost change.
-            [connectors.copy]
-            class = "postgres"
-            dsn = "{target.dsn(copy)}"
-            topics = ["{topic.name}"]
-            table = "orders"
-        """)
-        worker = WorkerProcess(cluster, file)
-        worker.catch_up()
+        configs = {
+            "shop": {
+                "class": "postgres" if kind == "postgres" else "mysql",
+                "dsn": server.dsn(shop),
+                "repair": False,  # Its records would hide a lost change.
+            },
+            "copy": {
+                "class": "postgres",
+                "dsn": target.dsn(copy),
+                "topics": [topic.name],
+                "table": "orders",
+            },
+        }
+        catch_up(cluster, configs)
+        worker = WorkerProcess(cluster, configs, tmp_path)
         worker.start()
         stack.callback(worker.kill)
         writer = stack.enter_context(ThreadPoolExecutor(1))
@@ -149,7 +159,7 @@ def test_no_change_is_lost_or_repeated(
             if turn == 1:
                 query(server, shop, "alter table orders add note text")
         worker.kill()
-        worker.catch_up()
+        catch_up(cluster, configs)
 
         rows = "select id, item, price, note from orders order by id"
         pairs = zip(query(server, shop, rows), query(target, copy, rows), strict=True)

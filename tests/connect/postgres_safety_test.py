@@ -9,6 +9,7 @@ import pytest
 
 from connect.databases import PASSWORD
 from connect.reading import Reader
+from connect.waiting import wait_for
 from pabal.connect import ConfigError, PostgresSource
 from pabal.connect.drivers.postgres import connect
 
@@ -105,16 +106,17 @@ def test_an_unlogged_table_is_a_problem_only_if_it_has_a_copy(shop):
     assert '"t" SET LOGGED' in shop.problem()
 
 
+@pytest.mark.usefixtures("quick_status")
 def test_an_open_transaction_is_named_and_holds_up_only_new_tables(shop):
     shop.start()
     with shop.server.connect() as other, other.transaction():
         other.execute("select txid_current()")
         shop.run("create table u as table t; alter table u add primary key (id)")
         process = f"process {other.info.backend_pid} in database postgres"
-        shop.cluster.wait_until(lambda: process in (shop.worker.status("shop").waiting_for or ""))
+        wait_for(lambda: process in (shop.worker.status("shop").waiting_for or ""))
         assert 'waiting{connector="shop"' in shop.worker.metrics()
         shop.run("delete from t")
-        shop.cluster.wait_until(lambda: shop.copied() == [])
+        wait_for(lambda: shop.copied() == [])
     shop.assert_equal("select * from u")
     assert shop.worker.status("shop").waiting_for is None
 
@@ -123,6 +125,7 @@ def test_an_open_transaction_is_named_and_holds_up_only_new_tables(shop):
     ("backend", "awaited"),
     [("walsender", "PostgreSQL to send the log"), ("client backend", "an answer of the database")],
 )
+@pytest.mark.usefixtures("quick_status")
 def test_a_server_that_does_not_answer_is_named(shop, monkeypatch, backend, awaited):
     monkeypatch.setattr("pabal.connect.tasks.task._STALL_SECONDS", 1)
     monkeypatch.setattr("pabal.connect.sources.postgres.source._QUIET_WAIT", 0.2)
@@ -133,10 +136,10 @@ def test_a_server_that_does_not_answer_is_named(shop, monkeypatch, backend, awai
     ).fetchone()
     os.kill(pid, signal.SIGSTOP)
     try:
-        shop.cluster.wait_until(lambda: awaited in (shop.worker.status("shop").waiting_for or ""))
+        wait_for(lambda: awaited in (shop.worker.status("shop").waiting_for or ""))
     finally:
         os.kill(pid, signal.SIGCONT)
-    shop.cluster.wait_until(lambda: shop.worker.status("shop").waiting_for is None)
+    wait_for(lambda: shop.worker.status("shop").waiting_for is None)
 
 
 def test_a_snapshot_that_is_not_being_read_gives_way_to_ddl(shop):

@@ -13,6 +13,7 @@ import pabal
 from connect.databases import PASSWORD, Postgres
 from connect.reading import TIMEOUT, Reader, summary
 from connect.samples import values_of
+from connect.waiting import wait_for
 from pabal._base.real_time import is_true_by, monotonic
 from pabal.connect import ConfigError, PostgresSource
 from pabal.connect.sources.postgres import snapshot
@@ -180,6 +181,7 @@ def test_a_table_that_left_the_publication_is_copied_again(database: Any, reader
     assert summary(reader.read()) == [("snapshot", 1, "milk")]
 
 
+@pytest.mark.usefixtures("quick_status")
 def test_writes_to_other_tables_do_not_hold_the_log(
     database: Any, reader: Reader, cluster: pabal.Cluster
 ) -> None:
@@ -194,12 +196,12 @@ def test_writes_to_other_tables_do_not_hold_the_log(
             "select confirmed_flush_lsn >= %s from pg_replication_slots "
             "where database = current_database()"
         )
-        cluster.wait_until(lambda: database.execute(level, end).fetchone()[0])
+        wait_for(lambda: database.execute(level, end).fetchone()[0])
         assert "held_log_bytes" in worker.status(reader.name).tasks[0].details
         worker.pause(reader.name)
-        cluster.wait_until(lambda: worker.status(reader.name).state == "PAUSED")
+        wait_for(lambda: worker.status(reader.name).state == "PAUSED")
         database.execute("insert into other select generate_series(1, 30000)")
-        cluster.wait_until(lambda: "MiB of log" in str(worker.status(reader.name).tasks[0].details))
+        wait_for(lambda: "MiB of log" in str(worker.status(reader.name).tasks[0].details))
         worker.delete(reader.name, release=True)
     assert leftovers(database) == []
 
@@ -329,7 +331,7 @@ def test_only_the_connector_that_created_a_slot_replaces_it(
         worker.wait_until_caught_up()
     with cluster.worker() as worker:
         worker.create("other", source)
-        cluster.wait_until(lambda: "was not created" in (worker.status("other").error or ""))
+        wait_for(lambda: "was not created" in (worker.status("other").error or ""))
         worker.delete("other", release=True)
         worker.create("shop", source)
         worker.wait_until_caught_up()

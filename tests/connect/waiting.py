@@ -1,4 +1,4 @@
-"""Waits for what takes seconds, such as the start of a worker's process."""
+"""Waits for what takes seconds, such as the start of a worker's process or a task's report."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pabal.errors import PabalError
 def wait_for(
     condition: Callable[[], object], explain: Callable[[], object] = str, timeout: float = 120
 ) -> None:
-    """Like `Cluster.wait_until`, whose frequent calls would compete with that process."""
+    """Like `Cluster.wait_until`, whose frequent calls would compete with the awaited work."""
     for _ in real_time.attempts(real_time.monotonic() + timeout, 0.01, 0.1):
         with suppress(PabalError):
             if condition():

@@ -170,10 +170,10 @@ def test_a_group_shares_parts_and_takes_them_back(cluster: Cluster, settings: di
         return sorted(task.worker_id for task in second.status("in").tasks)
 
     first.create("in", Numbers(5, parts=4))
-    cluster.wait_until(lambda: owners() == sorted([first.id, second.id] * 2))
+    wait_for(lambda: owners() == sorted([first.id, second.id] * 2))
     second.wait_until_caught_up()
     first.close()
-    cluster.wait_until(lambda: owners() == [second.id] * 4)
+    wait_for(lambda: owners() == [second.id] * 4)
     second.wait_until_caught_up()
     assert len(values_of(cluster, "numbers")) == 20
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import threading
 import uuid
 from contextlib import closing
@@ -10,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from connect.sinks.targets import FileTarget, ServerTarget, SqlTarget, numbered, record
+from connect.waiting import wait_for
 from pabal import Cluster
 from pabal.connect import Sink, Worker
 from pabal.connect.sinks import mysql, postgres, wait_limit
@@ -30,7 +32,7 @@ def test_a_missing_table_stops_only_its_topic(
     for topic in ("bills", "orders"):
         send(cluster, topic, '{"id": 1}', "no row", '{"id": 2}')
     worker.create("copy", {**target.config, "topics": ["bills", "orders"], "create_tables": False})
-    cluster.wait_until(lambda: worker.status("copy").problems and target.ids() == [1, 2])
+    wait_for(lambda: worker.status("copy").problems and target.ids() == [1, 2])
     assert "table bills does not exist" in worker.status("copy").problems["bills"]
     assert worker.status("copy").lag == 3
     target.execute("create table bills (id int)")
@@ -41,6 +43,7 @@ def test_a_missing_table_stops_only_its_topic(
 
 
 @pytest.mark.parametrize("kind", ["jsonl"])
+@pytest.mark.usefixtures("quick_status")
 def test_a_bad_folder_stops_only_its_topic(
     cluster: Cluster, worker: Worker, target: FileTarget
 ) -> None:
@@ -49,13 +52,14 @@ def test_a_bad_folder_stops_only_its_topic(
     for topic in ("bills", "orders"):
         send(cluster, topic, '{"id": 1}')
     worker.create("copy", {**target.config, "topics": ["bills", "orders"], "batch_seconds": 0})
-    cluster.wait_until(lambda: worker.status("copy").problems and worker.status("copy").records)
+    wait_for(lambda: worker.status("copy").problems and worker.status("copy").records)
     obstacle.unlink()
     worker.wait_until_caught_up(retries=0)
     assert target.ids("bills") == target.ids() == [1]
 
 
 @pytest.mark.parametrize("kind", ["postgres", "mysql"])
+@pytest.mark.usefixtures("quick_status")
 def test_a_lock_is_named_while_other_tables_go_on(
     cluster: Cluster, worker: Worker, target: SqlTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -68,21 +72,23 @@ def test_a_lock_is_named_while_other_tables_go_on(
         is_mysql = target.kind == "mysql"
         holder.cursor().execute("lock table bills read" if is_mysql else "begin; lock table bills")
         worker.create("copy", {**target.config, "topics": ["bills", "orders"]})
-        cluster.wait_until(lambda: worker.status("copy").waiting_for and target.ids() == [1])
+        wait_for(lambda: worker.status("copy").waiting_for and target.ids() == [1])
         assert "a lock on table bills, held by" in str(worker.status("copy").waiting_for)
     worker.wait_until_caught_up(retries=0)
     assert target.ids("bills") == [1]
 
 
 @pytest.mark.parametrize("kind", ["postgres", "mysql"])
+@pytest.mark.usefixtures("quick_status")
 def test_a_child_waits_for_its_parent_but_an_orphan_is_rejected(
     cluster: Cluster, worker: Worker, target: SqlTarget, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr(wait_limit, "_QUIET_SECONDS", math.inf)
     target.execute("create table shops (id int primary key)")
     target.execute("create table items (id int, foreign key (id) references shops (id))")
     send(cluster, "items", '{"id": 1}')
     worker.create("copy", {**target.config, "topics": ["items", "shops"]})
-    cluster.wait_until(lambda: "foreign key" in str(worker.status("copy").waiting_for))
+    wait_for(lambda: "foreign key" in str(worker.status("copy").waiting_for))
     send(cluster, "shops", '{"id": 1}')
     worker.wait_until_caught_up(retries=0)
     monkeypatch.setattr(wait_limit, "_QUIET_SECONDS", 0)
@@ -123,10 +129,10 @@ def test_a_write_that_hangs_is_shown(
 
     send(cluster, "orders", "1")
     worker.create("copy", Hanging(), topics=["orders"])
-    cluster.wait_until(lambda: "records of orders" in str(worker.status("copy").waiting_for))
+    wait_for(lambda: "records of orders" in str(worker.status("copy").waiting_for))
     released.set()
     worker.wait_until_caught_up(retries=0)
-    cluster.wait_until(lambda: worker.status("copy").waiting_for is None)
+    wait_for(lambda: worker.status("copy").waiting_for is None)
 
 
 @pytest.mark.parametrize("kind", ["postgres", "mysql"])

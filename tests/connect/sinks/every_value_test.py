@@ -239,13 +239,24 @@ def test_the_cases_have_every_type() -> None:
     ("form", "kind"),
     [
         # Iceberg needs dozens of commits to single out the dates that it refuses.
-        exhaustive(form, kind) if kind == "iceberg" and form in SCHEMAS else (form, kind)
+        exhaustive(form, kind) if kind == "iceberg" else (form, kind)
         for form in ("json", *SCHEMAS)
         for kind in SINKS
     ],
 )
 def test_a_value_arrives_unchanged_or_is_rejected(form: str, target: Target) -> None:
-    task, records = target.task(), records_in(form)
+    assert_unchanged_or_rejected(records_in(form), target)
+
+
+@pytest.mark.parametrize("kind", ["iceberg"])
+def test_the_same_holds_in_iceberg_with_the_doubtful_values_last(target: Target) -> None:
+    records = records_in("json")
+    numbers = sorted(records, key=lambda number: target.kind in CASES[number].refused_by)
+    assert_unchanged_or_rejected({number: records[number] for number in numbers}, target)
+
+
+def assert_unchanged_or_rejected(records: dict[int, ConnectRecord], target: Target) -> None:
+    task = target.task()
     task.write(*records.values())
     rows = {int(row["id"]): row for row in stored_rows(target)}
     wrong = []

@@ -19,7 +19,7 @@ import pyarrow.parquet as pq
 from connect.databases import Server
 from pabal.connect import Context, Sink, configured
 from pabal.connect.tasks.batches import place_of
-from pabal.connect.transforms import ConnectRecord
+from pabal.connect.transforms import ConnectRecord, encoded, header_list
 from pabal.records import TopicPartition
 
 Row = dict[str, Any]
@@ -46,7 +46,7 @@ ARROW_SCHEMA = pa.schema(
 
 def record(value: object, key: object = None, **headers: object) -> ConnectRecord:
     """Returns a record. What is neither bytes nor text becomes JSON."""
-    return ConnectRecord("orders", None, timestamp=0).replace(value=value, key=key, headers=headers)
+    return ConnectRecord("orders", encoded(value), encoded(key), header_list(headers), timestamp=0)
 
 
 def numbered(numbers: Iterable[int]) -> list[Row]:
