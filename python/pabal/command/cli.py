@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import io
 import logging
 import os
@@ -63,14 +64,16 @@ def main(arguments: Sequence[str] | None = None) -> int:
     with warnings.catch_warnings():
         warnings.simplefilter("default", RuntimeWarning)
         warnings.showwarning = _print_warning
-        return _run(list(sys.argv[1:] if arguments is None else arguments))
+        if arguments is None:
+            return _run(sys.argv[1:], owns_process=True)
+        return _run(list(arguments))
 
 
 def _print_warning(message: Warning | str, *_where: object, **_how: object) -> None:
     print(f"pabal: warning: {message}", file=sys.stderr)
 
 
-def _run(words: list[str]) -> int:
+def _run(words: list[str], *, owns_process: bool = False) -> int:
     for word in words:
         # A file name may hold bytes that are not UTF-8; nothing else may.
         if any("\ud800" <= letter <= "\udfff" for letter in word) and not os.path.exists(word):
@@ -84,6 +87,8 @@ def _run(words: list[str]) -> int:
     # Only the help and the errors of `pabal` itself list the other commands.
     is_alone = command in _COMMANDS and command == words[0]
     options = _parser(command, is_alone=is_alone).parse_args(words)
+    if owns_process:
+        gc.freeze()  # The modules stay until the exit, so the collector need not visit them.
     if options.version:
         from pabal._base.version import __version__
 
