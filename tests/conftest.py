@@ -18,8 +18,6 @@ from support.old_kafka import OldKafka, started
 
 # The files that use one of these fixtures run on one worker, which pays for the fixture once.
 SHARED_FIXTURES = {"mypy": "mypy"}
-# So do the tests marked `reference` that use one of these, but not the other tests of their files.
-KAFKA_FIXTURES = {"any_shelf", "kafka_broker", "kafka_port", "old_kafka", "servers"}
 # These start first, so that no worker is left alone with a long file at the end.
 LONG_GROUPS = (
     "kafka",
@@ -29,6 +27,7 @@ LONG_GROUPS = (
     "docs_test",
     "fail_over_test",
     "notebooks_test",
+    "three_servers_test",
     "wheel_test",
 )
 MEMORY = "/dev/shm"
@@ -61,9 +60,9 @@ def pytest_collection_modifyitems(
             groups[item.path] = SHARED_FIXTURES[name]
 
     def group(item: pytest.Item) -> str:
-        may_use_kafka = KAFKA_FIXTURES.intersection(getattr(item, "fixturenames", ()))
-        is_on_kafka = may_use_kafka and item.get_closest_marker("reference")
-        return "kafka" if is_on_kafka else groups[item.path]
+        """The tests with Apache Kafka leave their files, so that only one worker starts Java."""
+        uses_kafka = "kafka" in getattr(item, "fixturenames", ())
+        return "kafka" if uses_kafka or item.get_closest_marker("reference") else groups[item.path]
 
     for item in items:
         item.add_marker(pytest.mark.xdist_group(group(item)))

@@ -243,7 +243,15 @@ def test_a_transaction_is_aborted_after_its_timeout(cluster: pabal.Cluster) -> N
     assert everything(servers, topic, 1, committed=True) == []
 
 
+@pytest.fixture
+def own_tool_jvm(kafka: KafkaReference) -> Iterator[None]:
+    """A JVM that ends with the test, because kafka-transactions never closes its client."""
+    with kafka.tools_in_one_jvm(allow_open_clients=True):
+        yield
+
+
 @pytest.mark.reference
+@pytest.mark.usefixtures("own_tool_jvm")
 def test_kafka_transactions_lists_describes_finds_and_aborts(
     kafka: KafkaReference, cluster: pabal.Cluster
 ) -> None:
@@ -256,10 +264,7 @@ def test_kafka_transactions_lists_describes_finds_and_aborts(
     producer.flush(PATIENCE)
 
     def tool(*arguments: str) -> str:
-        # The tool never closes its client, which would end a shared JVM each time.
-        result = kafka.tool(
-            TRANSACTIONS, "--bootstrap-server", servers, *arguments, heap="256m", own_jvm=True
-        )
+        result = kafka.tool(TRANSACTIONS, "--bootstrap-server", servers, *arguments)
         assert result.returncode == 0, result.stdout + result.stderr
         return result.stdout
 

@@ -29,6 +29,7 @@ from security.tls_clients import (
     shown_name,
 )
 from support.clients_world import eventually, read
+from support.kafka import QUICK_START
 from support.wire import Wire
 
 PASSWORD = "store-secret"
@@ -44,9 +45,10 @@ def stores(tmp_path_factory: pytest.TempPathFactory) -> Path:
     (folder / "windows.pem").write_text(BROKER, encoding="utf-8-sig", newline="\r\n")
     (folder / "trust.pem").write_text(TRUSTED)
     from_key = f"-in key.pem -passout pass:{PASSWORD}"
-    trust = f"keytool -importcert -noprompt -file trust.pem -storepass {PASSWORD}"
+    keytool = " -J".join(["keytool", *QUICK_START])
+    trust = f"{keytool} -importcert -noprompt -file trust.pem -storepass {PASSWORD}"
     to_jks = (
-        f"keytool -importkeystore -srckeystore key.p12 -srcstorepass {PASSWORD} -srcalias 1 "
+        f"{keytool} -importkeystore -srckeystore key.p12 -srcstorepass {PASSWORD} -srcalias 1 "
         f"-destkeystore key.jks -deststoretype JKS -deststorepass {PASSWORD} -destkeypass another"
     )
     for command in (

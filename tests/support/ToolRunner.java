@@ -1,7 +1,8 @@
 // Runs many of Kafka's tools in one JVM. Each line of the input has the tool's standard input, its
 // class or source file and its arguments, separated by blanks and encoded in Base64. Each line of
 // the output has the tool's exit status. The tools' standard output goes to the file that is this
-// program's argument. If a tool leaves a client open, the JVM exits with the tool's status instead.
+// program's argument. If a tool leaves a client open, the JVM exits with the tool's status instead,
+// unless the property allowOpenClients is true.
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
@@ -44,7 +45,7 @@ public class ToolRunner {
             var before = Thread.getAllStackTraces().keySet();
             var tool = load(new String(fields.get(1), UTF_8), Path.of(outputFile[0]).getParent());
             int status = run(tool, arguments.toArray(String[]::new));
-            if (!haveClientsEnded(before)) {
+            if (!Boolean.getBoolean("allowOpenClients") && !haveClientsEnded(before)) {
                 Runtime.getRuntime().halt(status);
             }
             results.println(status);

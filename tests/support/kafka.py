@@ -107,15 +107,20 @@ class KafkaReference:
         self._host: NodeHost | None = None
 
     @contextlib.contextmanager
-    def tools_in_one_jvm(self) -> Iterator[None]:
-        """Within this block, `tool` reuses one JVM instead of starting one for each call."""
+    def tools_in_one_jvm(self, *, allow_open_clients: bool = False) -> Iterator[None]:
+        """Within this block, `tool` reuses one JVM instead of starting one for each call.
+
+        A tool that leaves a client open ends the JVM, unless that is allowed.
+        """
+        outer = self._runner
         with tempfile.TemporaryDirectory(prefix="pabal-kafka-") as directory:
-            self._runner = ToolRunner(self._tool_command("512m", Path(directory)))
+            java = self._tool_command("512m", Path(directory))
+            self._runner = ToolRunner([*java, f"-DallowOpenClients={allow_open_clients}"])
             try:
                 yield
             finally:
                 self._runner.close()
-                self._runner = None
+                self._runner = outer
 
     @contextlib.contextmanager
     def nodes_in_one_jvm(self) -> Iterator[None]:
