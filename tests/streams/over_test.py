@@ -166,7 +166,7 @@ def seconds(test, *events):
         test.send("in", value, key="ann", at=second * 1000)
 
 
-@pytest.mark.parametrize("seed", seeds(3, of=8))
+@pytest.mark.parametrize("seed", range(8))
 def test_results_of_windows_come_in_the_order_of_their_times(seed):
     program = Streams("numbered")
     sessions = program.stream("in", int).group_by("value").window(session(10))
