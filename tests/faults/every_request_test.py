@@ -15,7 +15,7 @@ import pabal
 from pabal.faults.catalog import REQUESTS, error_of
 from support.batches import record_batch
 from support.messages import API_NAMES, layouts
-from support.wire import Wire, alternatives
+from support.wire import Wire, alternatives, type_hints
 
 MESSAGES = Path(__file__).parents[2] / "cpp" / "schema" / "messages"
 SERVED = {
@@ -46,7 +46,7 @@ def sample(hint, name, topic_id):
         is_optional = name in ("forgotten_topics_data", "topic_names", "assignments", "configs")
         return [] if is_optional else [sample(typing.get_args(hint)[0], name, topic_id)]
     if dataclasses.is_dataclass(hint):
-        hints = typing.get_type_hints(hint)
+        hints = type_hints(hint)
         fields = [field.name for field in dataclasses.fields(hint) if field.name != "replica_state"]
         return {field: sample(hints[field], field, topic_id) for field in fields}
     for kind, value in (
