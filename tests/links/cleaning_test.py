@@ -192,7 +192,7 @@ def test_what_only_the_old_source_has_deleted_comes_back_unless_expired(seoul, l
 
 @pytest.mark.parametrize("is_drill", [False, True])
 def test_what_retention_deletes_while_a_topic_becomes_a_copy_comes_back(monkeypatch, is_drill):
-    with pabal.Cluster() as seoul, pabal.Cluster() as tokyo, seoul.producer() as producer:
+    with small_cluster() as seoul, small_cluster() as tokyo, seoul.producer() as producer:
         seoul.create_topic("orders", config={"segment.ms": 1})
         link, now = tokyo.link(seoul), seoul.clock.timestamp()
         for age, value in [(20, "old"), (10, "x" * 1000)]:
