@@ -175,9 +175,12 @@ io::Task<Security::Loaded> Security::load(Listener listener, security::Texts dyn
     const WallTime now = ports_->clock.wall_now();
     dynamic.insert(provided_.begin(), provided_.end());
     Loaded loaded{listener.current, "", {dynamic, key_sets, {}}};
-    const auto read = [&](const std::string& path) {
+    // Reads each file once, so that all settings have the same version of it.
+    const auto read = [&](const std::string& path) -> IoResult<std::string> {
+        security::Texts& files = loaded.inputs.files;
+        if (const auto known = files.find(path); known != files.end()) return known->second;
         auto content = io::read_file(ports_->disk, path, security::max_file_bytes);
-        if (content.ok()) loaded.inputs.files[path] = *content;
+        if (content.ok()) files.emplace(path, *content);
         return content;
     };
     // Making the settings takes milliseconds, and most reloads find nothing new.

@@ -38,7 +38,8 @@ public:
     ~Peers();
 
     // Like rpc::Connection::call, over the connection for `address` and `purpose`. Waits until
-    // earlier calls over it have ended. NETWORK_EXCEPTION once the peers are stopped.
+    // earlier calls over it have ended. NETWORK_EXCEPTION once the peers are stopped. Opening a
+    // connection with TLS may take up to two seconds beyond the deadline.
     template <class Response, class Request>
     io::Task<Result<Response>> call(io::Address address, Purpose purpose, Request request,
                                     Instant deadline) {
