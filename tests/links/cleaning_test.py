@@ -3,6 +3,7 @@
 import random
 import shutil
 from contextlib import ExitStack, contextmanager
+from unittest.mock import Mock
 
 import pytest
 
@@ -28,6 +29,7 @@ from pabal.links.truncation import save
 from support.seed import seeds
 
 FORGETFUL = {**COMPACTED, "delete.retention.ms": 0}
+LARGE = "x" * 1000
 
 
 @pytest.fixture
@@ -190,31 +192,53 @@ def test_what_only_the_old_source_has_deleted_comes_back_unless_expired(seoul, l
     assert values(seoul) == (["b"] if is_expired else ["a", "b"])
 
 
-@pytest.mark.parametrize("is_drill", [False, True])
-def test_what_retention_deletes_while_a_topic_becomes_a_copy_comes_back(monkeypatch, is_drill):
+@contextmanager
+def retention_during_the_turn(monkeypatch, *, is_drill):
+    """Yields a link that has failed over, and the cluster that is to become the copy.
+
+    That cluster's retention deletes the record "old" while the lost records are saved.
+    """
     with small_cluster() as seoul, small_cluster() as tokyo, seoul.producer() as producer:
         seoul.create_topic("orders", config={"segment.ms": 1})
         link, now = tokyo.link(seoul), seoul.clock.timestamp()
-        for age, value in [(20, "old"), (10, "x" * 1000)]:
+        for age, value in [(20, "old"), (10, LARGE)]:
             producer.send("orders", value, timestamp=now - age).result()
             link.wait_until_in_sync()  # So that each record has a segment in the copy too.
         link.fail_over()
         copy, operation = (tokyo, drill) if is_drill else (seoul, failback)
-        send(copy, "lost")
-        configure(copy, {"retention.bytes": 1000})
+        configure(copy, {"retention.bytes": len(LARGE)})
 
         def save_after_retention(records, folder):
-            copy.clock.advance(minutes=10)
+            copy.clock.advance(minutes=6)
             assert "old" not in values(copy)
             return save(records, folder)
 
         monkeypatch.setattr(operation, "save", save_after_retention)
+        yield link, copy
+
+
+@pytest.mark.parametrize("is_drill", [False, True])
+def test_what_retention_deletes_while_a_topic_becomes_a_copy_comes_back(monkeypatch, is_drill):
+    with retention_during_the_turn(monkeypatch, is_drill=is_drill) as (link, copy):
+        send(copy, "lost")
         if is_drill:
             link.resume(truncate=True, discard=True)
+            link.wait_until_in_sync()
         else:
-            link = link.reverse(discard=True)
+            link.reverse(discard=True).wait_until_in_sync()
+        assert values(copy) == ["old", LARGE]
+
+
+def test_a_drill_says_how_to_restore_a_topic_that_it_cannot_copy_anew(monkeypatch):
+    with retention_during_the_turn(monkeypatch, is_drill=True) as (link, copy):
+        monkeypatch.setattr(drill, "check_all_run", Mock(side_effect=LinkError("a broker is down")))
+        with pytest.raises(LinkError, match="records of orders that the source still has: delete"):
+            link.resume(truncate=True, discard=True)
+        copy.delete_topic("orders")
+        link.resume("orders")
+        link.resume(truncate=True)
         link.wait_until_in_sync()
-        assert values(copy) == ["old", "x" * 1000]
+        assert values(copy) == ["old", LARGE]
 
 
 def test_a_topic_that_differs_before_the_fail_over_is_not_deleted_unasked(tokyo, tmp_path):

@@ -76,10 +76,8 @@ def undo_fail_over(
         notes = programs_beyond(session, written, found.topics) + sinks_beyond(session, cuts)
         rewound = _reset_groups(session, link, topics, inventory, back)
         session.alter_topics({topic: {STATE: "paused"} for topic in topics}, found.sizes)
-    # This cluster's retention went on until now.
-    paused = await_state(session, topics, "paused", is_idle=False)
-    again |= {one for one in {*topics} - again if _starts_late(session, paused, one, there[one])}
     memos.update(session, link, memos.PROMOTED, remove=topics)
+    again |= _shortened_meanwhile(session, {*topics} - again, there)
     if is_all or again:
         session.alter_link(link, {"paused": None})
     kept = sorted({*topics} - again)
@@ -170,6 +168,25 @@ def _outdated(
         return _starts_late(session, found, topic, source)
 
     return set(filter(is_outdated, topics))
+
+
+def _shortened_meanwhile(
+    session: Session, topics: Collection[str], there: Mapping[str, SourceTopic]
+) -> set[str]:
+    """The topics from which retention has deleted too much before they became copies."""
+    found = await_state(session, topics, "paused", is_idle=False)
+    late = {topic for topic in topics if _starts_late(session, found, topic, there[topic])}
+    try:
+        if late:
+            check_all_run(session)
+            rewinds(session, {}, late)
+    except LinkError as error:  # A second call would find only paused copies.
+        raise LinkError(
+            f"{error}. Retention has deleted records of {listed(sorted(late), ', ')} that the "
+            "source still has: delete these topics here, resume them by name, and then resume the "
+            "link with truncate"
+        ) from None
+    return late
 
 
 def _has_only_own_records(entry: Entry) -> bool:

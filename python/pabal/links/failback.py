@@ -253,6 +253,7 @@ class WayBack:
         found = settle(self.old, topics, {one: cuts[one] for one in cuts if one.topic not in again})
         # The old source's retention went on until now.
         late = {topic for topic in topics if self._starts_late(found, topic)}
+        rewinds(self.old, {}, late)  # Refuses while groups read the topics.
         outdated = {
             one: cuts[one].start if one in cuts else entry["end"]
             for one, entry in found.of({*again, *late})
