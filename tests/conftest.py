@@ -10,6 +10,7 @@ import tempfile
 from collections.abc import Generator, Iterator
 from pathlib import Path
 
+import psutil
 import pytest
 
 import pabal
@@ -42,7 +43,8 @@ def pytest_configure() -> None:
     if "TMPDIR" in os.environ or not os.access(MEMORY, os.W_OK):
         return
     memory = os.statvfs(MEMORY)
-    if memory.f_bavail * memory.f_frsize >= NEEDED_BYTES and not memory.f_flag & os.ST_NOEXEC:
+    free_bytes = min(memory.f_bavail * memory.f_frsize, psutil.virtual_memory().available)
+    if free_bytes >= NEEDED_BYTES and not memory.f_flag & os.ST_NOEXEC:
         os.environ.setdefault("PYTEST_DEBUG_TEMPROOT", tempfile.gettempdir())
         os.environ["TMPDIR"] = tempfile.tempdir = MEMORY
 

@@ -19,6 +19,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from pabal._base import watchdog
 from pabal.cluster.process import ServerProcess
 from support.node_host import NodeHost
 from support.tool_runner import ToolRunner
@@ -299,7 +300,7 @@ class KafkaNode:
         heap: str = "1g",
         start: bool = True,
     ) -> None:
-        self.directory = Path(tempfile.mkdtemp(prefix="pabal-kafka-"))
+        self.directory = watchdog.make_directory()
         self.log_dir = self.directory / "data"
         self._process: subprocess.Popen[bytes] | None = None
         self._host = kafka._host
@@ -364,7 +365,7 @@ class KafkaNode:
     def close(self) -> None:
         """Ends the node and removes its directory."""
         self._end(signal.SIGKILL)
-        shutil.rmtree(self.directory, ignore_errors=True)
+        watchdog.remove_directory(self.directory)
 
     def _end(self, sent: signal.Signals) -> None:
         process, self._process = self._process, None
