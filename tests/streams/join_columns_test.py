@@ -226,3 +226,12 @@ def test_a_join_that_is_not_used_adds_nothing_to_the_program(shop, customers, or
     before = str(shop)
     orders.join(customers.with_columns(col("customer_id") + 1), on="customer_id")
     assert str(shop) == before
+
+
+@pytest.mark.parametrize("how", ["inner", "left"])
+def test_a_column_that_repeats_the_key_is_joined_like_any_other(shop, customers, orders, how):
+    grouped = customers.group_by(own="customer_id").agg(
+        col("name").min(), copy=col("customer_id").min()
+    )
+    joined = orders.join(grouped, left_on="customer_id", right_on="copy", how=how)
+    assert pairs(shop, joined) == AS_IN_SQL

@@ -79,10 +79,12 @@ class Join:
         given = _key(right_on if on is None else on)
         key = lineage.of_key(table)
         origins = [lineage.of_value(table, part) for _, part in given]
-        if is_record_key(given) or (None not in key and key and Counter(origins) == Counter(key)):
-            return False
+        has_its_parts = None not in key and bool(key) and Counter(origins) == Counter(key)
         if on is None:
-            return not _is_own_key(self.right, right_on)
+            is_reordered = has_its_parts and _names_read_key(self.right, given)
+            return not is_reordered and not _is_own_key(self.right, right_on)
+        if is_record_key(given) or has_its_parts:
+            return False
         # Rows may refer to rows of their own kind by a column, as employees do to their boss.
         pairs = product(lineage.sources(self.left.step), lineage.sources(table))
         if any(are_alike(*pair) for pair in pairs) or None in origins:
@@ -142,18 +144,24 @@ def _overwritten(table: Node, on: Exprs) -> str | None:
 def _in_key_order(table: Node, on: Exprs, left_on: Exprs, right_on: Exprs) -> Columns:
     """Return the columns by which a table is looked up, in the order of its key."""
     key, shape = _key(left_on if on is None else on), table.step.shape
-    names = [field.name for field in shape.key]
     if overwritten := _overwritten(table, right_on):
         raise ValueError(
             f"the table {shape.name} can only be joined by its key, which its column {overwritten} "
             "no longer holds; group it by that column, or leave right_on= out"
         )
-    # The order of a source's key is not in the program, so names decide.
-    given = [name for name, _ in _key(right_on if on is None else on)]
-    if shape.is_key_read and len(key) == len(given) and sorted(given) == sorted(names):
-        return [key[given.index(name)] for name in names]
+    given = _key(right_on if on is None else on)
+    if len(key) == len(given) and _names_read_key(table, given):
+        parts = {name: part for (name, _), part in zip(given, key, strict=True)}
+        return [parts[field.name] for field in shape.key]
     _require_own_key(table, right_on)
     return key
+
+
+def _names_read_key(table: Node, given: Columns) -> bool:
+    """The order of a source's key is not in the program, so its columns may come in any order."""
+    shape = table.step.shape
+    names = sorted(name for name, _ in given)
+    return shape.is_key_read and names == sorted(field.name for field in shape.key)
 
 
 def _require_own_key(table: Node, on: Exprs) -> None:
