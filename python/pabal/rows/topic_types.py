@@ -49,6 +49,8 @@ class TopicTypes:
     is_repaired: bool = False
     # The table and the columns of each change record in the sample, newest first.
     rows: tuple[tuple[str, frozenset[str]], ...] = ()
+    # Of a single record: a repair deletes a row with the columns that it was written with.
+    may_be_outdated: bool = False
 
 
 def describe(
@@ -71,6 +73,7 @@ def describe(
     for record in sorted(_values(sample), key=_position, reverse=True):
         with contextlib.suppress(*_MALFORMED):
             found.append(_of_record(record, translator))
+    found.sort(key=lambda one: one.may_be_outdated)
     is_repaired = any(one.is_repaired for one in found)
     if not found and registry is not None:
         found += _of_subjects(topic, translator)
@@ -141,7 +144,18 @@ def _of_record(record: Record, translator: Translator) -> TopicTypes:
     else:
         row = types_in_header(header) if header else None
     rows = ((table_of(value, headers), frozenset[str](row)),) if row else ()
-    return TopicTypes(columns, key_types, needs_translation, (), is_key_bare, {}, is_repaired, rows)
+    may_be_outdated = is_repaired and is_debezium(value) and value["op"] == "d"
+    return TopicTypes(
+        columns,
+        key_types,
+        needs_translation,
+        (),
+        is_key_bare,
+        {},
+        is_repaired,
+        rows,
+        may_be_outdated,
+    )
 
 
 def _document(
