@@ -16,11 +16,16 @@ from pabal.connect.repair.table_topics import Origin
 from pabal.connect.tasks.source_topics import LiveTopics
 from pabal.internal_topics.clients import Clients
 from pabal.rows import announced_columns
-from pabal.streams import StreamsError, col
+from pabal.streams import StreamsError, col, lit
 from streams.live import BROKERS, PATIENCE
 
 COLUMNS = "id integer, shop text, cents integer"
 WIDER = "primary key (id, shop)"
+TEXT_KEY = "id text, shop text, cents integer, primary key (id)"
+THIRTY_MORE = (
+    "with recursive n(i) as (select 4 union all select i + 1 from n where i < 33) "
+    "insert into sales select i, 'c', 1 from n"
+)
 
 
 @dataclass
@@ -329,3 +334,50 @@ def test_a_key_of_numbers_and_texts_is_not_taken_for_a_new_key(shop):
     shop.rebuild("id primary key, shop text, cents integer", rows)
     (added,) = [row for row in shop.cluster.topic(shop.sales) if row.value and row["id"] == 9]
     assert "resent" not in dict(added.headers)
+
+
+@pytest.mark.parametrize(
+    ("kind", "old", "new"), [(None, None, None), (Sale, {"id": int}, {"id": str})]
+)
+def test_the_deletes_of_a_key_that_has_become_text_spare_the_new_rows(shop, kind, old, new):
+    shop.run(THIRTY_MORE)
+    shop.report("table", kind, key=old).run(until="end")
+    shop.rebuild(TEXT_KEY)
+    shop.run("delete from sales where id = '1'")
+    shop.report("table", kind, key=new).run(until="end")
+    assert shop.sums() == {"a": 20, "b": 5, "c": 30}
+
+
+def test_a_table_follows_a_key_whose_type_has_come_back(shop):
+    shop.run(THIRTY_MORE)
+    program = shop.report()
+    shop.rebuild(TEXT_KEY)
+    shop.rebuild(f"{COLUMNS}, primary key (id)", "id, shop, cents + 1")
+    program.run(until="end")
+    assert shop.sums() == {"a": 32, "b": 6, "c": 60}
+
+
+def test_a_program_takes_no_columns_from_the_delete_of_a_repair(shop):
+    def envelope(operation, **row):
+        fields = [{"field": name, "type": "int32", "optional": True} for name in row]
+        sides = [
+            {"field": side, "type": "struct", "fields": fields} for side in ("before", "after")
+        ]
+        rest = [
+            {"field": "source", "type": "struct", "fields": []},
+            {"field": "op", "type": "string"},
+        ]
+        side = "before" if operation == "d" else "after"
+        payload = {"op": operation, "source": {"version": "pabal"}, side: row}
+        schema = {"type": "struct", "fields": [*sides, *rest]}
+        return json.dumps({"schema": schema, "payload": payload})
+
+    topic = shop.cluster.create_topic(f"{shop.name}.envelopes", compact=True).name
+    with shop.cluster.producer() as producer:
+        producer.send(topic, envelope("c", id=1), key='{"id":1}')
+        producer.send(topic, envelope("c", id=2, cents=5), key='{"id":2}')
+        producer.send(topic, envelope("d", id=1), key='{"id":1}')
+    program = shop.cluster.streams(shop.name, on_error="stop", application_server="off")
+    program.table(topic).group_by(shop=lit("a")).agg(col("cents").sum()).to(shop.out)
+    program.run(until="end")
+    assert shop.sums() == {"a": 5}

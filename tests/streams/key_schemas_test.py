@@ -8,7 +8,7 @@ import pytest
 
 import pabal
 from pabal.serializers import integer_deserializer
-from pabal.streams import col, record
+from pabal.streams import StreamsError, col, record
 from streams.live import BROKERS
 
 
@@ -104,3 +104,30 @@ def test_a_number_is_not_taken_for_the_id_of_a_schema(cluster):
             producer.send("numbers", b"9", key=key, timestamp=began + number).result()
             running.wait_until_caught_up()
     assert len(cluster.topic("numbers-copy").read().values) == 2
+
+
+def test_a_decimal_key_with_more_digits_is_another_key(cluster):
+    cluster.create_topic("rates", partitions=2)
+
+    def send(scale, cents, partition):
+        key = {"id": f"{1.5:.{scale}f}"}
+        columns = json.dumps({"id": f"decimal(9,{scale})", "cents": "int32"})
+        headers = {"op": "insert" if cents else "delete", "columns": columns, "position": "1"}
+        value = cents and json.dumps(key | {"cents": cents})
+        with cluster.producer() as producer:
+            producer.send("rates", value, key=json.dumps(key), headers=headers, partition=partition)
+
+    def program():
+        made = cluster.streams("rates", on_error="stop", application_server="off")
+        made.table("rates").select(col("cents").sum()).to("rates-total")
+        return made
+
+    send(1, 10, partition=1)
+    old = program()
+    old.run(until="end")
+    send(1, None, partition=1)
+    send(2, 20, partition=0)
+    with pytest.raises(StreamsError, match=r"is now decimal\(9,2\) instead of decimal\(9,1\)"):
+        old.run(until="end")
+    program().run(until="end")
+    assert cluster.topic("rates-total").read(latest=True).values == [{"cents": 20}]

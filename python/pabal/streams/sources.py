@@ -96,7 +96,7 @@ class Reading:
             {field.name: field.type for field in rows.schema},
             frozenset(field.name for field in key),
             not is_foreign,
-            {record.partition: record.offset for record in found.sample},
+            dict.fromkeys(found.ends, -1) | {one.partition: one.offset for one in found.sample},
         )
         reads_values = rows.format == "json" and self.deserializer is None
         translation = Translation(
@@ -184,7 +184,7 @@ def _source_table(
 ) -> SourceTable:
     options, is_table = source.options, source.shape.is_table
     has_named_key = options["names_key"] and translation.key_deserializer is None
-    key = tuple(field.name for field in options["key"]) if has_named_key else ()
+    key = {field.name: field.type for field in options["key"] if has_named_key}
     required = {field.name for field in source.shape.schema if field.is_required}
     # A table stores all its columns, so a row fails if it lacks a required one.
     fields = {
