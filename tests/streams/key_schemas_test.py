@@ -131,3 +131,24 @@ def test_a_decimal_key_with_more_digits_is_another_key(cluster):
         old.run(until="end")
     program().run(until="end")
     assert cluster.topic("rates-total").read(latest=True).values == [{"cents": 20}]
+
+
+def test_the_records_of_a_former_key_do_not_stop_a_table(cluster):
+    cluster.create_topic("returned", partitions=2)
+    began = int(time.time() * 1000) - 1000
+
+    def send(key, partition, after):
+        row, headers = with_schema("int32", id=partition, cents=after), {"position": "1"}
+        when = began + after
+        producer.send(
+            "returned", row, key=key, headers=headers, partition=partition, timestamp=when
+        )
+
+    with cluster.producer() as producer:
+        for partition in (0, 1):
+            own = with_schema("int32", id=partition)
+            former = with_schema("int32", id=partition, cents=0)
+            # The start looks only at the first and last records.
+            for after, key in enumerate([own] * 10 + [former] + [own] * 10):
+                send(key, partition, after)
+    assert run(cluster, "returned") == [20, 20]

@@ -64,8 +64,6 @@ class Translation:
         return Translator(self.registry, self.key_deserializer)
 
     def _record(self, value: bytes | None, context: Context) -> dict[str, bytes | None] | None:
-        if self.key_order is not None:
-            self.key_order.check(context)
         message: changes.Message | None
         if self.reads_values:
             message = self._change(value, context)
@@ -73,6 +71,8 @@ class Translation:
             message = self.key(context.key, context.headers), value, context.headers
         if message is None:
             return None
+        if self.key_order is not None:
+            self.key_order.check(context)
         key, value, headers = message
         return dict(zip(_PARTS, (key, value, _core.encode_headers(headers)), strict=True))
 
