@@ -49,9 +49,14 @@ protected:
             io::Turn turn(*clock);
             co_await turn;
         }
-        // The client must read everything before this side closes.
-        auto readable = co_await (*accepted)->readable(deadline);
-        static_cast<void>(readable);
+        // This side stays open until the client, which may still be sending, has closed.
+        std::vector<std::uint8_t> requests(1024);
+        for (;;) {
+            auto readable = co_await (*accepted)->readable(deadline);
+            if (!readable.ok() || !*readable) break;
+            const auto read = (*accepted)->read_some(requests);
+            if (!read.ok() || read->end_of_stream) break;
+        }
         ended->open();
     }
 
