@@ -167,3 +167,15 @@ def test_a_column_that_only_the_key_has_follows_it_from_numbers_to_texts(target:
         task.write(record({"cups": cups}, {"id": key}, **headers))
     assert task.rejected == {}
     assert {row["id"]: row["cups"] for row in target.read()} == {"20": 0, "020": 1, "tea": 2}
+
+
+@pytest.mark.parametrize("kind", SQL)
+def test_a_column_that_only_the_key_has_becomes_text_whatever_it_was(target: SqlTarget) -> None:
+    old = {"day": "2020-02-28", "paid": True, "share": 1.5, "since": "2020-02-28"}
+    types = {"day": "date", "paid": "boolean", "share": "float64", "since": "date", "cups": "int64"}
+    new, task = {"day": "tea", "paid": "tea", "share": "tea", "since": 20}, target.task()
+    task.write(record(old | {"cups": 1}, old, columns=types, key_columns=list(old)))
+    task.write(record(None, old, columns=types, key_columns=list(old)))
+    task.write(record({"cups": 2}, new, columns={"cups": "int64"}, key_columns=list(old)))
+    assert task.rejected == {}
+    assert target.read() == [new | {"since": "20", "cups": 2}]

@@ -293,11 +293,16 @@ class _Mysql(Database):
         self.execute(f"{self.definition(name, sql_types, key, constraint)} {options}")
 
     def widen_column(self, table: Table, column: str, sql_type: str) -> None:
-        if column in table.key and sql_type in _INDEXABLE:
+        changed = {column: sql_type}
+        if column in table.key and sql_type in _INDEXABLE:  # The key's other texts make room.
             key = {one: table.types[one] for one in table.key} | {column: self.kind_of(sql_type)}
-            sql_type = self.key_types(key)[column]
-        definition = f"{self.quote(column)} {sql_type}"
-        self.execute(f"ALTER TABLE {self.quote(*table.name)} MODIFY {definition}")
+            changed = {
+                one: share
+                for one, share in self.key_types(key).items()
+                if one == column or 0 < _length(share) < _length(table.sql_types[one])
+            }
+        changes = ", ".join(f"MODIFY {self.quote(one)} {changed[one]}" for one in changed)
+        self.execute(f"ALTER TABLE {self.quote(*table.name)} {changes}")
 
     def on_conflict(self, columns: Sequence[str], key: Sequence[str]) -> str:
         others = [self.quote(column) for column in columns if column not in key]
@@ -370,3 +375,9 @@ class _Mysql(Database):
     def is_same_text(self, left: str, right: str, sql_type: str) -> str:
         value = f"RTRIM({right})" if sql_type.startswith("char") else right  # As it is stored.
         return f"CAST(CONVERT({left} USING utf8mb4) AS binary) <=> CAST({value} AS binary)"
+
+
+def _length(sql_type: str) -> int:
+    """Return the length of a ``varchar`` or ``varbinary``, and 0 for other types."""
+    match = re.match(r"var(?:char|binary)\((\d+)\)", sql_type)
+    return int(match[1]) if match else 0

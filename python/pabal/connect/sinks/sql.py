@@ -19,7 +19,7 @@ from pabal.connect.sinks.edits import Edit, read_as_declared
 from pabal.connect.sinks.row_changes import Message, messages_of, oldest_partition_first
 from pabal.connect.sinks.sql_writer import SqlWriter
 from pabal.connect.sinks.targets import METADATA, SharedTargets, table_name
-from pabal.connect.sinks.values import check_choices, check_types
+from pabal.connect.sinks.values import check_choices, check_types, converter, fits
 from pabal.records import Record, TopicPartition
 from pabal.rows.changes import Change, Row
 from pabal.rows.json_values import to_text
@@ -238,7 +238,8 @@ class SqlSink(Sink, ABC):
         for column in narrow.keys() - self.types.keys():
             self.context.log.info("widening column %s of %s to %s", column, table, narrow[column])
             database.widen_column(table, column, narrow[column])
-        return database.describe(table.name) if narrow else table
+            table = database.describe(table.name) or table  # The next step may create it anew.
+        return table
 
     def _edits(
         self, change: Change, place: tuple[str, int, int], table: Table | None
@@ -355,13 +356,17 @@ def _shortened(name: str, max_bytes: int) -> str:
 def _text_columns(key: Row, existing: Mapping[str, str]) -> dict[str, str]:
     """Return the columns that have to be text, of a key that declares no types.
 
-    A null shows no type, and after an edit a program's key may be a text where it was a number.
+    A null shows no type, and after an edit a program's key may have another type than before.
     """
 
     def needs_text(value: object, kind: str | None) -> bool:
         if isinstance(value, str) and kind in ("int64", "any"):  # SQLite has the latter.
             return not _INTEGER.fullmatch(value)
-        return value is None and kind is None
+        if value is None or kind is None:
+            return value is None and kind is None
+        if kind == "date" and not isinstance(value, str):  # It would be taken for a count of days.
+            return True
+        return kind != "bytes" and not fits(value, converter(kind))
 
     return {name: "text" for name, value in key.items() if needs_text(value, existing.get(name))}
 
