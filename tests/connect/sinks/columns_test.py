@@ -170,12 +170,13 @@ def test_a_column_that_only_the_key_has_follows_it_from_numbers_to_texts(target:
 
 
 @pytest.mark.parametrize("kind", SQL)
-def test_a_column_that_only_the_key_has_becomes_text_whatever_it_was(target: SqlTarget) -> None:
-    old = {"day": "2020-02-28", "paid": True, "share": 1.5, "since": "2020-02-28"}
-    types = {"day": "date", "paid": "boolean", "share": "float64", "since": "date", "cups": "int64"}
-    new, task = {"day": "tea", "paid": "tea", "share": "tea", "since": 20}, target.task()
+def test_several_dates_that_only_the_key_has_become_texts_at_once(target: SqlTarget) -> None:
+    old, new = {"day": "2020-02-28", "since": "1999-12-31"}, {"day": "tea", "since": 20}
+    types, task = {"day": "date", "since": "date", "cups": "int64"}, target.task()
     task.write(record(old | {"cups": 1}, old, columns=types, key_columns=list(old)))
-    task.write(record(None, old, columns=types, key_columns=list(old)))
-    task.write(record({"cups": 2}, new, columns={"cups": "int64"}, key_columns=list(old)))
+    task.write(
+        record(None, old, columns=types, key_columns=list(old)),
+        record({"cups": 2}, new, columns={"cups": "int64"}, key_columns=list(old)),
+    )
     assert task.rejected == {}
     assert target.read() == [new | {"since": "20", "cups": 2}]

@@ -357,16 +357,15 @@ def _text_columns(key: Row, existing: Mapping[str, str]) -> dict[str, str]:
     """Return the columns that have to be text, of a key that declares no types.
 
     A null shows no type, and after an edit a program's key may have another type than before.
+    Only integers and dates are widened: as texts, other values could miss their deletes.
     """
 
     def needs_text(value: object, kind: str | None) -> bool:
         if isinstance(value, str) and kind in ("int64", "any"):  # SQLite has the latter.
             return not _INTEGER.fullmatch(value)
-        if value is None or kind is None:
-            return value is None and kind is None
-        if kind == "date" and not isinstance(value, str):  # It would be taken for a count of days.
-            return True
-        return kind != "bytes" and not fits(value, converter(kind))
+        if value is not None and kind == "date":  # A number would be taken for a count of days.
+            return not (isinstance(value, str) and fits(value, converter(kind)))
+        return value is None and kind is None
 
     return {name: "text" for name, value in key.items() if needs_text(value, existing.get(name))}
 

@@ -9,13 +9,11 @@ from dataclasses import dataclass, field
 
 from pabal.errors import PabalError
 from pabal.rows import changes
-from pabal.rows.column_types import Type, type_named
 from pabal.rows.decoding import table_of, types_in_header
 from pabal.rows.json_values import from_json, to_json
 from pabal.rows.topic_types import TopicTypes
 from pabal.streams.functions.calls import ChangedTableError
 from pabal.streams.functions.context import Context
-from pabal.streams.functions.known_columns import are_spelled_alike
 
 __all__ = ["SourceTable"]
 
@@ -32,7 +30,7 @@ class SourceTable:
 
     topic: str
     is_table: bool  # Otherwise it is read as a stream.
-    key: Mapping[str, Type]  # Empty unless the keys are read as named columns.
+    key: tuple[str, ...]  # Empty unless the keys are read as named columns.
     is_key_given: bool  # Otherwise it was taken from the topic.
     fields: Mapping[str, bool]  # Those of its class that matter, and whether they have a default.
     required: Collection[str]  # The fields that cannot be null.
@@ -70,8 +68,6 @@ class SourceTable:
         if names is None or (key is None and not self.is_table):
             return message
         if names == set(self.key):
-            if self.is_table and self._has_former_key_types(headers, record):
-                return None
             if self.is_table and value is None and _is_rekeyed(headers):
                 self._refuse_new_key(changes.names_in(headers, changes.RESENT), record)
             return message
@@ -80,22 +76,6 @@ class SourceTable:
         if value is not None:
             self._require_key(self._newest_since(record).key or ())
         return None if self.is_table else self._with_own_key(message)
-
-    def _has_former_key_types(self, headers: Mapping[str, bytes | None], record: Context) -> bool:
-        """Return whether a source has sent a record's row again since, with the key's new types.
-
-        The two keys may be in different partitions, and the old one must not hit the new row.
-        """
-        columns = headers.get(changes.COLUMNS) or b""
-        if changes.POSITION not in headers or not columns.startswith(b"{"):
-            return False
-        declared = types_in_header(columns)
-        own = {name: type_named(declared[name]) for name in self.key if name in declared}
-        others = [name for name in own if not are_spelled_alike(own[name], self.key[name])]
-        if not others or len((newest := self._newest_since(record)).ends) <= 1:
-            return False
-        now = newest.key or {}
-        return any(name in now and not are_spelled_alike(own[name], now[name]) for name in others)
 
     def _may_have_had_key(self, names: Set[str], record: Context) -> bool:
         """Return whether other columns in the key of a foreign record mean that it has changed."""
