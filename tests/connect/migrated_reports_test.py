@@ -16,7 +16,7 @@ from pabal.connect.repair.table_topics import Origin
 from pabal.connect.tasks.source_topics import LiveTopics
 from pabal.internal_topics.clients import Clients
 from pabal.rows import announced_columns
-from pabal.streams import StreamsError, col, lit
+from pabal.streams import StreamsError, col, lit, record
 from streams.live import BROKERS, PATIENCE
 
 COLUMNS = "id integer, shop text, cents integer"
@@ -336,24 +336,22 @@ def test_a_key_of_numbers_and_texts_is_not_taken_for_a_new_key(shop):
     assert "resent" not in dict(added.headers)
 
 
-@pytest.mark.parametrize(
-    ("kind", "old", "new"), [(None, None, None), (Sale, {"id": int}, {"id": str})]
-)
-def test_the_deletes_of_a_key_that_has_become_text_spare_the_new_rows(shop, kind, old, new):
+def test_the_deletes_of_a_key_that_has_become_text_spare_the_new_rows(shop):
     shop.run(THIRTY_MORE)
-    shop.report("table", kind, key=old).run(until="end")
+    shop.report().run(until="end")
     shop.rebuild(TEXT_KEY)
     shop.run("delete from sales where id = '1'")
-    shop.report("table", kind, key=new).run(until="end")
+    shop.report().run(until="end")
     assert shop.sums() == {"a": 20, "b": 5, "c": 30}
 
 
-def test_a_table_follows_a_key_whose_type_has_come_back(shop):
+def test_a_table_stops_at_a_key_that_was_text_for_a_while(shop):
     shop.run(THIRTY_MORE)
-    program = shop.report()
     shop.rebuild(TEXT_KEY)
     shop.rebuild(f"{COLUMNS}, primary key (id)", "id, shop, cents + 1")
-    program.run(until="end")
+    with pytest.raises(StreamsError, match=r"again, with time=record\.timestamp"):
+        shop.report().run(until="end")
+    shop.report(time=record.timestamp).run(until="end")
     assert shop.sums() == {"a": 32, "b": 6, "c": 60}
 
 

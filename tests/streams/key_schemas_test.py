@@ -1,5 +1,6 @@
 """A key whose schema has changed is in two partitions, and its newest record wins all the same."""
 
+import itertools
 import json
 import time
 from dataclasses import dataclass
@@ -108,14 +109,16 @@ def test_a_number_is_not_taken_for_the_id_of_a_schema(cluster):
 
 def test_a_decimal_key_with_more_digits_is_another_key(cluster):
     cluster.create_topic("rates", partitions=2)
+    times = itertools.count(int(time.time() * 1000) - 1000)
 
-    def send(scale, cents, partition):
+    def send(scale, cents, **options):
         key = {"id": f"{1.5:.{scale}f}"}
         columns = json.dumps({"id": f"decimal(9,{scale})", "cents": "int32"})
         headers = {"op": "insert" if cents else "delete", "columns": columns, "position": "1"}
         value = cents and json.dumps(key | {"cents": cents})
+        options["timestamp"] = next(times)
         with cluster.producer() as producer:
-            producer.send("rates", value, key=json.dumps(key), headers=headers, partition=partition)
+            producer.send("rates", value, key=json.dumps(key), headers=headers, **options)
 
     def program():
         made = cluster.streams("rates", on_error="stop", application_server="off")

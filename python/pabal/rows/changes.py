@@ -105,6 +105,11 @@ def with_headers(headers: Headers, changed: Mapping[str, bytes | None]) -> Heade
     return kept + [(name, value) for name, value in changed.items() if value]
 
 
+def is_rekeyed(headers: Mapping[str, bytes | None]) -> bool:
+    """Return whether a repair deletes a row in order to send it with another key."""
+    return (headers.get(RESENT) or b"").startswith(b"[")
+
+
 def names_in(headers: Mapping[str, bytes | None], header: str) -> list[str]:
     """Return the columns that the header UNCHANGED, KEY_COLUMNS or ROW_KEY lists."""
     if not (value := headers.get(header)):

@@ -1,7 +1,8 @@
 """Orders a table's updates by their time if the schema of its keys has changed.
 
-The schema, or its id, is part of a key's bytes, and those choose the partition. After a change, the
-old records of a key may therefore be in another partition than the new ones, and be read later.
+The schema, or its id, is part of a key's bytes, and so is the way in which its types spell a value.
+These bytes choose the partition. After a change, the old records of a key may therefore be in
+another partition than the new ones, and be read later.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ from dataclasses import replace
 from pabal import errors
 from pabal.descriptions import TopicPartition
 from pabal.internal_topics.clients import Clients
+from pabal.records import Record
 from pabal.schemas.schema_ids import registry_of
 from pabal.streams.expressions.functions import record
 from pabal.streams.functions.key_order import KeyOrder
@@ -40,8 +42,13 @@ def ordered_across_key_schemas(step: Step, clients: Clients) -> Step:
     translation = options["translator"]
     deserializer = translation.key_deserializer
     registry = translation.registry if deserializer is None else registry_of(deserializer)
-    order = KeyOrder(options["topic"], has_schema_ids=registry is not None)
-    if len(set(map(order.schema_of, _outer_keys(clients, partitions)))) > 1:
+    key = {field.name: field.type for field in options["key"]}
+    order = KeyOrder(options["topic"], key, has_schema_ids=registry is not None)
+    sample = _outer_records(clients, partitions)
+    schemas = {order.schema_of(one.key) for one in sample if one.key is not None}
+    # A transform may change the types of the rows, but not those that their deletes declare.
+    rows = (dict(one.headers) for one in sample if one.value is not None)
+    if len(schemas) > 1 or len({*map(order.spelling_of, rows)} - {()}) > 1:
         if options["is_global"]:
             _log.warning(_NOT_ORDERED, options["topic"])
         return replace(step, options={**options, "time": record.timestamp})
@@ -56,18 +63,17 @@ def _partitions(clients: Clients, topic: str) -> list[TopicPartition]:
     return [TopicPartition(topic, index) for index in range(count)]
 
 
-def _outer_keys(clients: Clients, partitions: list[TopicPartition]) -> set[bytes]:
-    """Return the oldest and the newest keys."""
+def _outer_records(clients: Clients, partitions: list[TopicPartition]) -> list[Record]:
+    """Return the oldest and the newest records."""
     with clients.consumer(fetch_max_wait_ms=10) as consumer:
         starts, ends = consumer.beginning_offsets(*partitions), consumer.end_offsets(*partitions)
         logs = {at: range(starts[at], ends[at]) for at in partitions if starts[at] < ends[at]}
         if not logs:
-            return set()
+            return []
         oldest = {at: log[:_SAMPLE_OFFSETS] for at, log in logs.items()}
         newest = {at: log[-_SAMPLE_OFFSETS:] for at, log in logs.items()}
-        return {
-            one.key
+        return [
+            one
             for ranges in (oldest, newest)
             for one in consumer.read(ranges, timeout=clients.timeout)
-            if one.key is not None
-        }
+        ]

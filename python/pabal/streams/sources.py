@@ -184,7 +184,7 @@ def _source_table(
 ) -> SourceTable:
     options, is_table = source.options, source.shape.is_table
     has_named_key = options["names_key"] and translation.key_deserializer is None
-    key = {field.name: field.type for field in options["key"] if has_named_key}
+    key = tuple(field.name for field in options["key"]) if has_named_key else ()
     required = {field.name for field in source.shape.schema if field.is_required}
     # A table stores all its columns, so a row fails if it lacks a required one.
     fields = {

@@ -15,7 +15,7 @@ from pabal.rows.decoding import types_in_header
 from pabal.rows.json_values import from_json, to_json, to_text
 from pabal.streams.functions.calls import ChangedTableError
 
-__all__ = ["KnownColumns", "are_spelled_alike"]
+__all__ = ["KnownColumns"]
 
 _log = logging.getLogger("pabal.streams")
 # The types of these kinds differ only in how much they hold.
@@ -91,8 +91,8 @@ class KnownColumns:
             known, given = self.types[name], differing[name]
             fitting = [one for one in _spellings(row[name]) if _fits(one, known)]
             is_alike = known.kind == given.kind and known.kind in _SIZED
-            if name in self.key and len(self.newest) > 1:  # Other bytes go to another partition.
-                is_alike &= are_spelled_alike(known, given)
+            if name in self.key and len(self.newest) > 1 and given.precision:
+                is_alike &= given.scale == known.scale  # Other digits go to another partition.
             if is_new and not (is_alike and fitting):
                 self._refuse_if_used(name, f"is now {given.name} instead of {known.name}")
             if fitting or not self._is_used(name):  # Otherwise the record fails.
@@ -124,11 +124,6 @@ class KnownColumns:
         if name not in self._reported:
             self._reported.add(name)
             _log.warning("%s", message)
-
-
-def are_spelled_alike(one: Type, other: Type) -> bool:
-    """Return whether a value has the same bytes in a key with either of these types."""
-    return one.kind == other.kind and (one.kind != "decimal" or one.scale == other.scale)
 
 
 def _spellings(value: object) -> Iterator[object]:

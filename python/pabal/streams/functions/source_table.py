@@ -68,7 +68,7 @@ class SourceTable:
         if names is None or (key is None and not self.is_table):
             return message
         if names == set(self.key):
-            if self.is_table and value is None and _is_rekeyed(headers):
+            if self.is_table and value is None and changes.is_rekeyed(headers):
                 self._refuse_new_key(changes.names_in(headers, changes.RESENT), record)
             return message
         if changes.POSITION not in headers and not self._may_have_had_key(names, record):
@@ -139,7 +139,7 @@ class SourceTable:
         has_later_row = any(
             one.value is not None
             and (one.timestamp or 0) > round(at)
-            and not _is_rekeyed(dict(one.headers))  # Debezium's deletes have values.
+            and not changes.is_rekeyed(dict(one.headers))  # Debezium's deletes have values.
             for one in newest.sample
         )
         self._require_key((newest.key or ()) if has_later_row else key)
@@ -173,11 +173,6 @@ class SourceTable:
             raise ChangedTableError(
                 f"{self.topic} has changed, and its other records cannot be read: {error}"
             ) from None
-
-
-def _is_rekeyed(headers: Mapping[str, bytes | None]) -> bool:
-    """Return whether a repair deletes a row in order to send it with another key."""
-    return (headers.get(changes.RESENT) or b"").startswith(b"[")
 
 
 def _columns_of(data: bytes | None) -> set[str] | None:
