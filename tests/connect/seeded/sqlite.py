@@ -60,7 +60,17 @@ class SqliteApplication(Application):
     def rehearse(self, step: Step) -> bool:
         """After a refused `begin`, a savepoint would open a transaction of its own."""
         is_stray = step.text.startswith("savepoint") and step.actor not in self.in_transaction
-        return not is_stray and super().rehearse(step)
+        if not step.text.startswith("insert or replace"):
+            return not is_stray and super().rehearse(step)
+        # SQLite lets this break a table's reference to itself, unless the table has triggers.
+        orphans = self._orphans(step.actor)
+        return super().rehearse(step) and self._orphans(step.actor) <= orphans
+
+    def _orphans(self, session: str) -> int:
+        try:
+            return len(self.query("pragma foreign_key_check", session))
+        except sqlite3.OperationalError:  # A parent has lost its key.
+            return 0
 
     def drop_database(self, name: str) -> None:
         Path(name).unlink()
