@@ -35,6 +35,8 @@ target_compile_definitions(unit_machines PRIVATE ${scenarios})
 target_compile_definitions(unit_raft PRIVATE ${scenarios})
 target_compile_definitions(unit_ports PRIVATE PABAL_SCENARIOS="${CMAKE_SOURCE_DIR}/tests/sim")
 
-# This program replaces `operator new`.
-pabal_unit_tests(wire FOLDERS wire LINKS wire_samples)
+# This program replaces `operator new`, and so does clang's ThreadSanitizer. It has one thread.
+if(NOT PABAL_THREAD_SANITIZE)
+    pabal_unit_tests(wire FOLDERS wire LINKS wire_samples)
+endif()
 add_subdirectory(wire)
