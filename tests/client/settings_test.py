@@ -35,7 +35,7 @@ def test_every_setting_is_documented_with_its_default(
         short.add("group")
     assert set(kinds[0].__annotations__) == short | set(known)
     documents = "\n".join(str(kind.__doc__) for kind in (*kinds, settings.SecuritySettings))
-    documented = re.findall(r"^    (\w[\w, ]*) : (.+)$", documents, re.MULTILINE)
+    documented = re.findall(r"^ *(\w[\w, ]*) : (.+)$", documents, re.MULTILINE)
     assert {
         name: ast.literal_eval(default)
         for names, default in documented
