@@ -26,12 +26,14 @@ def native_program(name: str) -> Path:
     >>> native_program("pabal-sim").name
     'pabal-sim'
     """
-    program = Path(__file__).parents[1] / "bin" / name
-    if not program.exists():
-        from pabal.errors import PabalError
+    # After `pip install -e`, the package has two folders: the sources, and what was built.
+    programs = [Path(folder, "bin", name) for folder in sys.modules["pabal"].__path__]
+    for program in programs:
+        if program.exists():
+            return program
+    from pabal.errors import PabalError
 
-        raise PabalError(f"{program} is missing: run make build, or install pabal again")
-    return program
+    raise PabalError(f"{programs[0]} is missing: run make build, or install pabal again")
 
 
 def run_server() -> NoReturn:
