@@ -44,12 +44,16 @@ set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 
 # The compiler needs up to 1.5 GB for a batch, so a machine with little memory runs fewer at once.
 cmake_host_system_information(RESULT megabytes QUERY TOTAL_PHYSICAL_MEMORY)
-if(EXISTS /sys/fs/cgroup/memory.max)  # The limit of a container, or "max".
-    file(STRINGS /sys/fs/cgroup/memory.max limit REGEX "^[0-9]+$")
+file(GLOB container_limits /sys/fs/cgroup/memory.max /sys/fs/cgroup/memory/memory.limit_in_bytes)
+foreach(path ${container_limits})
+    file(STRINGS ${path} limit REGEX "^[0-9]+$")  # No limit is "max", or a huge number.
     if(limit)
-        math(EXPR megabytes "${limit} >> 20")
+        math(EXPR limit "${limit} >> 20")
+        if(limit LESS megabytes)
+            set(megabytes ${limit})
+        endif()
     endif()
-endif()
+endforeach()
 math(EXPR compilers "${megabytes} / 1800")
 if(compilers EQUAL 0)
     set(compilers 1)
