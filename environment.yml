@@ -10,6 +10,7 @@ dependencies:
   - python>=3.10,<3.15
   - pip
   - gxx>=12
+  - binutils
   - cmake>=3.22
   - ninja
   - asio
