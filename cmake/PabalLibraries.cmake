@@ -25,6 +25,9 @@ pabal_find(xxhash xxhash.h)
 pabal_find(zstd zstd.h zstd)
 # Its package file would also ask for everything that the static library needs.
 pabal_find(rocksdb rocksdb/db.h rocksdb)
+file(STRINGS ${PABAL_rocksdb_INCLUDE}/rocksdb/version.h major REGEX "^#define ROCKSDB_MAJOR ")
+string(REGEX MATCH "[0-9]+" major "${major}")
+pabal_require_version(RocksDB "${major}" 7)
 
 find_package(re2 CONFIG QUIET)  # Since 2023, RE2 needs Abseil, which its package file adds.
 if(NOT re2_FOUND)

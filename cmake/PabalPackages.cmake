@@ -7,6 +7,12 @@ function(pabal_require_packages compiler)
     find_program(manager NAMES ${managers} NO_CACHE)
     cmake_path(GET manager FILENAME manager)
     list(FIND managers ${manager} column)
+    if(column EQUAL -1)
+        set(command "the development packages of")
+        list(FIND managers pacman column)  # Its packages have the names of their projects.
+    else()
+        list(GET commands ${column} command)
+    endif()
 
     execute_process(OUTPUT_VARIABLE python_headers COMMAND ${Python3_EXECUTABLE} -c
         "import sysconfig; print(sysconfig.get_path('include'), end='')")
@@ -31,16 +37,23 @@ function(pabal_require_packages compiler)
         return()
     endif()
 
-    if(column EQUAL -1)
-        set(command "the development packages of")
-    else()
-        list(GET commands ${column} command)
-    endif()
     message(FATAL_ERROR
         "pabal cannot be compiled, because these are missing:${files}\n"
         "Install them, and try again:\n"
         "  ${command}${packages}\n"
-        "Without root, install micromamba or conda, and run `make build` in a clone of pabal.")
+        "If they are outside the system's folders, set CMAKE_PREFIX_PATH. Without root, install "
+        "micromamba or conda, and run `make clean build` in a clone of pabal.")
+endfunction()
+
+# pabal_require_version(NAME VERSION OLDEST): the compiler would fail only after minutes.
+function(pabal_require_version name version oldest)
+    if(version VERSION_LESS oldest)
+        message(FATAL_ERROR
+            "pabal needs ${name} ${oldest} or newer, but this system has ${version}. To get all "
+            "that it needs from conda-forge, run this in a fresh clone of pabal:\n"
+            "  micromamba create --file environment.yml\n"
+            "  micromamba run --name pabal pip install .")
+    endif()
 endfunction()
 
 if(CMAKE_CXX_COMPILER)
@@ -56,5 +69,13 @@ get_filename_component(environment ${compiler}/../.. ABSOLUTE)
 if(EXISTS ${environment}/conda-meta)
     list(PREPEND CMAKE_PREFIX_PATH ${environment})
 endif()
+
+# Hints such as -Dfmt_ROOT=... and -DOPENSSL_ROOT_DIR=... count for the search for files too.
+get_cmake_property(hints CACHE_VARIABLES)
+list(FILTER hints INCLUDE REGEX "_ROOT(_DIR)?$")
+list(FILTER hints EXCLUDE REGEX "^(CMAKE|Python|pybind11)")
+foreach(hint ${hints})
+    list(PREPEND CMAKE_PREFIX_PATH ${${hint}})
+endforeach()
 
 pabal_require_packages("${compiler}")

@@ -7,19 +7,24 @@ set -eu
 root=$(cd "$(dirname "$0")/.." && pwd)
 table=$root/cmake/packages.txt
 environment=$root/build/conda
+tools="cmake ninja-build python3-venv tzdata"
 
 if [ "$1" = --packages ]; then
     shift
     packages=$*
     conda=""
+    without_root=""
 else
     [ ! -d "$environment" ] || exit 0
-    packages="cmake ninja-build python3-venv tzdata"
+    packages=$tools
     for part; do
         packages="$packages $(awk -v part="$part" '$1 == part { print $3 }' "$table")"
     done
     conda=$(command -v micromamba || command -v mamba || command -v conda || true)
     [ ! -d /System/Library ] || conda=""  # environment.yml is for Linux; macOS has Homebrew.
+    # The system's Python, and what its compiler has built, do not fit conda's libraries.
+    [ ! -d "$root/.venv" ] || conda=""
+    without_root='Without root, install micromamba or conda, and run `make clean build`.'
 fi
 
 use_conda_if_installed() {
@@ -38,8 +43,8 @@ if ! command -v apt-get >/dev/null 2>&1; then
     exit 0  # CMake names what is missing, and so do the tests that are skipped.
 fi
 
-missing_packages() {
-    for package in $packages; do
+missing_among() {
+    for package; do
         state=$(dpkg-query --show --showformat='${db:Status-Status}' "$package" 2>/dev/null || true)
         [ "$state" = installed ] || printf ' %s' "$package"
     done
@@ -60,28 +65,39 @@ show_progress() {
     done
 }
 
-missing=$(missing_packages)
+is_root() {
+    [ "$(id -u)" = 0 ]
+}
+
+can_install() {
+    is_root || sudo -n true 2>/dev/null
+}
+
+# A later part cannot change to conda, so the packages of all parts decide.
+if [ -n "$conda" ] && [ -n "$(missing_among $tools $(awk '/^[a-z]/ { print $3 }' "$table"))" ]; then
+    can_install || use_conda_if_installed
+fi
+
+missing=$(missing_among $packages)
 [ -n "$missing" ] || exit 0
 
-if [ "$(id -u)" = 0 ]; then
-    as_root=""
-elif command -v sudo >/dev/null 2>&1 && sudo -n true 2>/dev/null; then
-    as_root="sudo"
-else
-    use_conda_if_installed
+if ! can_install; then
     echo "pabal: system packages are missing, and installing them needs root." >&2
     echo "Run this command, then make again:" >&2
     echo "    sudo apt-get install$missing" >&2
+    [ -z "$without_root" ] || echo "$without_root" >&2
     exit 1
 fi
 
+is_root && as_root="" || as_root=sudo
 echo "Installing system packages:$missing"
-$as_root apt-get update -qq
+$as_root apt-get update -qq || true  # One broken source leaves the others usable.
 $as_root env DEBIAN_FRONTEND=noninteractive \
     apt-get install -y -qq --no-install-recommends -o APT::Status-Fd=1 $missing | show_progress
 
-missing=$(missing_packages)
+missing=$(missing_among $packages)
 if [ -n "$missing" ]; then
     echo "pabal: apt-get could not install$missing" >&2
+    use_conda_if_installed
     exit 1
 fi

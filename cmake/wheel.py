@@ -43,8 +43,11 @@ LIMIT_BYTES = 25_000_000
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--every-python", action="store_true")
-    if sys.platform != "linux":
-        raise SystemExit("this wheel can only be made for Linux; elsewhere, use `pip install .`")
+    if not shutil.which("dpkg-query") or (ROOT / "build" / "conda").exists():
+        raise SystemExit(
+            "this wheel bundles Debian's libraries with their licences, so it needs a build from "
+            "Debian's packages; elsewhere, and with conda, use `pip install .`"
+        )
     others = other_pythons(ROOT / "build" / "pythons") if parser.parse_args().every_python else []
     with tempfile.TemporaryDirectory(prefix="pabal-wheel-") as name:
         work = Path(name)

@@ -1,7 +1,8 @@
-"""A build on a system that lacks packages stops at once, and names all of them."""
+"""A build gets the packages that it lacks, or stops at once and names all of them."""
 
 import os
 import re
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -11,31 +12,105 @@ import pytest
 ROOT = Path(__file__).parents[2]
 
 
-@pytest.mark.parametrize(
-    ("manager", "command"),
-    [
-        ("apt-get", r"sudo apt-get install g\+\+ .*librocksdb-dev .*libutf8proc-dev"),
-        ("dnf", r"sudo dnf install gcc-c\+\+ .*rocksdb-devel .*utf8proc-devel"),
-        ("unknown", r"the development packages of .*rocksdb .*utf8proc"),
-    ],
-)
-def test_one_command_installs_everything_that_is_missing(tmp_path, manager, command):
-    (tmp_path / "bin").mkdir()
-    (tmp_path / "bin" / manager).touch(mode=0o755)
-    bare_system = [
-        f"-DCMAKE_FIND_ROOT_PATH={tmp_path}",
-        "-DCMAKE_FIND_ROOT_PATH_MODE_INCLUDE=ONLY",
-        "-DCMAKE_FIND_ROOT_PATH_MODE_PROGRAM=ONLY",
-        "-DCMAKE_MAKE_PROGRAM=make",
-        f"-DPython3_EXECUTABLE={sys.executable}",
-    ]
+def failed_configuration(folder, *options):
     done = subprocess.run(
-        ["cmake", "-S", ROOT, "-B", tmp_path / "build", "-DPABAL_TESTS=OFF", *bare_system],
+        ["cmake", "-S", ROOT, "-B", folder / "build", "-DPABAL_TESTS=OFF", *options],
         env={"PATH": os.environ["PATH"]},
         capture_output=True,
         text=True,
         check=False,
     )
     assert done.returncode == 1
-    assert re.search(command, done.stderr), done.stderr
-    assert "gtest" not in done.stderr
+    return " ".join(done.stderr.split())
+
+
+def bare_system(folder):
+    return [
+        f"-DCMAKE_FIND_ROOT_PATH={folder}",
+        "-DCMAKE_FIND_ROOT_PATH_MODE_INCLUDE=ONLY",
+        "-DCMAKE_FIND_ROOT_PATH_MODE_PROGRAM=ONLY",
+        "-DCMAKE_MAKE_PROGRAM=make",
+        f"-DPython3_EXECUTABLE={sys.executable}",
+    ]
+
+
+def write(path, text=""):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(text)
+    path.chmod(0o755)
+
+
+@pytest.mark.parametrize(
+    ("manager", "command"),
+    [
+        ("apt-get", r"sudo apt-get install g\+\+ .*librocksdb-dev .*libutf8proc-dev"),
+        ("dnf", r"sudo dnf install gcc-c\+\+ .*rocksdb-devel .*utf8proc-devel"),
+        ("unknown", r"the development packages of gcc .*openssl re2 rocksdb .*utf8proc"),
+    ],
+)
+def test_one_command_installs_everything_that_is_missing(tmp_path, manager, command):
+    write(tmp_path / "bin" / manager)
+    error = failed_configuration(tmp_path, *bare_system(tmp_path))
+    assert re.search(command, error), error
+    assert "gtest" not in error
+
+
+@pytest.mark.parametrize("hint", ["CMAKE_PREFIX_PATH", "OPENSSL_ROOT_DIR", "OpenSSL_ROOT"])
+def test_a_library_under_a_prefix_is_not_called_missing(tmp_path, hint):
+    write(tmp_path / "elsewhere/include/openssl/ssl.h")
+    error = failed_configuration(tmp_path, *bare_system(tmp_path), f"-D{hint}=/elsewhere")
+    assert "rocksdb/db.h" in error
+    assert "openssl" not in error
+
+
+def test_an_old_library_is_refused_before_compiling(tmp_path):
+    write(tmp_path / "old/include/rocksdb/db.h")
+    write(tmp_path / "old/include/rocksdb/version.h", "#define ROCKSDB_MAJOR 6\n")
+    error = failed_configuration(tmp_path, f"-DRocksDB_ROOT={tmp_path / 'old'}")
+    assert "pabal needs RocksDB 7 or newer, but this system has 6" in error
+    assert "micromamba create --file environment.yml" in error
+
+
+def install_core_packages(folder, *, user, lacks):
+    """Runs the script on a Debian that has micromamba, and whose apt and sudo fail."""
+    shutil.copytree(ROOT / "cmake", folder / "cmake")
+    for name, script in {
+        "id": f"echo {user}",
+        "sudo": "exit 1",
+        "apt-get": "exit 100",
+        "dpkg-query": f'[ "$3" = {lacks} ] || printf installed',
+        "micromamba": 'mkdir -p "$5"',
+    }.items():
+        write(folder / "bin" / name, f"#!/bin/sh\n{script}\n")
+    return subprocess.run(
+        ["sh", folder / "cmake/system_packages.sh", "core", "python"],
+        env={"PATH": f"{folder / 'bin'}:{os.environ['PATH']}"},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+
+
+@pytest.mark.parametrize(
+    ("user", "lacks", "takes_conda"),
+    [
+        pytest.param(1000, "nothing", False, id="nothing is missing"),
+        pytest.param(1000, "librocksdb-dev", True, id="no root"),
+        pytest.param(1000, "libutf8proc-dev", True, id="no root for a later part"),
+        pytest.param(0, "libutf8proc-dev", False, id="root for a later part"),
+        pytest.param(0, "librocksdb-dev", True, id="apt fails"),
+    ],
+)
+def test_conda_is_taken_where_apt_cannot_be_used(tmp_path, user, lacks, takes_conda):
+    done = install_core_packages(tmp_path, user=user, lacks=lacks)
+    assert done.returncode == 0, done.stderr
+    assert (tmp_path / "build/conda").exists() == takes_conda
+
+
+def test_conda_does_not_join_a_build_with_the_systems_python(tmp_path):
+    (tmp_path / ".venv").mkdir()
+    done = install_core_packages(tmp_path, user=1000, lacks="librocksdb-dev")
+    assert done.returncode == 1
+    assert "sudo apt-get install librocksdb-dev" in done.stderr
+    assert "make clean build" in done.stderr
+    assert not (tmp_path / "build/conda").exists()
