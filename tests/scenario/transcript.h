@@ -4,6 +4,7 @@
 // '#' before a command are comments. Starting the test program with --rewrite updates the files.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <string>
