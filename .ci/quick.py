@@ -67,7 +67,7 @@ def own_tests(name: str) -> tuple[str, ...]:
 def unit_programs(root: Path) -> dict[str, str]:
     """Returns the program that contains each folder of tests/unit."""
     text = (root / "tests/unit/CMakeLists.txt").read_text(encoding="utf-8")
-    calls = re.findall(r"^pabal_unit_tests\((\w+) FOLDERS ([a-z\s]+)", text, re.MULTILINE)
+    calls = re.findall(r"^ *pabal_unit_tests\((\w+) FOLDERS ([a-z\s]+)", text, re.MULTILINE)
     return {folder: f"unit_{name}" for name, folders in calls for folder in folders.split()}
 
 
