@@ -26,7 +26,7 @@ def noted_in(error: BaseException | None, action: str) -> Iterator[None]:
     try:
         yield
     except Exception as second:  # noqa: BLE001 - the caller raises the earlier error
-        if error is not None and hasattr(error, "add_note"):
+        if error is not None and hasattr(error, "add_note") and str(second) != str(error):
             error.add_note(f"{action}: {second}")
 
 
