@@ -24,7 +24,8 @@ class Tier(enum.Enum):
     GOLD = "gold"
 
 
-class Rights(enum.Flag):
+# In Debian 12's Python 3.11.2, a Flag drops unknown bits unless it is told otherwise.
+class Rights(enum.Flag, **({"boundary": enum.STRICT} if hasattr(enum, "STRICT") else {})):
     READ = 1
     WRITE = 2
 
