@@ -4,13 +4,13 @@ Both belong to the applications' format 5. ``python tests/upgrade/edited_report_
 archive if it is missing, with ``PYTHONPATH=tests``.
 """
 
-import tarfile
 import tempfile
 from pathlib import Path
 from unittest import mock
 
 import pabal
 from pabal.streams import col
+from support.archives import unpack
 from upgrade.links_test import FOLDER, SMALL
 from upgrade.listing import KEPT
 from upgrade.write import pack
@@ -42,8 +42,7 @@ def write(directory):
 
 
 def test_a_report_goes_on_and_notices_an_edit(tmp_path):
-    with tarfile.open(FOLDER / f"{NAME}.tar.xz") as packed:
-        packed.extractall(tmp_path, filter="data")
+    unpack(FOLDER / f"{NAME}.tar.xz", tmp_path)
     with pabal.Cluster(data_dir=tmp_path / NAME, config=KEPT) as cluster:
         cluster.topic("lines").write(["tea"], keys=["b"])
         assert count_words(cluster) == ({"kept"}, {"hot": 1, "tea": 2})

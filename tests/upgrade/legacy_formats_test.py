@@ -13,6 +13,7 @@ import pytest
 import pabal
 from pabal.command.cli import main
 from pabal.data_files import CorruptFileError, StoredRecord, read_batches
+from support.archives import unpack
 from upgrade import legacy_logs
 from upgrade.legacy_logs import FIRST_TIMESTAMP, FOLDER, OFFSETS, consumed, stored_batches
 
@@ -44,7 +45,7 @@ def log_bytes(partition: Path) -> bytes:
 
 @pytest.fixture(scope="module")
 def old(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return legacy_logs.unpack(FOLDER / "logs.tar.xz", tmp_path_factory.mktemp("old"))
+    return unpack(FOLDER / "logs.tar.xz", tmp_path_factory.mktemp("old"))
 
 
 @contextmanager

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import shutil
-import tarfile
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -25,13 +24,6 @@ SETTINGS = {
     "log.retention.check.interval.ms": 100,
     "log.initial.task.delay.ms": 0,
 }
-
-
-def unpack(archive: Path, directory: Path) -> Path:
-    """Extracts an archive; returns the directory."""
-    with tarfile.open(archive) as packed:
-        packed.extractall(directory, filter="data")
-    return directory
 
 
 def create_topics(servers: str, broker_id: int) -> None:

@@ -4,7 +4,6 @@
 ``PYTHONPATH=tests``. The build of ``ca39ea2`` wrote ``failed_over``.
 """
 
-import tarfile
 import tempfile
 from pathlib import Path
 
@@ -14,6 +13,7 @@ import pabal
 from links.inspection import COMPACTED, QUICK_CLEANER, clean, committed, saved, send, table, values
 from pabal.data_files import read_batches
 from pabal.errors import PolicyViolationError
+from support.archives import unpack
 from upgrade.listing import KEPT
 from upgrade.write import pack
 
@@ -68,8 +68,7 @@ def point(tokyo, servers):
 
 
 def test_a_fail_over_of_an_earlier_release_is_reversed_without_loss(tmp_path):
-    with tarfile.open(FOLDER / "failed_over.tar.xz") as packed:
-        packed.extractall(tmp_path, filter="data")
+    unpack(FOLDER / "failed_over.tar.xz", tmp_path)
     with (
         pabal.Cluster(data_dir=tmp_path / "failed_over/seoul", config=KEPT) as seoul,
         pabal.Cluster(data_dir=tmp_path / "failed_over/tokyo", config=KEPT) as tokyo,
@@ -82,8 +81,7 @@ def test_a_fail_over_of_an_earlier_release_is_reversed_without_loss(tmp_path):
 
 
 def test_copies_and_fail_overs_of_an_earlier_release_go_on(tmp_path):
-    with tarfile.open(FOLDER / "format_4.tar.xz") as packed:
-        packed.extractall(tmp_path, filter="data")
+    unpack(FOLDER / "format_4.tar.xz", tmp_path)
     with pabal.Cluster(data_dir=tmp_path / "format_4", config=KEPT) as tokyo:
         # Its producer has the id and the sequence number of the one that sent the tea.
         assert send(tokyo, "coffee") == [4]

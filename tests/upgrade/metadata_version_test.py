@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import tarfile
 from pathlib import Path
 
+from support.archives import unpack
 from support.wire import Wire
 from upgrade.listing import listing, opened
 
@@ -14,8 +14,7 @@ CONTROLLER_ID_NOT_REGISTERED = 136
 
 
 def test_raising_metadata_version_enables_the_requests_of_kafka_4_4(tmp_path: Path) -> None:
-    with tarfile.open(FORMAT_1 / "single-killed.tar.xz") as packed:
-        packed.extractall(tmp_path, filter="data")
+    unpack(FORMAT_1 / "single-killed.tar.xz", tmp_path)
     directory = tmp_path / "single-killed"
     for level, error in ((30, UNSUPPORTED_VERSION), (33, CONTROLLER_ID_NOT_REGISTERED)):
         with opened(directory) as cluster, cluster.admin() as admin:

@@ -4,7 +4,6 @@ Both belong to the applications' format 5. ``python tests/upgrade/moved_applicat
 the archive if it is missing, with ``PYTHONPATH=tests``.
 """
 
-import tarfile
 import tempfile
 from pathlib import Path
 from unittest import mock
@@ -12,6 +11,7 @@ from unittest import mock
 import pabal
 from links.inspection import send, values
 from pabal.registry_client import RegistryClient
+from support.archives import unpack
 from upgrade.links_test import FOLDER, SMALL, point
 from upgrade.listing import KEPT
 from upgrade.write import pack
@@ -46,8 +46,7 @@ def write(directory):
 
 
 def test_a_program_and_a_registry_go_on(tmp_path):
-    with tarfile.open(FOLDER / f"{NAME}.tar.xz") as packed:
-        packed.extractall(tmp_path, filter="data")
+    unpack(FOLDER / f"{NAME}.tar.xz", tmp_path)
     with pabal.Cluster(data_dir=tmp_path / NAME, config=KEPT) as tokyo:
         tokyo.wait_until_in_sync()
         assert tokyo.links()["seoul"].fail_over().programs == ("shop",)

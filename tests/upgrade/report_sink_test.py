@@ -5,7 +5,6 @@
 """
 
 import sqlite3
-import tarfile
 import tempfile
 from contextlib import closing
 from pathlib import Path
@@ -16,6 +15,7 @@ import pytest
 import pabal
 from pabal.connect import SqliteSink, SqliteSource
 from pabal.streams import col, session
+from support.archives import unpack
 from upgrade.links_test import FOLDER, SMALL
 from upgrade.listing import KEPT
 from upgrade.write import pack
@@ -87,8 +87,7 @@ def write(directory):
 
 @pytest.fixture
 def stored(tmp_path):
-    with tarfile.open(FOLDER / f"{NAME}.tar.xz") as packed:
-        packed.extractall(tmp_path, filter="data")
+    unpack(FOLDER / f"{NAME}.tar.xz", tmp_path)
     with pabal.Cluster(data_dir=tmp_path / NAME / "cluster", config=KEPT) as cluster:
         yield cluster, tmp_path / NAME
 

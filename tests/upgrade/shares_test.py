@@ -3,11 +3,11 @@
 ``python tests/upgrade/shares_test.py`` wrote the archive, with ``PYTHONPATH=tests``.
 """
 
-import tarfile
 import tempfile
 from pathlib import Path
 
 import pabal
+from support.archives import unpack
 from upgrade.listing import KEPT, PATIENCE, opened
 from upgrade.write import pack
 
@@ -52,8 +52,7 @@ def finish(cluster, topic, **settings):
 
 
 def extract(archive, directory):
-    with tarfile.open(archive) as packed:
-        packed.extractall(directory, filter="data")
+    unpack(archive, directory)
     return directory / archive.name.removesuffix(".tar.xz")
 
 

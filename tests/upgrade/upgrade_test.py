@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import tarfile
 from pathlib import Path
 
 import pytest
 
+from support.archives import unpack
 from upgrade.listing import listing, opened
 
 ARCHIVES = sorted(Path(__file__).parent.glob("format_*/*.tar.xz"))
@@ -23,8 +23,7 @@ def test_a_directory_of_an_earlier_release_is_read_and_written(
     archive: Path, tmp_path: Path
 ) -> None:
     name = archive.name.removesuffix(".tar.xz")
-    with tarfile.open(archive) as packed:
-        packed.extractall(tmp_path, filter="data")
+    unpack(archive, tmp_path)
     expected = archive.with_name("expected.txt").read_text(encoding="utf-8")
     with opened(tmp_path / name) as cluster:
         assert listing(cluster) == expected

@@ -10,8 +10,9 @@ import struct
 import tempfile
 from pathlib import Path
 
+from support.archives import unpack
 from support.kafka import KafkaReference
-from upgrade.legacy_logs import FOLDER, unpack
+from upgrade.legacy_logs import FOLDER
 
 RECORDED = Path(__file__).with_name("recorded")
 CLASSES = "org.apache.kafka.tools.api"

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import tarfile
 from pathlib import Path
 
 import pytest
 
+from support.archives import unpack
 from upgrade.application.stored import ARCHIVES, name_of
 
 # A test of what the formats in between have changed asks for them, by parametrizing `unpacked`.
@@ -21,7 +21,5 @@ def unpacked(
     request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Unpacks an archive into the working directory."""
-    with tarfile.open(request.param) as archive:
-        # Other filters would resolve each of the 800 paths, which doubles the time.
-        archive.extractall(tmp_path, filter="fully_trusted")
+    unpack(request.param, tmp_path)
     monkeypatch.chdir(tmp_path)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from support.archives import unpack
 from support.kafka import KafkaReference
 from upgrade import legacy_logs
 from upgrade.legacy_logs import FOLDER, OFFSETS, SETTINGS
@@ -12,7 +13,7 @@ def main() -> None:
         servers = broker.bootstrap_servers
         legacy_logs.create_topics(servers, 1)
         broker.stop()
-        old = legacy_logs.unpack(FOLDER / "logs.tar.xz", broker.directory / "old")
+        old = unpack(FOLDER / "logs.tar.xz", broker.directory / "old")
         legacy_logs.plant(old, broker.log_dir)
         broker.start()
         (FOLDER / "offsets.txt").write_text("\n".join(legacy_logs.offset_lines(servers)) + "\n")
