@@ -32,16 +32,22 @@ def connect(**settings: Any) -> Any:
 
 @cache
 def _connection_class() -> Any:
-    """Return PyMySQL's class, with a cheaper context for the ssl-mode preferred.
-
-    PyMySQL offers that mode only with a context of its own. For each connection it then loads all
-    of the system's certificates, which takes up to 0.1 s, and uses none of them.
-    """
+    """Return PyMySQL's class, with two corrections for TLS."""
+    base = pymysql().Connection
 
     def create_context(_: object, given: object) -> object:
+        # For the ssl-mode preferred, PyMySQL would load all of the system's certificates for each
+        # connection, which takes up to 0.1 s, and use none of them.
         return given or _unverified_context()
 
-    return type("Connection", (pymysql().Connection,), {"_create_ssl_ctx": create_context})
+    def force_close(connection: object) -> None:
+        base._force_close(connection)
+        # With OpenSSL 3.4, a failed write leaves an error with the thread, which would break its
+        # next read from any connection (CPython's issue 148594). A new TLS object clears it.
+        _unverified_context().wrap_bio(ssl.MemoryBIO(), ssl.MemoryBIO())
+
+    methods = {"_create_ssl_ctx": create_context, "_force_close": force_close}
+    return type("Connection", (base,), methods)
 
 
 def _unverified_context() -> ssl.SSLContext:
