@@ -122,9 +122,12 @@ def test_rows_that_were_rolled_back_are_not_sent(
         pytest.skip("MySQL does not log rows that were rolled back")
     database.query("create table journal (id int primary key) engine MyISAM")
     reader.read()
-    for statement in """
+    version = re.findall(r"(\d+)\.(\d+)\.\d+-MariaDB", database.get_server_info())[0]
+    tells_accents_apart = tuple(map(int, version)) >= (11, 5)
+    undo = "savepoint e; rollback to é" if tells_accents_apart else "rollback to e"
+    for statement in f"""
         begin; savepoint first; +0; insert into journal values (7); rollback to first;
-        +1; savepoint É; +2; savepoint `b c`; +3; rollback to `b c`; +4; rollback to e;
+        +1; savepoint É; +2; savepoint `b c`; +3; rollback to `b c`; +4; {undo};
         +5; savepoint e; delete from orders; rollback to e; +6; commit;
         begin; +8; create temporary table scratch (n int); insert into journal values (9); rollback
     """.split(";"):

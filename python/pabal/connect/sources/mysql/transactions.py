@@ -23,12 +23,15 @@ HELD_BYTES = 8 << 20  # How much of a transaction waits in memory. The rest wait
 _EVENT_BYTES = 200  # What a held event takes besides its contents.
 
 
-def committed(events: Iterable[Event | None]) -> Generator[Event | None, None, None]:
+def committed(
+    events: Iterable[Event | None], *, ignores_accents: bool = True
+) -> Generator[Event | None, None, None]:
     """Yield the events without the rows that were undone. None is passed on.
 
-    The rows of an XA transaction come in the transaction that commits it.
+    The rows of an XA transaction come in the transaction that commits it. ``ignores_accents`` says
+    how the server compares the names of savepoints.
     """
-    transaction, held = None, _Held()
+    transaction, held = None, _Held(ignores_accents)
     prepared: dict[str, _Held] = {}
     try:
         for event in events:
@@ -42,7 +45,7 @@ def committed(events: Iterable[Event | None]) -> Generator[Event | None, None, N
                 case End():
                     yield transaction
                     if event.prepares:
-                        prepared[event.prepares], held = held, _Held()
+                        prepared[event.prepares], held = held, _Held(ignores_accents)
                     elif event.decides in prepared:
                         held = prepared.pop(event.decides)
                     elif event.decides and not event.is_rollback:
@@ -74,7 +77,8 @@ def unsent(
 class _Held:
     """The contents of one transaction so far."""
 
-    def __init__(self) -> None:
+    def __init__(self, ignores_accents: bool) -> None:
+        self._ignores_accents = ignores_accents
         self._file: IO[bytes] | None = None
         self.clear()
 
@@ -95,11 +99,11 @@ class _Held:
         if isinstance(event, Rows):
             self._size_bytes += _EVENT_BYTES + len(event.data)
         elif event.text.startswith("SAVEPOINT "):
-            self._savepoints[_folded(event.text.removeprefix("SAVEPOINT "))] = count
+            self._savepoints[self._name(event.text.removeprefix("SAVEPOINT "))] = count
             return False
         elif event.text.startswith("ROLLBACK TO "):
             # A savepoint before the first change is not always logged.
-            start = self._savepoints.get(_folded(event.text.removeprefix("ROLLBACK TO ")), 0)
+            start = self._savepoints.get(self._name(event.text.removeprefix("ROLLBACK TO ")), 0)
             while self._undone and self._undone[-1].start >= start:
                 self._undone.pop()
             self._undone.append(range(start, count))
@@ -132,8 +136,10 @@ class _Held:
                 yield from pickle.load(self._file)
         yield from self._events
 
-
-def _folded(savepoint: str) -> str:
-    """Return the name of a savepoint without quotes, case and accents, as the server compares."""
-    letters = unicodedata.normalize("NFD", savepoint.upper())
-    return "".join(each for each in letters if each not in '`"' and not unicodedata.combining(each))
+    def _name(self, savepoint: str) -> str:
+        """Return the name of a savepoint as the server compares it: without quotes and case."""
+        name = savepoint.upper().replace("`", "").replace('"', "")
+        if not self._ignores_accents:
+            return name
+        letters = unicodedata.normalize("NFD", name)
+        return "".join(each for each in letters if not unicodedata.combining(each))
