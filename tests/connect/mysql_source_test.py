@@ -187,6 +187,7 @@ def test_an_event_may_span_several_packets(database: Any, reader: Reader) -> Non
     assert reader.read()[1].value["item"].count("y") == 9_000_000
     reader.offset = None  # After such an event, MariaDB cannot tell the position of a snapshot.
     assert len(reader.read()) == 1
+    database.query("flush binary logs")  # Or the snapshots of later tests would need locks too.
 
 
 def test_a_snapshot_can_be_left_halfway(database: Any, reader: Reader) -> None:
