@@ -70,12 +70,15 @@ if(EXISTS ${environment}/conda-meta)
     list(PREPEND CMAKE_PREFIX_PATH ${environment})
 endif()
 
-# Hints such as -Dfmt_ROOT=... and -DOPENSSL_ROOT_DIR=... count for the search for files too.
-get_cmake_property(hints CACHE_VARIABLES)
-list(FILTER hints INCLUDE REGEX "_ROOT(_DIR)?$")
-list(FILTER hints EXCLUDE REGEX "^(CMAKE|Python|pybind11)")
-foreach(hint ${hints})
-    list(PREPEND CMAKE_PREFIX_PATH ${${hint}})
+# Hints such as fmt_ROOT and OPENSSL_ROOT_DIR count for the search for files too, whether they are
+# options or variables of the environment.
+foreach(name Asio benchmark CLI11 fmt GTest lz4 nlohmann_json OpenSSL re2 RocksDB Snappy
+        tomlplusplus utf8proc xxHash ZLIB zstd)
+    string(TOLOWER ${name} lower)
+    string(TOUPPER ${name} upper)
+    foreach(hint ${name}_ROOT ${lower}_ROOT ${upper}_ROOT ${upper}_ROOT_DIR)
+        list(PREPEND CMAKE_PREFIX_PATH ${${hint}} $ENV{${hint}})
+    endforeach()
 endforeach()
 
 pabal_require_packages("${compiler}")

@@ -12,10 +12,10 @@ import pytest
 ROOT = Path(__file__).parents[2]
 
 
-def failed_configuration(folder, *options):
+def failed_configuration(folder, *options, **environment):
     done = subprocess.run(
         ["cmake", "-S", ROOT, "-B", folder / "build", "-DPABAL_TESTS=OFF", *options],
-        env={"PATH": os.environ["PATH"]},
+        env={"PATH": os.environ["PATH"], **environment},
         capture_output=True,
         text=True,
         check=False,
@@ -56,11 +56,27 @@ def test_one_command_installs_everything_that_is_missing(tmp_path, manager, comm
 
 
 @pytest.mark.parametrize("hint", ["CMAKE_PREFIX_PATH", "OPENSSL_ROOT_DIR", "OpenSSL_ROOT"])
-def test_a_library_under_a_prefix_is_not_called_missing(tmp_path, hint):
+@pytest.mark.parametrize("in_environment", [False, True])
+def test_a_library_under_a_prefix_is_not_called_missing(tmp_path, hint, in_environment):
     write(tmp_path / "elsewhere/include/openssl/ssl.h")
-    error = failed_configuration(tmp_path, *bare_system(tmp_path), f"-D{hint}=/elsewhere")
+    if in_environment:
+        error = failed_configuration(tmp_path, *bare_system(tmp_path), **{hint: "/elsewhere"})
+    else:
+        error = failed_configuration(tmp_path, *bare_system(tmp_path), f"-D{hint}=/elsewhere")
     assert "rocksdb/db.h" in error
     assert "openssl" not in error
+
+
+def test_the_root_of_another_program_is_not_searched_for_libraries(tmp_path):
+    write(tmp_path / "conda/include/openssl/ssl.h")
+    assert "openssl/ssl.h" in failed_configuration(
+        tmp_path, *bare_system(tmp_path), CONDA_ROOT="/conda"
+    )
+
+
+def test_an_old_compiler_is_refused_before_compiling(tmp_path):
+    error = failed_configuration(tmp_path, CXX="g++", CXXFLAGS="-U__GNUC__ -D__GNUC__=10")
+    assert "pabal needs GCC 11 or newer, but this system has 10" in error
 
 
 def test_an_old_library_is_refused_before_compiling(tmp_path):
