@@ -340,8 +340,9 @@ class MysqlSource(LogSource):
     def _events_after(self, gtids: str) -> Iterator[binlog.Event | None]:
         with closing(Connection(self.dsn)) as stream:
             events = stream.events(self._position(gtids), self.server_id or _random_id())
-            ignores_accents = not self._connection.is_mariadb or self._connection.version < (11, 5)
-            yield from transactions.committed(binlog.parse(events), ignores_accents=ignores_accents)
+            yield from transactions.committed(
+                binlog.parse(events), ignores_accents=self._dialect.ignores_accents
+            )
 
     def _note_prepared(self, end: binlog.End) -> None:
         prepared = [each for each in self._offset.pop("prepared", ()) if each[0] != end.decides]

@@ -75,11 +75,16 @@ class _Metadata(IntEnum):
 
 @dataclasses.dataclass
 class Dialect:
-    """What table maps mean on one server."""
+    """What the log's events mean on one server."""
 
     charsets: Mapping[int, Charset]
     is_mariadb: bool
     version: tuple[int, ...]
+
+    @property
+    def ignores_accents(self) -> bool:
+        """Whether names that differ only in their accents mean the same savepoint."""
+        return not self.is_mariadb or self.version < (11, 5)
 
 
 @dataclasses.dataclass
