@@ -1,7 +1,9 @@
 # Stops the build with one message that names every missing package of packages.txt, and the command
 # that installs them. It looks only for files, so it also works without a compiler.
 
+# pabal_require_packages(COMPILER [PREFIX...])
 function(pabal_require_packages compiler)
+    list(APPEND CMAKE_PREFIX_PATH ${ARGN})
     set(managers apt-get dnf pacman brew)  # In the order of the table's columns.
     set(commands "sudo apt-get install" "sudo dnf install" "sudo pacman -S" "brew install")
     find_program(manager NAMES ${managers} NO_CACHE)
@@ -56,6 +58,21 @@ function(pabal_require_version name version oldest)
     endif()
 endfunction()
 
+# A hint such as RocksDB_ROOT or OPENSSL_ROOT_DIR has several spellings. This joins them, options
+# before the environment, in the one LIBRARY_ROOT that find_package and pabal_find read.
+function(pabal_collect_hints library)
+    string(TOLOWER ${library} lower)
+    string(TOUPPER ${library} upper)
+    foreach(name ${library} ${lower} ${upper})
+        foreach(hint ${name}_ROOT ${name}_ROOT_DIR)
+            cmake_path(CONVERT "$ENV{${hint}}" TO_CMAKE_PATH_LIST prefixes)
+            list(APPEND from_options ${${hint}})
+            list(APPEND from_environment ${prefixes})
+        endforeach()
+    endforeach()
+    set(${library}_ROOT ${from_options} ${from_environment} PARENT_SCOPE)
+endfunction()
+
 if(CMAKE_CXX_COMPILER)
     set(compiler ${CMAKE_CXX_COMPILER})
 elseif(DEFINED ENV{CXX})
@@ -70,15 +87,10 @@ if(EXISTS ${environment}/conda-meta)
     list(PREPEND CMAKE_PREFIX_PATH ${environment})
 endif()
 
-# Hints such as fmt_ROOT and OPENSSL_ROOT_DIR count for the search for files too, whether they are
-# options or variables of the environment.
-foreach(name Asio benchmark CLI11 fmt GTest lz4 nlohmann_json OpenSSL re2 RocksDB Snappy
+foreach(library Asio benchmark CLI11 fmt GTest lz4 nlohmann_json OpenSSL re2 RocksDB Snappy
         tomlplusplus utf8proc xxHash ZLIB zstd)
-    string(TOLOWER ${name} lower)
-    string(TOUPPER ${name} upper)
-    foreach(hint ${name}_ROOT ${lower}_ROOT ${upper}_ROOT ${upper}_ROOT_DIR)
-        list(PREPEND CMAKE_PREFIX_PATH ${${hint}} $ENV{${hint}})
-    endforeach()
+    pabal_collect_hints(${library})
+    list(APPEND all_hints ${${library}_ROOT})
 endforeach()
 
-pabal_require_packages("${compiler}")
+pabal_require_packages("${compiler}" ${all_hints})

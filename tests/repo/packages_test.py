@@ -67,24 +67,40 @@ def test_a_library_under_a_prefix_is_not_called_missing(tmp_path, hint, in_envir
     assert "openssl" not in error
 
 
-def test_the_root_of_another_program_is_not_searched_for_libraries(tmp_path):
-    write(tmp_path / "conda/include/openssl/ssl.h")
-    assert "openssl/ssl.h" in failed_configuration(
-        tmp_path, *bare_system(tmp_path), CONDA_ROOT="/conda"
-    )
-
-
+@pytest.mark.skipif(not shutil.which("g++"), reason="needs g++")
 def test_an_old_compiler_is_refused_before_compiling(tmp_path):
     error = failed_configuration(tmp_path, CXX="g++", CXXFLAGS="-U__GNUC__ -D__GNUC__=10")
     assert "pabal needs GCC 11 or newer, but this system has 10" in error
 
 
-def test_an_old_library_is_refused_before_compiling(tmp_path):
-    write(tmp_path / "old/include/rocksdb/db.h")
-    write(tmp_path / "old/include/rocksdb/version.h", "#define ROCKSDB_MAJOR 6\n")
-    error = failed_configuration(tmp_path, f"-DRocksDB_ROOT={tmp_path / 'old'}")
-    assert "pabal needs RocksDB 7 or newer, but this system has 6" in error
+def old_rocksdb(folder, major):
+    """The error for an old version tells which of several copies the build has taken."""
+    prefix = folder / f"rocksdb-{major}"
+    write(prefix / "include/rocksdb/db.h")
+    write(prefix / "include/rocksdb/version.h", f"#define ROCKSDB_MAJOR {major}\n")
+    return prefix
+
+
+def test_an_old_library_is_refused_and_the_next_build_searches_again(tmp_path):
+    error = failed_configuration(tmp_path, f"-DRocksDB_ROOT={old_rocksdb(tmp_path, 5)}")
+    assert "pabal needs RocksDB 7 or newer, but this system has 5" in error
     assert "micromamba create --file environment.yml" in error
+    error = failed_configuration(tmp_path, f"-DRocksDB_ROOT={old_rocksdb(tmp_path, 6)}")
+    assert "this system has 6" in error
+
+
+@pytest.mark.parametrize(
+    ("option", "variable", "taken"),
+    [
+        ("CMAKE_PREFIX_PATH", "ZLIB_ROOT", 5),
+        ("CMAKE_PREFIX_PATH", "ROCKSDB_ROOT", 6),
+        ("RocksDB_ROOT_DIR", "ROCKSDB_ROOT", 5),
+    ],
+)
+def test_a_hint_holds_for_its_library_and_an_option_comes_first(tmp_path, option, variable, taken):
+    given = f"-D{option}={old_rocksdb(tmp_path, 5)}"
+    hint = {variable: f"{tmp_path / 'empty'}:{old_rocksdb(tmp_path, 6)}"}
+    assert f"this system has {taken}" in failed_configuration(tmp_path, given, **hint)
 
 
 def install_core_packages(folder, *, user, lacks):
