@@ -35,24 +35,6 @@ else:
         queue.run(work, concurrency=16, until_empty=True)
 """
 
-FORKING = """
-import os, signal, sys, time, pabal
-
-def work(job):
-    reader, writer = os.pipe()
-    if not (child := os.fork()):
-        os.write(writer, b".")
-        for _ in range(500):
-            time.sleep(0.01)
-        os._exit(0)
-    os.read(reader, 1)
-    os.kill(child, signal.SIGTERM)
-    print(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
-
-with pabal.Queue(sys.argv[1], sys.argv[2], group=sys.argv[3]) as queue:
-    queue.run(work, until_empty=True)
-"""
-
 both_runners = pytest.mark.parametrize("kind", ["threads", "tasks"])
 
 
@@ -172,11 +154,6 @@ def test_a_body_that_did_not_run_ends_the_run(own_office, kind, body):
     with pytest.raises(TypeError, match="function returned"):
         run(kind, own_office, lambda job: body(job), concurrency=1)  # noqa: PLW0108
     assert drain(own_office.queue()) == [("first", 2), ("second", 1)]
-
-
-def test_a_forked_child_can_be_terminated(own_office):
-    own_office.send("tea")
-    assert run_script(own_office, FORKING).stdout == "-15\n"
 
 
 @both_runners

@@ -1,16 +1,14 @@
-"""Closing clients and clusters: after an error, on SIGTERM, and when the interpreter exits."""
+"""Closing clients and clusters: after an error, and when the interpreter exits."""
 
 from __future__ import annotations
 
-import signal
 import sys
-import threading
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager
 
 from pabal import _core
 
-__all__ = ["begin", "interrupted_by_sigterm", "noted_in", "was_interrupted"]
+__all__ = ["begin", "noted_in", "was_interrupted"]
 
 
 @contextmanager
@@ -51,13 +49,3 @@ def was_interrupted() -> bool:
         return False  # At a prompt, Ctrl-C only ended an earlier statement.
     last = getattr(sys, "last_exc", None) or getattr(sys, "last_value", None)
     return isinstance(last, KeyboardInterrupt)
-
-
-@contextmanager
-def interrupted_by_sigterm() -> Iterator[None]:
-    """Within this, SIGTERM raises `KeyboardInterrupt`, if this is the main thread."""
-    with ExitStack() as stack:
-        if threading.current_thread() is threading.main_thread():
-            previous = signal.signal(signal.SIGTERM, signal.default_int_handler)
-            stack.callback(signal.signal, signal.SIGTERM, previous)
-        yield

@@ -9,11 +9,11 @@ from argparse import Namespace
 from typing import Any
 
 from pabal._base.plurals import counted
+from pabal._base.signals import interrupted_by
 from pabal.balancing import Plan, cancel_moves, plan_balance
 from pabal.balancing.plan import DEFAULT_THROTTLE
 from pabal.command.connection import administrator, user_errors
 from pabal.command.parser import CommandParser, byte_rate, node_id, replication_factor
-from pabal.command.signals import interrupted_by
 from pabal.command.terminal import print_json
 from pabal.errors import PabalError
 

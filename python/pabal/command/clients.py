@@ -10,6 +10,7 @@ from typing import Any, TypeVar
 
 from pabal import _requests
 from pabal._base.arguments import INT32, INT64
+from pabal._base.signals import interrupted_by
 from pabal._client.client_config import CONSUMER, PRODUCER, SECURITY
 from pabal._client.poller import LONGEST_END
 from pabal.command.client_properties import client_settings
@@ -22,7 +23,6 @@ from pabal.command.connection import (
     user_errors,
 )
 from pabal.command.parser import CommandParser, partition, settings_in
-from pabal.command.signals import interrupted_by
 from pabal.consumer import Consumer
 from pabal.errors import PabalError, UnknownTopicOrPartitionError
 from pabal.producer import Producer

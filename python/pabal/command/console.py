@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import signal
 import sys
 import time
 from argparse import Namespace
@@ -11,6 +10,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any
 
+from pabal._base.signals import interrupted_by_sigterm
 from pabal.command.connection import administrator, connection_settings, servers_of, user_errors
 from pabal.command.http_options import add_http_options, http_options
 from pabal.command.parser import CommandParser, port
@@ -55,11 +55,8 @@ def add_options(parser: CommandParser) -> None:
 
 
 def _run(options: Namespace) -> int:
-    previous = signal.signal(signal.SIGTERM, signal.default_int_handler)
-    try:
+    with interrupted_by_sigterm():
         _serve(options)
-    finally:
-        signal.signal(signal.SIGTERM, previous)
     return 0
 
 

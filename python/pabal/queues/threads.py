@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import inspect
-import os
 import signal
 import threading
 from collections.abc import Callable, Iterator
@@ -12,6 +11,7 @@ from functools import partial
 
 from pabal._base.arguments import INT32, flag, whole
 from pabal._base.real_time import monotonic, time_until
+from pabal._base.signals import handled_by
 from pabal.queues.backlog import Backlog
 from pabal.queues.client import QueueClient
 from pabal.queues.daemon_threads import DaemonThreads
@@ -85,19 +85,15 @@ def run_in_threads(
 def _noted_signals() -> Iterator[list[int]]:
     """The first Ctrl-C or SIGTERM is only noted. The handlers of the program stay as they are."""
     noted: list[int] = []
-    pid = os.getpid()
     with ExitStack() as restore:
 
         def note(number: int, _frame: object) -> None:
             noted.append(number)
             restore.close()
-            if os.getpid() != pid:  # The child of a fork has no run that would end.
-                signal.raise_signal(number)
 
-        if threading.current_thread() is threading.main_thread():
-            for number, default in _DEFAULT_HANDLERS.items():
-                if signal.getsignal(number) == default:
-                    restore.callback(signal.signal, number, signal.signal(number, note))
+        for number, default in _DEFAULT_HANDLERS.items():
+            if signal.getsignal(number) == default:
+                restore.enter_context(handled_by(note, number))
         yield noted
 
 

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 
 from pabal import _requests
 from pabal._base.arguments import INT32
+from pabal._base.signals import interrupted_by
 from pabal._client.client_config import ADMIN
 from pabal._requests import Client
 from pabal._requests.sending import UNREACHABLE
@@ -23,7 +24,6 @@ from pabal.command.connection import (
     open_client,
 )
 from pabal.command.parser import CommandParser, milliseconds
-from pabal.command.signals import interrupted_by
 from pabal.command.terminal import discard_output, printable
 from pabal.descriptions import TopicPartition
 from pabal.errors import PabalError
