@@ -3,7 +3,6 @@
 #include <pthread.h>
 
 #include <algorithm>
-#include <csignal>
 #include <utility>
 
 #include "os/system_error.h"
@@ -14,6 +13,9 @@ namespace {
 // What Linux usually gives a thread. macOS gives 512 KiB, which is little for nested expressions
 // and for functions in Python.
 constexpr std::size_t least_stack_bytes = 8 << 20;
+
+// On a thread of the core: the mask of the program's thread from which it descends.
+thread_local std::optional<sigset_t> program_mask;
 
 // Blocks signals for a scope, also SIGPIPE, which sendfile can raise. New threads inherit that.
 class BlockedSignals {
@@ -29,6 +31,8 @@ public:
     BlockedSignals(const BlockedSignals&) = delete;
     BlockedSignals& operator=(const BlockedSignals&) = delete;
 
+    [[nodiscard]] const sigset_t& before() const { return before_; }
+
 private:
     sigset_t before_{};
 };
@@ -36,6 +40,7 @@ private:
 struct ThreadStart {
     std::string name;
     std::function<void()> main;
+    sigset_t program_mask;
 };
 
 void* run_thread(void* argument) {
@@ -45,6 +50,7 @@ void* run_thread(void* argument) {
 #else
     pthread_setname_np(start->name.c_str());
 #endif
+    program_mask = start->program_mask;
     start->main();
     return nullptr;
 }
@@ -58,13 +64,21 @@ IoResult<pthread_t> start_thread(const std::string& name, std::function<void()> 
     std::size_t stack_bytes = 0;
     pthread_attr_getstacksize(&attributes, &stack_bytes);
     pthread_attr_setstacksize(&attributes, std::max(stack_bytes, least_stack_bytes));
-    auto* start = new ThreadStart{name, std::move(main)};
+    auto* start = new ThreadStart{name, std::move(main), program_mask.value_or(blocked.before())};
     pthread_t thread{};
     const int error = pthread_create(&thread, &attributes, run_thread, start);
     pthread_attr_destroy(&attributes);
     if (error == 0) return thread;
     delete start;
     return system_error(error, "cannot start the thread " + name);
+}
+
+ProgramSignals::ProgramSignals() {
+    if (program_mask) pthread_sigmask(SIG_SETMASK, &*program_mask, &before_.emplace());
+}
+
+ProgramSignals::~ProgramSignals() {
+    if (before_) pthread_sigmask(SIG_SETMASK, &*before_, nullptr);
 }
 
 }  // namespace pabal::os

@@ -1,5 +1,6 @@
-"""A child that a user's function forks during a run is ended by SIGTERM, as it is without pabal."""
+"""A process that a user's function starts during a run gets signals as it does without pabal."""
 
+import signal
 import subprocess
 import sys
 
@@ -8,22 +9,25 @@ import pytest
 import pabal
 
 PROGRAM = """
-import itertools, os, signal, sys, pabal
+import itertools, os, signal, subprocess, sys, pabal
 
 def fork(_):
     reader, writer = os.pipe()
     statuses = []
     for waits in (True, False):
         if not (child := os.fork()):
-            signal.alarm(5)
             os.write(writer, b".")
-            sum(itertools.repeat(0))  # No handler of Python runs during this.
+            sum(itertools.repeat(0, 10**9))  # No handler of Python runs during this.
+            os._exit(0)
         if waits:
             os.read(reader, 1)
         os.kill(child, signal.SIGTERM)
         statuses.append(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
-    print(*statuses, *signal.pthread_sigmask(signal.SIG_BLOCK, []))
+    with subprocess.Popen(["sleep", "5"]) as command:
+        command.terminate()
+    print(*statuses, command.returncode, *signal.pthread_sigmask(signal.SIG_BLOCK, []))
 
+signal.pthread_sigmask(signal.SIG_SETMASK, [signal.SIGUSR1])
 servers, folder = sys.argv[1:]
 """
 RUNS = {
@@ -40,11 +44,11 @@ app.run(servers, state_dir=folder, until="end")
 
 
 @pytest.mark.parametrize("run", RUNS)
-def test_a_forked_child_can_be_terminated(tmp_path, run):
+def test_a_child_can_be_terminated(tmp_path, run):
     with pabal.Cluster(brokers=1) as cluster:
         cluster.create_topic("jobs")
         with cluster.producer() as producer:
             producer.send("jobs", b"tea")
         line = [sys.executable, "-c", PROGRAM + RUNS[run], cluster.bootstrap_servers, tmp_path]
         done = subprocess.run(line, capture_output=True, text=True, timeout=60, check=False)
-    assert done.stdout == "-15 -15\n", done.stderr
+    assert done.stdout == f"-15 -15 -15 {signal.SIGUSR1:d}\n", done.stderr

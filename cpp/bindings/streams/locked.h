@@ -9,6 +9,8 @@
 #include <memory>
 #include <span>
 
+#include "os/threads.h"
+
 namespace pabal::bindings {
 
 class Locked {
@@ -19,6 +21,7 @@ public:
     Locked& operator=(const Locked&) = delete;
 
 private:
+    os::ProgramSignals signals_;
     PyGILState_STATE state_;
 };
 
