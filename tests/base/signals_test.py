@@ -36,6 +36,7 @@ with pabal.Queue(servers, "jobs", group="workers") as queue:
     queue.run(fork, until_empty=True)
 """,
     "streams": """
+signal.signal(signal.SIGTERM, signal.SIG_IGN)  # A run ends on SIGTERM even then.
 app = pabal.Streams("forking")
 app.stream("jobs", str).peek(fork)
 app.run(servers, state_dir=folder, until="end")

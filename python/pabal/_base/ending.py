@@ -1,14 +1,16 @@
-"""Closing clients and clusters: after an error, and when the interpreter exits."""
+"""Closing clients and clusters: after an error, on SIGTERM, and when the interpreter exits."""
 
 from __future__ import annotations
 
+import signal
 import sys
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 
 from pabal import _core
+from pabal._base.signals import handled_by
 
-__all__ = ["begin", "noted_in", "was_interrupted"]
+__all__ = ["begin", "interrupted_by_sigterm", "noted_in", "was_interrupted"]
 
 
 @contextmanager
@@ -49,3 +51,8 @@ def was_interrupted() -> bool:
         return False  # At a prompt, Ctrl-C only ended an earlier statement.
     last = getattr(sys, "last_exc", None) or getattr(sys, "last_value", None)
     return isinstance(last, KeyboardInterrupt)
+
+
+def interrupted_by_sigterm() -> AbstractContextManager[None]:
+    """Within this, SIGTERM raises `KeyboardInterrupt`, if this is the main thread."""
+    return handled_by(signal.default_int_handler, signal.SIGTERM)

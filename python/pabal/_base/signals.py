@@ -14,7 +14,7 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager
 from types import FrameType
 from typing import Any
 
-__all__ = ["handled_by", "interrupted_by", "interrupted_by_sigterm"]
+__all__ = ["handled_by", "interrupted_by"]
 
 Handler = Callable[[int, FrameType | None], object]
 
@@ -54,17 +54,6 @@ def interrupted_by(*numbers: signal.Signals) -> AbstractContextManager[None]:
     return handled_by(signal.default_int_handler, *heeded)
 
 
-def interrupted_by_sigterm() -> AbstractContextManager[None]:
-    """For a service that runs until SIGTERM, even if its parent has ignored that signal.
-
-    Examples
-    --------
-    >>> with interrupted_by_sigterm():
-    ...     pass
-    """
-    return handled_by(signal.default_int_handler, signal.SIGTERM)
-
-
 def _block() -> None:
     # Python would forget a signal that reaches the child before `_restore` has run.
     _forking.mask = signal.pthread_sigmask(signal.SIG_BLOCK, [])  # The next call may raise.
@@ -76,9 +65,10 @@ def _unblock() -> None:
 
 
 def _restore() -> None:
+    """A signal that reaches the parent also reaches the child, even if it was once ignored."""
     for number, handler, previous in reversed(_replaced):
         if signal.getsignal(number) == handler:
-            signal.signal(number, previous)
+            signal.signal(number, signal.SIG_DFL if previous == signal.SIG_IGN else previous)
     _unblock()
 
 

@@ -12,8 +12,8 @@ from argparse import Namespace
 from collections.abc import Callable
 from typing import Any, TypeVar
 
+from pabal._base.ending import interrupted_by_sigterm
 from pabal._base.plurals import counted
-from pabal._base.signals import interrupted_by_sigterm
 from pabal._client.client_config import SECURITY
 from pabal.command.connect_verify import add_verify_options, verify
 from pabal.command.connection import command_properties, security_settings, servers_of, user_errors

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any
 
-from pabal._base.signals import interrupted_by_sigterm
+from pabal._base.ending import interrupted_by_sigterm
 from pabal.command.connection import administrator, connection_settings, servers_of, user_errors
 from pabal.command.http_options import add_http_options, http_options
 from pabal.command.parser import CommandParser, port

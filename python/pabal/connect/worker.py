@@ -17,9 +17,9 @@ from typing import TYPE_CHECKING, Any
 
 from pabal import errors
 from pabal._base.duration import Duration
+from pabal._base.ending import interrupted_by_sigterm
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address
-from pabal._base.signals import interrupted_by_sigterm
 from pabal.connect.api import ConfigError, Connector, Sink
 from pabal.connect.config import catalog, fields
 from pabal.connect.config.definition import Definition, define

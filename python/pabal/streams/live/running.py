@@ -19,7 +19,6 @@ from pabal._base import ending
 from pabal._base.arguments import Connected
 from pabal._base.duration import Duration, seconds
 from pabal._base.real_time import attempts, monotonic, time_until
-from pabal._base.signals import interrupted_by_sigterm
 from pabal._client.client_config import bootstrap_text
 from pabal._client.client_security import ClientSecurity
 from pabal.descriptions import TopicPartition
@@ -475,7 +474,7 @@ def run(
 ) -> None:
     """Carry out `Streams.run`."""
     with (
-        interrupted_by_sigterm(),
+        ending.interrupted_by_sigterm(),
         start(planner, failures, servers, settings, end) as running,
     ):
         place = f"at {running._url}" if running._url else "without a port,"
