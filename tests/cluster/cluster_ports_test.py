@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import socket
-from contextlib import ExitStack
 from pathlib import Path
 from unittest import mock
 
@@ -12,19 +11,7 @@ import pytest
 import pabal
 from pabal import errors
 from pabal.cluster.broker import Isolation
-
-
-def free_ports(count: int) -> list[int]:
-    """Consecutive ports on which no program listens."""
-    while True:
-        with ExitStack() as stack:
-            first = stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
-            try:
-                for port in range(first + 1, first + count):
-                    stack.enter_context(socket.create_server(("127.0.0.1", port)))
-            except (OSError, OverflowError):
-                continue
-            return list(range(first, first + count))
+from support.kafka import consecutive_ports, free_ports
 
 
 def send(servers: str) -> int:
@@ -44,7 +31,7 @@ def test_a_given_port_survives_a_restart_and_is_released(isolation: Isolation) -
 
 
 def test_further_brokers_take_the_following_ports_or_those_of_a_list() -> None:
-    ports = free_ports(3)
+    ports = consecutive_ports(3)
     with pabal.Cluster(2, port=ports[0]) as cluster:
         cluster.add_broker()
         assert cluster.bootstrap_servers == ",".join(f"127.0.0.1:{port}" for port in ports)
@@ -53,7 +40,7 @@ def test_further_brokers_take_the_following_ports_or_those_of_a_list() -> None:
 
 
 def test_a_port_in_use_is_named_and_the_others_are_released() -> None:
-    first, second = free_ports(2)
+    first, second = consecutive_ports(2)
     with (
         socket.create_server(("127.0.0.1", second)),
         pytest.raises(errors.PabalError, match=f"127.0.0.1:{second}: the port is in use"),

@@ -492,6 +492,20 @@ def free_ports(count: int) -> list[int]:
     return ports
 
 
+def consecutive_ports(count: int) -> list[int]:
+    """Like `free_ports`, but each port follows the previous one."""
+    while True:
+        (first,) = free_ports(1)
+        try:
+            for port in range(first + 1, first + count):
+                _reservations.append(each := socket.socket())
+                each.bind(("127.0.0.1", port))  # With the option, it might share a reserved port.
+                each.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        except (OSError, OverflowError):
+            continue
+        return list(range(first, first + count))
+
+
 @atexit.register
 def _release_ports(keep: int = 0) -> None:
     while len(_reservations) > keep:

@@ -6,7 +6,6 @@ build of ``ca39ea2``.
 
 import json
 import os
-import socket
 import subprocess
 import sys
 import tempfile
@@ -16,6 +15,7 @@ import pytest
 
 import pabal
 from pabal.balancing import cancel_moves
+from support.kafka import free_ports
 from upgrade.listing import KEPT, PATIENCE, opened
 from upgrade.shares_test import SMALL, extract
 from upgrade.write import pack
@@ -166,9 +166,7 @@ def test_a_background_cluster_comes_up_again(tmp_path):
     (broker,) = stored["brokers"]
     # The sample's process and ports may belong to another program here.
     broker.update(directory=str(state / broker["directory"]), pid=0)
-    loopback = ("127.0.0.1", 0)
-    with socket.create_server(loopback) as first, socket.create_server(loopback) as second:
-        broker.update(port=first.getsockname()[1], controller_port=second.getsockname()[1])
+    broker["port"], broker["controller_port"] = free_ports(2)
     path.write_text(json.dumps(stored))
     command(state, "cluster up shop")
     try:
