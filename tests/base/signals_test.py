@@ -1,4 +1,4 @@
-"""A process that a user's function starts during a run gets signals as it does without pabal."""
+"""A process that a user's function starts during a run is ended by SIGTERM."""
 
 import signal
 import subprocess

@@ -65,7 +65,7 @@ def _unblock() -> None:
 
 
 def _restore() -> None:
-    """A signal that reaches the parent also reaches the child, even if it was once ignored."""
+    """Give the child the previous handlers, or the default for a signal that was ignored."""
     for number, handler, previous in reversed(_replaced):
         if signal.getsignal(number) == handler:
             signal.signal(number, signal.SIG_DFL if previous == signal.SIG_IGN else previous)
