@@ -53,6 +53,9 @@ bool is_worth_a_file(std::size_t count, const io::Store::ChangeAt& change_at) {
     return bytes >= least_bytes;
 }
 
+}  // namespace
+
+// Not in the unnamed namespace, where g++ would drop the name that tests/thread_sanitizer.txt uses.
 class RocksStore final : public io::Store {
 public:
     RocksStore(std::string directory, std::unique_ptr<rocksdb::DB> database)
@@ -188,6 +191,8 @@ private:
     std::atomic<bool> damaged_{false};
     std::unique_ptr<rocksdb::DB> database_;
 };
+
+namespace {
 
 // Checks that the database is a pabal store with a supported format. Initializes an empty one.
 IoStatus check_format(RocksStore& store, const std::string& directory) {
