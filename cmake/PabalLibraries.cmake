@@ -29,11 +29,12 @@ pabal_find(zstd zstd.h zstd)
 pabal_find(RocksDB rocksdb/db.h rocksdb)
 file(STRINGS ${PABAL_rocksdb_INCLUDE}/rocksdb/version.h major REGEX "^#define ROCKSDB_MAJOR ")
 string(REGEX MATCH "[0-9]+" major "${major}")
-if(major LESS 7)  # The next build searches again, because a newer one may be there by then.
+set(oldest 7)
+if(major LESS oldest)  # The next build searches again, because a newer one may be there by then.
     unset(PABAL_rocksdb_INCLUDE CACHE)
     unset(PABAL_rocksdb_LIBRARY CACHE)
 endif()
-pabal_require_version(RocksDB "${major}" 7)
+pabal_require_version(RocksDB "${major}" ${oldest})
 
 find_package(re2 CONFIG QUIET)  # Since 2023, RE2 needs Abseil, which its package file adds.
 if(NOT re2_FOUND)
