@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import json
-import signal
 import time
 from argparse import Namespace
 from contextlib import suppress
 from typing import Any
 
+from pabal._base.ending import interrupted_by_sigterm
 from pabal._client.client_security import with_defaults
 from pabal.command.client_properties import properties_of
 from pabal.command.connection import (
@@ -71,8 +71,7 @@ def _run(options: Namespace) -> int:
     with user_errors():
         arguments = _arguments(options)
         registry = Registry(allowed_hosts=options.allow_host, timeout=options.timeout, **arguments)
-    with registry, suppress(KeyboardInterrupt):
-        signal.signal(signal.SIGTERM, signal.default_int_handler)
+    with interrupted_by_sigterm(), registry, suppress(KeyboardInterrupt):
         url = registry.url
         print(json.dumps({"url": url}) if options.json else f"schema registry at {url}", flush=True)
         while True:
