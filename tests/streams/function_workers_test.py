@@ -26,6 +26,8 @@ def shout(line: str) -> str:
         print(os.getpid(), flush=True)
         os.kill(os.getppid(), signal.SIGKILL)
         threading.Event().wait(120)
+    if line == "stop":
+        os.kill(os.getpid(), signal.SIGTERM)
     return line.upper()
 
 shop = Streams("shop")
@@ -88,6 +90,12 @@ def test_a_function_of_a_script_runs_in_a_worker_that_ends_with_its_parent(tmp_p
     loud, worker = run_script(tmp_path, ending).stdout.split()
     assert loud == "TEA"
     assert is_true_by(monotonic() + 60, lambda: not start_time(int(worker)))
+
+
+def test_a_worker_finishes_its_rows_when_a_service_manager_sends_sigterm(tmp_path: Path) -> None:
+    ending = "if __name__ == '__main__': print(*shop.apply(lines=['stop'])['loud'])"
+    done = run_script(tmp_path, ending)
+    assert (done.stdout, done.stderr) == ("STOP\n", "")
 
 
 def test_a_script_without_a_guard_is_told_so(tmp_path: Path) -> None:

@@ -22,6 +22,7 @@ from multiprocessing import connection, spawn
 from typing import Any, NamedTuple
 
 from pabal import _core
+from pabal._base.signals import handled_by
 from pabal._base.watchdog import watch_process
 from pabal.rows.row_types import RowType
 from pabal.streams.functions.calls import Failure, Outcome, Runner, joined
@@ -233,7 +234,11 @@ def serve(descriptor: int) -> None:
     """Run as a worker until the parent closes the connection."""
     mark_as_worker()
     parent = _Parent(descriptor)
-    with contextlib.suppress(EOFError, ConnectionError):
+    # A service manager sends SIGTERM to every process, but the parent still needs the results.
+    with (
+        handled_by(lambda *_: None, signal.SIGTERM),
+        contextlib.suppress(EOFError, ConnectionError),
+    ):
         preparation, pickled = parent.connection.recv()
         try:
             spawn.prepare(preparation)
