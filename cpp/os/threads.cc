@@ -3,6 +3,8 @@
 #include <pthread.h>
 
 #include <algorithm>
+#include <csignal>
+#include <optional>
 #include <utility>
 
 #include "os/system_error.h"
@@ -73,12 +75,14 @@ IoResult<pthread_t> start_thread(const std::string& name, std::function<void()> 
     return system_error(error, "cannot start the thread " + name);
 }
 
-ProgramSignals::ProgramSignals() {
-    if (program_mask) pthread_sigmask(SIG_SETMASK, &*program_mask, &before_.emplace());
-}
-
-ProgramSignals::~ProgramSignals() {
-    if (before_) pthread_sigmask(SIG_SETMASK, &*before_, nullptr);
+void adopt_program_signals() {
+    if (!program_mask) return;
+    sigset_t mask = *program_mask;
+    // The thread's own sockets can raise SIGPIPE, which is harmless only if it is ignored.
+    struct sigaction on_broken_pipe{};
+    sigaction(SIGPIPE, nullptr, &on_broken_pipe);
+    if (on_broken_pipe.sa_handler != SIG_IGN) sigaddset(&mask, SIGPIPE);
+    pthread_sigmask(SIG_SETMASK, &mask, nullptr);
 }
 
 }  // namespace pabal::os

@@ -3,10 +3,8 @@
 
 #include <pthread.h>
 
-#include <csignal>
 #include <functional>
 #include <memory>
-#include <optional>
 #include <string>
 
 #include "base/exported.h"
@@ -17,18 +15,10 @@ namespace pabal::os {
 // `name` has at most 15 bytes, the kernel's limit. The caller joins or detaches the thread.
 IoResult<pthread_t> start_thread(const std::string& name, std::function<void()> main);
 
-// For a scope, gives a thread of the core the signal mask of the program's thread that started it.
-// The program's code needs that, because the processes and threads that it starts inherit the mask.
-class PABAL_EXPORTED ProgramSignals {
-public:
-    ProgramSignals();
-    ~ProgramSignals();
-    ProgramSignals(const ProgramSignals&) = delete;
-    ProgramSignals& operator=(const ProgramSignals&) = delete;
-
-private:
-    std::optional<sigset_t> before_;  // Empty on the program's own threads.
-};
+// Gives a thread of the core the signal mask of the program's thread that started it. The program's
+// code needs that, because the processes and threads that it starts inherit the mask. The thread
+// keeps it: each time that it unblocked a signal, it could take it from a main thread that sleeps.
+PABAL_EXPORTED void adopt_program_signals();
 
 // Destroys an object whose destructor the caller cannot wait for. If the system refuses a thread
 // for that, the object stays until the process ends.

@@ -1,6 +1,7 @@
 #include "bindings/streams/locked.h"
 
 #include "bindings/released.h"
+#include "os/threads.h"
 
 namespace py = pybind11;
 
@@ -12,6 +13,7 @@ namespace {
 class KeptThreadState {
 public:
     KeptThreadState() {
+        os::adopt_program_signals();
         unless_interpreter_ends(PyGILState_Ensure);
         state_ = PyEval_SaveThread();
     }

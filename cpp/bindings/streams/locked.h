@@ -9,8 +9,6 @@
 #include <memory>
 #include <span>
 
-#include "os/threads.h"
-
 namespace pabal::bindings {
 
 class Locked {
@@ -21,7 +19,6 @@ public:
     Locked& operator=(const Locked&) = delete;
 
 private:
-    os::ProgramSignals signals_;
     PyGILState_STATE state_;
 };
 

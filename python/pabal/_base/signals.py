@@ -34,7 +34,8 @@ def handled_by(handler: Handler, *numbers: signal.Signals) -> Iterator[None]:
     """
     with ExitStack() as undo:
         for number in numbers if threading.current_thread() is threading.main_thread() else ():
-            previous = signal.getsignal(number)
+            if (previous := signal.getsignal(number)) is None:
+                continue  # A program that embeds Python handles it, and that could not be restored.
             _replaced.append((number, handler, previous))
             undo.callback(_replaced.remove, (number, handler, previous))
             undo.callback(signal.signal, number, previous)
