@@ -1,4 +1,4 @@
-// Starts the threads of the core. They leave signals to the program's own threads.
+// Starts the threads of the core. They leave signals to the threads that run the program's code.
 #pragma once
 
 #include <pthread.h>

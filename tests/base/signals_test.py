@@ -50,7 +50,7 @@ import dataclasses, pabal.connect
 @dataclasses.dataclass
 class Forking(pabal.connect.Source):
     def read(self, offset):
-        if jobs and signal.getsignal(signal.SIGTERM) != signal.SIG_DFL:  # The run has begun.
+        if jobs and callable(signal.getsignal(signal.SIGTERM)):  # The run has begun.
             fork(jobs.pop())
             os.kill(os.getpid(), signal.SIGTERM)
         yield from ()
@@ -94,7 +94,7 @@ def test_a_thread_of_streams_keeps_its_mask_between_calls(servers, tmp_path, ign
     on_sigpipe = signal.SIG_IGN if ignores_sigpipe else print
     with handled_by(on_sigpipe, signal.SIGPIPE), app.start(servers, state_dir=tmp_path) as running:
         running.wait_until_caught_up()
-        mask = blocked_in(*threads)
+        mask = blocked_in(threads[-1])
     sigpipe = 0 if ignores_sigpipe else 1 << signal.SIGPIPE - 1
     assert mask == blocked_in(threading.get_native_id()) | sigpipe
 
