@@ -88,6 +88,7 @@ Duration ConsumerGroup::heartbeat(const Request& request, const Caller& caller,
         refuse(caller.call, pattern_status.error().code, pattern_status.error().message, effects);
         return Duration();
     }
+    const std::size_t count_before = members_.size();
     auto found = find_or_join(request, effects);
     if (!found.ok() && request.member_epoch > 0 && SABOTAGED("fenced-member-is-served")) {
         wire::ConsumerGroupHeartbeatResponse response;
@@ -114,7 +115,7 @@ Duration ConsumerGroup::heartbeat(const Request& request, const Caller& caller,
     if (changed != Change::none) write_metadata(*member, effects);
     const std::int32_t epoch_before = epoch_;
     const bool subscriptions_changed =
-        changed == Change::subscription ||
+        changed == Change::subscription || members_.size() < count_before ||
         (new_identity && match_patterns(true, image, moment, effects));
     refresh(subscriptions_changed, image, moment, effects);
 
@@ -145,9 +146,18 @@ ConsumerGroup::Member* ConsumerGroup::add_member(const std::string& id) {
     return members_.emplace(id, std::move(member)).first->second.get();
 }
 
+ConsumerGroup::Member* ConsumerGroup::find_instance(const std::string& instance,
+                                                    const std::string& claimant) const {
+    const auto holds = [&](const auto& each) { return each.second->instance_id == instance; };
+    auto found = members_.find(claimant);
+    if (found == members_.end() || !holds(*found)) found = std::ranges::find_if(members_, holds);
+    return found == members_.end() ? nullptr : found->second.get();
+}
+
 ConsumerGroup::Member* ConsumerGroup::replace_static_member(const std::string& old_id,
                                                             const std::string& new_id,
                                                             Effects* effects) {
+    if (has_member(new_id)) remove_member(new_id, effects);
     // The new member inherits the target assignment (KIP-345).
     Assignment target = targets_[old_id];
     auto node = members_.extract(old_id);
@@ -164,7 +174,6 @@ ConsumerGroup::Member* ConsumerGroup::replace_static_member(const std::string& o
     member->epoch = join_epoch;
     member->previous_epoch = join_epoch;
     member->state = MemberState::stable;
-    static_members_[*member->instance_id] = new_id;
     write_metadata(*member, effects);
     write_target(new_id, target, effects);
     targets_[new_id] = std::move(target);
@@ -176,17 +185,14 @@ Result<ConsumerGroup::Member*> ConsumerGroup::find_or_join(const Request& reques
     const auto found = members_.find(request.member_id);
     const bool joins = request.member_epoch == join_epoch;
     if (request.instance_id) {
-        const auto holder = static_members_.find(*request.instance_id);
-        const bool instance_exists = holder != static_members_.end();
-        if (!joins && !instance_exists) return unknown_instance(*request.instance_id);
-        if (instance_exists && holder->second != request.member_id) {
-            if (!joins)
-                return fenced_instance(request.member_id, *request.instance_id, holder->second);
+        const Member* holder = find_instance(*request.instance_id, request.member_id);
+        if (!joins && !holder) return unknown_instance(*request.instance_id);
+        if (holder && holder->id != request.member_id) {
+            if (!joins) return fenced_instance(request.member_id, *request.instance_id, holder->id);
             // Classic members do not announce a restart with leave_static_epoch.
-            const Member& held = *members_.at(holder->second);
-            if (held.epoch != leave_static_epoch && !held.classic)
-                return unreleased_instance(request.member_id, *request.instance_id, holder->second);
-            const std::string old_id = holder->second;
+            if (holder->epoch != leave_static_epoch && !holder->classic)
+                return unreleased_instance(request.member_id, *request.instance_id, holder->id);
+            const std::string old_id = holder->id;
             return replace_static_member(old_id, request.member_id, effects);
         }
     }
@@ -257,7 +263,6 @@ ConsumerGroup::Change ConsumerGroup::replace(Member* member, Member updated) {
     const bool subscribed = is_new || subscription(updated) != subscription(*member);
     const bool changed = subscribed || details(updated) != details(*member);
     *member = std::move(updated);
-    if (member->instance_id) static_members_[*member->instance_id] = member->id;
     if (subscribed) return Change::subscription;
     return changed ? Change::details : Change::none;
 }
@@ -346,9 +351,9 @@ ErrorCode ConsumerGroup::find_member(const std::string& id,
                                      const std::optional<std::string>& instance,
                                      Member** member) const {
     if (instance) {
-        const auto holder = static_members_.find(*instance);
-        if (holder == static_members_.end()) return ErrorCode::unknown_member_id;
-        if (holder->second != id) return ErrorCode::fenced_instance_id;
+        const Member* holder = find_instance(*instance, id);
+        if (!holder) return ErrorCode::unknown_member_id;
+        if (holder->id != id) return ErrorCode::fenced_instance_id;
     }
     const auto found = members_.find(id);
     if (found == members_.end()) return ErrorCode::unknown_member_id;
@@ -362,7 +367,7 @@ Status ConsumerGroup::check_leave(const Request& request) const {
     if (error == ErrorCode::none) return Status();
     if (error == ErrorCode::fenced_instance_id) {
         return fenced_instance(request.member_id, *request.instance_id,
-                               static_members_.at(*request.instance_id));
+                               find_instance(*request.instance_id, request.member_id)->id);
     }
     if (request.instance_id) return unknown_instance(*request.instance_id);
     return unknown_member(request.member_id, id_);
@@ -406,7 +411,6 @@ void ConsumerGroup::remove_member(const std::string& id, Effects* effects) {
     refuse_heartbeat(member, ErrorCode::unknown_member_id, "The member has left the group.",
                      effects);
     set_held(member, {}, {}, 0);
-    if (member->instance_id) static_members_.erase(*member->instance_id);
     write_removal(id, effects);
     targets_.erase(id);
     members_.erase(found);

@@ -167,7 +167,10 @@ private:
     void read_config(const metadata::ClusterImage& image);
     Result<Member*> find_or_join(const Request& request, Effects* effects);
     Member* add_member(const std::string& id);
-    // Replaces a static member that has joined again with a new member id.
+    // Returns the member with this instance id, or null. That is quick if it is `claimant`.
+    Member* find_instance(const std::string& instance, const std::string& claimant) const;
+    // Replaces a static member that has joined again with a new member id. If another member has
+    // that id, it is removed, and the caller starts a new group epoch.
     Member* replace_static_member(const std::string& old_id, const std::string& new_id,
                                   Effects* effects);
     ErrorCode check_heartbeat_epoch(const Member& member, const Request& request) const;
@@ -248,8 +251,7 @@ private:
     std::int64_t metadata_hash_ = 0;
     bool became_classic_ = false;
     std::map<std::string, std::unique_ptr<Member>> members_;
-    std::map<std::string, std::string> static_members_;  // Instance id → member id.
-    std::map<std::string, Assignment> targets_;          // By member id.
+    std::map<std::string, Assignment> targets_;  // By member id.
     // Invariant: one-owner-per-partition-per-generation. The owner of each partition, until it has
     // confirmed a revocation.
     std::map<TopicPartition, std::string> holders_;

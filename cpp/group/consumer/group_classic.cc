@@ -83,7 +83,6 @@ Status ConsumerGroup::adopt(std::int32_t generation, const std::vector<Migrating
         Assignment held = by_id(assignment->assigned_partitions, image);
         targets_[member->id] = held;
         set_held(member, std::move(held), {}, generation);
-        if (member->instance_id) static_members_[*member->instance_id] = member->id;
         begin_session(member, moment);
     }
     metadata_hash_ = metadata_hash(subscriptions(image).all, image);
@@ -153,13 +152,11 @@ Result<ConsumerGroup::Member*> ConsumerGroup::find_or_join(const wire::JoinGroup
                                                            Effects* effects) {
     const auto found = members_.find(id);
     if (request.group_instance_id) {
-        const auto holder = static_members_.find(*request.group_instance_id);
-        const bool instance_exists = holder != static_members_.end();
-        if (!instance_exists && !request.member_id.empty())
-            return Error{ErrorCode::unknown_member_id, ""};
-        if (instance_exists && holder->second != id) {
+        const Member* holder = find_instance(*request.group_instance_id, id);
+        if (!holder && !request.member_id.empty()) return Error{ErrorCode::unknown_member_id, ""};
+        if (holder && holder->id != id) {
             if (!request.member_id.empty()) return Error{ErrorCode::fenced_instance_id, ""};
-            const std::string old_id = holder->second;
+            const std::string old_id = holder->id;
             const bool last = becomes_classic_without({old_id});
             Member* member = replace_static_member(old_id, id, effects);
             became_classic_ =
@@ -330,9 +327,10 @@ std::set<std::string> ConsumerGroup::leaving(
         response.group_instance_id = requested.group_instance_id;
         std::string id = requested.member_id;
         // Administrators remove a static member by its instance id alone.
-        if (const auto holder = static_members_.find(requested.group_instance_id.value_or(""));
-            id.empty() && holder != static_members_.end())
-            id = holder->second;
+        if (id.empty() && requested.group_instance_id) {
+            if (const Member* holder = find_instance(*requested.group_instance_id, id))
+                id = holder->id;
+        }
         Member* member = nullptr;
         response.error_code = find_member(id, requested.group_instance_id, &member);
         if (response.error_code == ErrorCode::none) removed.insert(std::move(id));

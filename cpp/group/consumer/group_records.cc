@@ -110,11 +110,6 @@ void ConsumerGroup::replay(const ConsumerMemberMetadata& record, Moment moment) 
     if (!record.value) {
         if (found == members_.end()) return;
         set_held(found->second.get(), {}, {}, 0);
-        if (const auto& instance = found->second->instance_id) {
-            const auto holder = static_members_.find(*instance);
-            if (holder != static_members_.end() && holder->second == record.member)
-                static_members_.erase(holder);
-        }
         members_.erase(found);
         return;
     }
@@ -130,7 +125,6 @@ void ConsumerGroup::replay(const ConsumerMemberMetadata& record, Moment moment) 
     member->server_assignor = record.value->server_assignor;
     member->classic = own(record.value->classic_member_metadata);
     begin_session(member, moment);
-    if (member->instance_id) static_members_[*member->instance_id] = member->id;
 }
 
 void ConsumerGroup::replay(const ConsumerTarget& record) {
