@@ -16,7 +16,6 @@ option(PABAL_TESTS "Build the unit, scenario and fuzz tests" ${tests_by_default}
 option(PABAL_BENCHMARKS "Build the micro benchmarks (Google Benchmark)" OFF)
 option(PABAL_PYTHON "Build the Python extension module" OFF)
 option(PABAL_SHARED "Link the extension and the server to a shared libpabal.so" OFF)
-option(PABAL_STREAMS "Build stream processing, which the simulator and the tests need" ON)
 option(PABAL_SIMULATOR "Build pabal-sim" ON)
 option(PABAL_SANITIZE "Build with AddressSanitizer and UndefinedBehaviorSanitizer" OFF)
 option(PABAL_THREAD_SANITIZE "Build with ThreadSanitizer" OFF)

@@ -1,7 +1,7 @@
 # make demo   set everything up and run the demonstration
 # make lab    set everything up and open the notebooks in JupyterLab
 # make test   set everything up and run the tests
-# make build  set everything up and install pabal into .venv
+# make build  set everything up and install pabal into .venv, with its simulator
 # make quick  run the tests of what you changed
 # make lint   run the linters on new files; make format rewrites these files
 # make wheel  make dist/pabal-*.whl, which needs nothing installed; make wheels, for every Python
@@ -18,6 +18,8 @@ DATABASES = postgresql mariadb-server-core mariadb-client-core
 SOURCES = $(shell find cpp cmake python -type f -not -name '*.pyc') CMakeLists.txt pyproject.toml \
     $(wildcard notebooks/*.ipynb)
 TESTS = $(shell find tests benchmarks -name '*.cc' -o -name '*.h' -o -name CMakeLists.txt)
+# For the targets that need no simulator. An installation that has the simulator keeps it.
+PRODUCT = $(or $(wildcard $(VENV)/.installed),$(VENV)/.product)
 
 # Where apt cannot be used, cmake/system_packages.sh puts Python and the compiler here.
 export PATH := $(CURDIR)/build/conda/bin:$(PATH)
@@ -46,11 +48,10 @@ SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
     check-all check-compilers check-wheels check-aarch64 check-databases check-seeds check-faults \
     check-exhaustive check-macos check-shop check-reports check-bare bench bench-short bench-summary lab clean
 
-# The demonstration can do without Streams, connectors and pabal-sim: `make build` adds them.
-demo: $(VENV)/.demo $(if $(wildcard $(VENV)/.installed),$(VENV)/.installed,$(VENV)/.core)
+demo: $(VENV)/.demo $(PRODUCT)
 	$(BIN)/pabal demo
 
-lab: $(VENV)/.lab $(VENV)/.installed
+lab: $(VENV)/.lab $(PRODUCT)
 	$(BIN)/pabal lab $(LAB_FLAGS)
 
 build: $(VENV)/.installed
@@ -174,11 +175,11 @@ build/.system: cmake/system_packages.sh cmake/packages.txt
 	    echo "pabal: going on without a compiler cache" >&2
 	mkdir -p build && touch $@
 
-build/.system-streams: PACKAGES = streams simulator tests benchmarks
+build/.system-all: PACKAGES = simulator tests benchmarks
 build/.system-clang: PACKAGES = --packages clang-19 libclang-rt-19-dev
 build/.system-lint: PACKAGES = --packages clang-19 clang-format-19 clang-tidy-19 node-typescript
-build/.system-clang build/.system-lint: build/.system-streams
-build/.system-streams build/.system-clang build/.system-lint: build/.system
+build/.system-clang build/.system-lint: build/.system-all
+build/.system-all build/.system-clang build/.system-lint: build/.system
 	sh cmake/system_packages.sh $(PACKAGES)
 	touch $@
 
@@ -211,7 +212,7 @@ $(VENV)/.created: build/.system
 
 # The optional dependencies of pyproject.toml that each of these needs.
 $(VENV)/.cross: EXTRAS = cross
-$(VENV)/.demo: EXTRAS = demo
+$(VENV)/.demo: EXTRAS = demo frames pytest
 $(VENV)/.lab: EXTRAS = notebook
 $(VENV)/.lint: EXTRAS = lint
 $(VENV)/.test: EXTRAS = test
@@ -225,14 +226,15 @@ $(addprefix $(VENV)/.,cross demo lab lint test wheel): $(VENV)/.created pyprojec
 # Sources that change during a build are newer than it: the mark gets the time at which it started.
 INSTALL = CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) $(BIN)/python cmake/install.py
 
-$(VENV)/.core: $(VENV)/.created $(SOURCES)
+$(VENV)/.product: $(VENV)/.created $(SOURCES)
 	@touch $@.begun
-	@$(INSTALL) -Ccmake.define.PABAL_STREAMS=OFF -Ccmake.define.PABAL_SIMULATOR=OFF
+	@$(INSTALL) -Ccmake.define.PABAL_SIMULATOR=OFF
 	@mv $@.begun $@
 
-$(VENV)/.installed: $(VENV)/.created $(SOURCES) | build/.system-streams
+$(VENV)/.installed: $(VENV)/.created $(SOURCES) | build/.system-all
 	@touch $@.begun
-	@$(INSTALL) -Ccmake.define.PABAL_STREAMS=ON -Ccmake.define.PABAL_SIMULATOR=ON
+	@$(INSTALL) -Ccmake.define.PABAL_SIMULATOR=ON
+	@touch -r $@.begun $(VENV)/.product
 	@mv $@.begun $@
 
 # The C++ tests link the libraries that were compiled for the installation.

@@ -52,7 +52,6 @@ PYBIND11_MODULE(_core, module) {
     pabal::bindings::bind_consumer(module);
     pabal::bindings::bind_share_consumer(module);
     pabal::bindings::bind_producer(module);
-#if PABAL_STREAMS
     pabal::bindings::bind_expressions(module);
     pabal::bindings::bind_filter(module);
     pabal::bindings::bind_frame(module);
@@ -60,7 +59,6 @@ PYBIND11_MODULE(_core, module) {
     pabal::bindings::bind_driver(module);
     pabal::bindings::bind_application(module);
     pabal::bindings::bind_key_comparison(module);
-#endif
 }
 #undef PyInit__core
 

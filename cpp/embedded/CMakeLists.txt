@@ -1,10 +1,5 @@
-if(PABAL_STREAMS)
-    pabal_folder(embedded
-        LINKS node application streams columns client record metadata os kv io security base)
-else()
-    pabal_folder(embedded LINKS node client record metadata os kv io security base)
-    set_source_files_properties(application.cc PROPERTIES HEADER_FILE_ONLY ON)
-endif()
+pabal_folder(embedded
+    LINKS node application streams columns client record metadata os kv io security base)
 
 # The core, to which the extension and the server link. An installation contains it once, as
 # libpabal.so, which exports the symbols marked with PABAL_EXPORTED. The folder base has no state,
@@ -17,10 +12,8 @@ if(PABAL_SHARED)
     get_property(without_exceptions GLOBAL PROPERTY PABAL_OBJECTS_WITHOUT_EXCEPTIONS)
     get_property(cold_objects GLOBAL PROPERTY PABAL_COLD_OBJECTS)
     add_library(pabal SHARED ${objects} ${without_exceptions} ${cold_objects})
-    if(PABAL_STREAMS)
-        # The extension uses most of these two folders.
-        set_target_properties(pabal_columns pabal_streams PROPERTIES CXX_VISIBILITY_PRESET default)
-    endif()
+    # The extension uses most of these two folders.
+    set_target_properties(pabal_columns pabal_streams PROPERTIES CXX_VISIBILITY_PRESET default)
     set_target_properties(pabal PROPERTIES LINKER_LANGUAGE CXX)
     target_link_libraries(pabal PRIVATE pabal_embedded INTERFACE pabal_base)
     if(NOT APPLE)

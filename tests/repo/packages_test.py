@@ -128,8 +128,8 @@ def install_core_packages(folder, *, user, lacks):
     [
         pytest.param(1000, "nothing", False, id="nothing is missing"),
         pytest.param(1000, "librocksdb-dev", True, id="no root"),
-        pytest.param(1000, "libutf8proc-dev", True, id="no root for a later part"),
-        pytest.param(0, "libutf8proc-dev", False, id="root for a later part"),
+        pytest.param(1000, "libgtest-dev", True, id="no root for a later part"),
+        pytest.param(0, "libgtest-dev", False, id="root for a later part"),
         pytest.param(0, "librocksdb-dev", True, id="apt fails"),
     ],
 )

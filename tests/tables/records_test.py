@@ -202,13 +202,10 @@ def test_a_list_is_one_key(topic: Topic) -> None:
     assert topic.read('key in ["ann", "bob"]').values == [1]
 
 
-def test_a_key_is_found_without_the_filters_of_the_full_build(
-    topic: Topic, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_number_finds_keys_in_text_and_in_binary(topic: Topic) -> None:
     topic.write([1, 2, 3, 4], keys=["7", b"\0\0\0\7", "70", None])
     assert topic.read(key=7, registry=None).values == [1, 2]
-    monkeypatch.delattr("pabal._core.FilteringSieve")
-    assert topic.read(key=7, registry=None).values == [1, 2]
+    assert topic.read(key=7, key_deserializer=bytes).values == [1, 2]
 
 
 def test_keys_of_another_partitioner_are_a_warning(cluster: Cluster, wide: Topic) -> None:

@@ -135,11 +135,7 @@ def _parser(command: str | None, *, is_alone: bool = False) -> CommandParser:
             continue
         added = parser.add_command(name, text)
         if command in (name, None):
-            try:
-                options = import_module(f"pabal.command.{module}")
-            except ImportError as error:  # The build of `make demo` lacks Streams.
-                raise SystemExit(f"pabal: {error}") from error
-            options.add_options(added)
+            import_module(f"pabal.command.{module}").add_options(added)
     completion = parser.add_command("completion", "print a script that completes this command")
     completion.description = (
         "Print a script with which a shell completes this command, e.g. for ~/.bashrc: "

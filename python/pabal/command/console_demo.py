@@ -20,6 +20,7 @@ from pabal.cluster.cluster import Cluster, parts_of
 from pabal.command.demo_flights import Flight, flight_schemas, sample_flights
 from pabal.errors import PabalError
 from pabal.registry_client import RegistryClient
+from pabal.streams import Streams, col, record
 
 if TYPE_CHECKING:
     from pabal.console import Console
@@ -212,11 +213,6 @@ def _rebook(cluster: Cluster, ended: threading.Event) -> None:
 
 
 def _sum_up_delays(cluster: Cluster, ended: threading.Event) -> None:
-    try:
-        from pabal.streams import Streams, col, record
-    except ImportError:  # The build of `make demo` lacks Streams.
-        ended.wait()
-        return
     program = Streams("delays")
     flights = program.stream("flights", _Departure)
     by_carrier = flights.group_by(carrier=record.key)

@@ -54,10 +54,6 @@ class Sieve:
         self._failure = ""
         if where is None and key is None:
             return
-        if not hasattr(_core, "FilteringSieve"):
-            raise FilterError(
-                "make demo installs pabal without filters: run make build to add them"
-            )
         condition = _condition(where, key)
         if registry is not None or topic.startswith("__"):
             from pabal.search.decoding import decoder_for

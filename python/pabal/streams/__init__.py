@@ -12,11 +12,6 @@ A program is a `Streams`. docs/guides/streams.md is the manual.
 [{'word': 'tea', 'count': 2}]
 """
 
-from pabal import _core
-
-if not hasattr(_core, "Plan"):
-    raise ImportError("make demo installs pabal without Streams: run make build to add them")
-
 from pabal.streams.changes import IncompatibleProgramError, StateChange
 from pabal.streams.drops import Drops
 from pabal.streams.expressions.expr import Expr

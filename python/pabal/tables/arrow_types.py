@@ -5,13 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from pabal import _core
 from pabal._base.libraries import library
 from pabal.rows.frames import library_of
 from pabal.tables.field_types import DECIMAL, OF_CLASS, TEMPORAL, FieldType, FieldTypes
-
-if not hasattr(_core, "Frame"):
-    raise ImportError("make demo installs pabal without data frames: run make build to add them")
 
 pa = library("pyarrow", "pyarrow")
 pc = library("pyarrow.compute", "pyarrow")

@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
-from pabal import _core
 from pabal._base.plurals import counted
 from pabal._base.positions import ALL_TIMES
 from pabal.consumer import Consumer
@@ -26,7 +25,7 @@ def sieve_for(
     """Return the sieve for a filter and the options. The core compares the keys if it can."""
     key, registry = as_data(options.get("key")), options.get("registry")
     is_decoded = registry or options.get("key_deserializer") or isinstance(key, dict | list)
-    if key is not None and (is_decoded or not hasattr(_core, "FilteringSieve")):
+    if key is not None and is_decoded:
         return _KeySieve(key, RowDecoder(options), Sieve(where, None, registry), times)
     wanted: Any = key if type(key) in (int, UUID) else key_bytes(key)
     return Sieve(where, wanted, registry, times=times)

@@ -8,7 +8,6 @@ from itertools import islice
 from pathlib import Path
 from typing import Any
 
-from pabal import _core
 from pabal._base.notices import warn
 from pabal._base.text_lines import READ_ERRORS, LineReader, UnreadableText, check_encoding, unpacked
 from pabal.rows.csv_rows import CsvFormat, CsvRows
@@ -23,8 +22,6 @@ _JSON_SUFFIXES = (".json", ".jsonl", ".ndjson")
 def chunks_of_file(path: Path, recipe: Recipe, options: Mapping[str, Any]) -> Iterator[Chunk]:
     """Yield a JSON object for each row. Whatever had to be guessed is a warning."""
     form = CsvFormat(**{name: one for name, one in options.items() if name != "encoding"})
-    if form.types and not hasattr(_core, "type_named"):
-        raise ImportError("make demo installs pabal without column types: run make build for them")
     form.check_format()
     check_encoding(encoding := options.get("encoding"))
     with _opened(path, encoding) as reader:

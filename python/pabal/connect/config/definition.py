@@ -11,7 +11,6 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any, cast
 
-from pabal import _core
 from pabal._base.properties import property_text
 from pabal.connect.api import ConfigError, Connector, Context, Sink, Source
 from pabal.connect.config import catalog, fields
@@ -126,8 +125,6 @@ def define(
 ) -> Definition:
     """Check a connector or a configuration, and resolve its references. Nothing connects."""
     _check_connector_name(name)
-    if not hasattr(_core, "type_named"):  # Not at the import, which `pabal.aio` and commands need.
-        raise ConfigError("make demo installs pabal without connectors: run make build to add them")
     with _explained(name, secrets):
         if isinstance(given, Mapping):
             definition = _from_config(name, {**given, **options}, secrets)

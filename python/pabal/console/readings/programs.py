@@ -67,7 +67,7 @@ def found_programs(reading: Reading) -> Found:
 @subject(every=10.0)
 def program(reading: Reading, program_id: str) -> Program:
     """The stores, internal topics and addresses of one of the `found_programs`."""
-    # These are slow to import, and missing in the build of `make demo`.
+    # These are slow to import.
     from pabal.streams.live.clients import Clients
     from pabal.streams.live.program_topic import ProgramTopic
 
