@@ -5,6 +5,8 @@ package with it. After a release, add its lines to the file::
 
     cd tests/surface
     PYTHONPATH=.. python -m surface.offered | LC_ALL=C sort -u -o promised.txt - promised.txt
+
+Its ``import`` lines are the internal paths that the first releases promised. No more are added.
 """
 
 from __future__ import annotations
@@ -28,6 +30,7 @@ from unittest import mock
 
 import pabal
 from pabal import config, settings
+from pabal._base import guesses
 from pabal.command.cli import main
 from pabal.connect import Sink, Source
 from pabal.http import HttpSettings
@@ -69,6 +72,10 @@ MODULES = (
     "pabal.settings",
     "pabal.simulation",
     "pabal.streams",
+    "pabal.tables",
+    # Last, because a class is promised under the first path that exports it.
+    "pabal.descriptions",
+    "pabal.streams.settings",
 )
 KAFKA_TOOLS = (
     "kafka-acls",
@@ -107,7 +114,6 @@ RETURNED = (
     "pabal.Rack",
     "pabal.Record",
     "pabal.RecordMetadata",
-    "pabal.Topic",
     "pabal.balancing.Plan",
     "pabal.cluster.timeline.Timeline",
     "pabal.faults.Requests",
@@ -125,6 +131,10 @@ RETURNED = (
     "pabal.streams.TableView",
     "pabal.streams.TestClock",
     "pabal.streams.Windowed",
+    "pabal.tables.Row",
+    "pabal.tables.RowHeaders",
+    "pabal.tables.Rows",
+    "pabal.tables.TopicConfig",
 )
 # Dataclasses and errors that users create, besides connectors.
 CREATED = (
@@ -154,7 +164,6 @@ OPERATORS = (
 def offered() -> list[str]:
     """Every line, sorted."""
     lines = {
-        *module_paths(),
         *python_names(),
         *results(),
         *commands(),
@@ -167,15 +176,6 @@ def offered() -> list[str]:
         *kafka_connect_settings(),
     }
     return sorted(lines)
-
-
-def module_paths() -> Iterator[str]:
-    """Every module whose path does not mark it as internal."""
-    package = Path(pabal.__file__).parent
-    for file in package.rglob("*.py"):
-        path = ".".join(file.relative_to(package.parent).with_suffix("").parts)
-        if "._" not in (module := path.removesuffix(".__init__")):
-            yield f"import {module}"
 
 
 def python_names() -> Iterator[str]:
@@ -194,14 +194,6 @@ def python_names() -> Iterator[str]:
             else:
                 described[value] = path
                 yield from exported(path, value)
-                yield from home(value)
-
-
-def home(value: Any) -> Iterator[str]:
-    """The module that defines a class or function. Editors write imports from there."""
-    module = getattr(value, "__module__", None) or ""
-    if module.startswith("pabal.") and "._" not in f"{module}.{value.__qualname__}":
-        yield f"import {module}:{value.__qualname__}"
 
 
 def exported(path: str, value: Any) -> Iterator[str]:
@@ -234,7 +226,10 @@ def members(path: str, owner: type) -> Iterator[str]:
         is_hook = name == "from_kafka_connect"  # A class method that users override.
         makes_another = inspect.ismethod(member) and member.__self__ is owner and not is_hook
         is_private = name.startswith("_") and (name not in OPERATORS or member is None)
-        if is_inherited or makes_another or is_private:
+        # These operators only raise an error that says what to write instead.
+        function = getattr(member, "fget", member)
+        is_hint = name in OPERATORS and inspect.getmodule(function) is guesses
+        if is_inherited or makes_another or is_private or is_hint:
             continue
         if inspect.isroutine(member) and name not in OPERATORS:
             awaited = "await " if inspect.iscoroutinefunction(member) else ""
@@ -288,7 +283,7 @@ def results() -> Iterator[str]:
         cluster.producer(transactional_id="till") as producer,
         cluster.consumer("orders", group="kitchen") as consumer,
     ):
-        cluster.create_topic("orders")
+        topic = cluster.create_topic("orders")
         cluster.wait_until(lambda: consumer.poll(0.05) or consumer.assignment())
         with producer.transaction():
             sent = producer.send("orders", b"tea")
@@ -302,10 +297,13 @@ def results() -> Iterator[str]:
             "Cluster.timeline": cluster.timeline(),
             "Group.members": group.members[0],
             "Group.partitions": group.partitions()[0],
+            "Topic.partition": topic.partition(0),
+            "Cluster.aio": cluster.aio,
         }
+        for path, calls in {"Topic.aio": topic.aio, "Group.aio": group.aio}.items():
+            yield from (f"python pabal.{path} -> {name}" for name in dir(calls) if name[0] != "_")
     for path, value in returned.items():
         yield from members(f"pabal.{path} -> ", type(value))
-        yield from home(type(value))
 
 
 def services() -> Iterator[str]:
@@ -316,7 +314,6 @@ def services() -> Iterator[str]:
         yield from operations_lines(cluster)
         for path, value in streams_objects(cluster).items():
             yield from members(f"pabal.{path} -> ", type(value))
-            yield from home(type(value))
 
 
 def client_settings() -> Iterator[str]:
