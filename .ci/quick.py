@@ -1,7 +1,7 @@
 """Runs the tests of the files that differ from the upstream branch, committed or not.
 
-It chooses by folders and names, and leaves out the tests that are marked as long. So it finds
-most mistakes in a few minutes; `make test` finds the rest.
+It chooses by folders, names and imports, and leaves out the tests that are marked as long. So it
+finds most mistakes in a few minutes; `make test-all` finds the rest.
 """
 
 from __future__ import annotations
@@ -11,10 +11,12 @@ import os
 import re
 import subprocess
 import sys
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from changes import changes_since, git, has_commit
+from imports import PACKAGE, module_name, modules, modules_used_by
 
 BUILD = "build/release"
 ALWAYS = ("repo/layers_test.py", "repo/private_members_test.py", "repo/tidy_test.py")
@@ -64,6 +66,23 @@ def own_tests(name: str) -> tuple[str, ...]:
     return (name.removeprefix("_"), *ALSO_TESTED_IN.get(name, ()))
 
 
+def importers_tests(root: Path, module: str) -> Iterator[str]:
+    """Yields the tests that import a module, and those of the modules that import it.
+
+    It follows only one import: through `Cluster`, every test depends on nearly every module.
+    """
+    for name, path in modules().items():
+        if module in modules_used_by(path):
+            yield from own_tests(name.partition(".")[0])
+    for path in root.glob("tests/*/**/*.py"):
+        if module in modules_used_by(path):
+            tests = path.relative_to(root / "tests")
+            if path.name.endswith("_test.py"):
+                yield str(tests)
+            elif tests.parts[0] != "support":
+                yield tests.parts[0]
+
+
 def unit_programs(root: Path) -> dict[str, str]:
     """Returns the program that contains each folder of tests/unit."""
     text = (root / "tests/unit/CMakeLists.txt").read_text(encoding="utf-8")
@@ -88,8 +107,10 @@ def select(root: Path, changed: list[str]) -> Selection:
                 found.programs.add(folder)
                 found.simulations = True
                 add(*own_tests(folder), *BASICS, "repo/cold_code_test.py")
-            case ("python", "pabal", name, *_):
+            case ("python", "pabal", name, *below):
                 add(*own_tests(Path(name).stem))
+                if path.suffix == ".py":
+                    add(*importers_tests(root, module_name(PACKAGE.joinpath(name, *below))))
             case ("tests", "unit" | "scenario", folder, _, *_) if path.suffix != ".py":
                 found.programs.add(folder)
             case ("tests", "sim", *_):
@@ -102,6 +123,9 @@ def select(root: Path, changed: list[str]) -> Selection:
                 add("repo/lint_test.py", "repo/quick_test.py")
             case _:
                 add(*BASICS, f"repo/{path.stem}_test.py")
+    found.paths -= {
+        path for path in found.paths if found.paths.intersection(map(str, Path(path).parents))
+    }
     programs = unit_programs(root)
     found.programs = {programs[name] for name in found.programs if name in programs}
     return found

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import ast
 import re
-from collections.abc import Iterator
 from functools import cache
 from graphlib import TopologicalSorter
-from pathlib import Path
 
+from imports import imports_of, modules
 from support.package import BUILT_MODULES, LOOSE_MODULES, PACKAGE, SUBPACKAGES
 
 # The names in the first column of the README's tables, from the lowest to the highest.
@@ -23,38 +21,6 @@ CHAINED = [
     },
     {"streams.flow", "streams.grouped", "streams.stream", "streams.table"},
 ]
-
-
-@cache
-def modules() -> dict[str, Path]:
-    """The modules by names such as ``cluster.topic``; a package is ``cluster``."""
-    found = {}
-    for path in sorted(PACKAGE.rglob("*.py")):
-        name = ".".join(path.relative_to(PACKAGE).with_suffix("").parts)
-        found[name.removesuffix(".__init__")] = path
-    return found
-
-
-def imported_names(node: ast.AST, *, for_types: bool = False) -> Iterator[tuple[str, bool]]:
-    """The full names that a module imports, within functions too, and whether only for types."""
-    match node:
-        case ast.Import(aliases):
-            yield from ((alias.name, for_types) for alias in aliases)
-        case ast.ImportFrom(module, aliases, level):
-            assert level == 0, f"a relative import: {ast.unparse(node)}"
-            yield from ((f"{module}.{alias.name}", for_types) for alias in aliases)
-        case ast.If(ast.Name("TYPE_CHECKING"), body, otherwise):
-            for child in (*body, *otherwise):
-                yield from imported_names(child, for_types=for_types or child in body)
-        case _:
-            for child in ast.iter_child_nodes(node):
-                if not isinstance(child, ast.expr):
-                    yield from imported_names(child, for_types=for_types)
-
-
-@cache
-def imports_of(module: str) -> list[tuple[str, bool]]:
-    return list(imported_names(ast.parse(modules()[module].read_bytes())))
 
 
 def module_of(full_name: str) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from imports import modules_used_by
 from quick import ALSO_TESTED_IN, ALWAYS, BASICS, select, unit_programs
 from support.package import BUILT_MODULES, LOOSE_MODULES, ROOT, SUBPACKAGES
 
@@ -22,6 +23,10 @@ CPP_FOLDERS = {path.name for path in (ROOT / "cpp").iterdir() if path.is_dir()}
         ("python/pabal/command/kafka/producer_perf_test.py", set(), "tests/command"),
         ("python/earlier_paths.txt", set(), "tests/repo/earlier_paths_test.py"),
         ("python/pabal/connect/storage.py", set(), "tests/connect"),
+        ("python/pabal/_base/record_codec.py", set(), "tests/admin"),
+        ("python/pabal/search/reader.py", set(), "tests/tables"),
+        ("python/pabal/cluster/topic.py", set(), "tests/tables"),
+        ("python/pabal/simulation.py", set(), "tests/base/killed_run_test.py"),
         ("tests/registry/samples.py", set(), "tests/registry"),
         ("tests/broker/racks_test.py", set(), "tests/broker/racks_test.py"),
         ("docs/guides/clients.md", set(), "tests/repo/docs_test.py"),
@@ -43,7 +48,33 @@ def test_a_subpackage_selects_the_folder_of_its_name(name):
 
 @pytest.mark.parametrize("name", sorted(LOOSE_MODULES))
 def test_a_loose_module_selects_tests_of_its_own(name):
-    assert select(ROOT, [f"python/pabal/{name}.py"]).paths > select(ROOT, []).paths
+    assert select(ROOT, [f"python/pabal/{name}.py"]).paths - select(ROOT, []).paths
+
+
+def test_a_module_selects_no_tests_of_what_does_not_import_it():
+    paths = select(ROOT, ["python/pabal/console/pages/topics.py"]).paths
+    assert paths - select(ROOT, []).paths == {"tests/console"}
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "import pabal.cluster.topic",
+        "from pabal.cluster import topic",
+        "def later():\n    from pabal import Topic as Table",
+        "import pabal\npabal.Topic.read",
+    ],
+)
+def test_each_form_of_an_import_leads_to_its_module(tmp_path, source):
+    (tmp_path / "user.py").write_text(source)
+    used = modules_used_by(tmp_path / "user.py")
+    assert "cluster.topic" in used
+    assert "cluster.cluster" not in used
+
+
+def test_the_users_of_a_deleted_module_are_found(tmp_path):
+    (tmp_path / "user.py").write_text("import pabal.cluster.deleted")
+    assert "cluster.deleted" in modules_used_by(tmp_path / "user.py")
 
 
 @pytest.mark.parametrize("name", sorted(CPP_FOLDERS))
