@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from support.built import BUILD
+from support.built import BUILD, needs_build
 from support.kafka import KafkaReference
 
-pytestmark = pytest.mark.reference
+pytestmark = [pytest.mark.reference, needs_build]
 
 SAMPLES = BUILD / "tests" / "conformance" / "log_samples"
 

@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from support.built import BUILD
+from support.built import BUILD, needs_build
 from support.kafka import KafkaBroker, KafkaReference
 from support.propagation import await_applied_at
 
-pytestmark = pytest.mark.reference
+pytestmark = [pytest.mark.reference, needs_build]
 
 SAMPLES = BUILD / "tests" / "conformance" / "metadata_samples"
 

@@ -13,7 +13,9 @@ from pathlib import Path
 
 import pytest
 
-from support.built import BUILD
+from support.built import BUILD, needs_build
+
+pytestmark = needs_build
 
 MESSAGES = Path(__file__).parents[2] / "cpp" / "schema" / "messages"
 CORE = BUILD / "cpp" / "embedded" / "pabal.map"

@@ -10,7 +10,7 @@ from pkgutil import resolve_name
 import pytest
 
 import pabal
-from support.package import EARLIER_PATHS, PACKAGE, ROOT
+from support.package import EARLIER_PATHS, PACKAGE, ROOT, tracked
 
 
 @pytest.mark.parametrize("earlier", EARLIER_PATHS)
@@ -60,15 +60,12 @@ def test_type_checkers_see_through_an_earlier_path(tmp_path, mypy):
 
 
 def test_nothing_in_the_repository_imports_an_earlier_path():
-    names = subprocess.check_output(
-        ["git", "ls-files", "*.py", "*.pyi", "*.cc", "*.md", "*.ipynb"], cwd=ROOT, text=True
-    ).splitlines()
     statement = re.compile(r'(?:from |import |import\w*\(")(pabal[\w.]*)(?: import (\([^)]*|.*))?')
     wrong = [
-        f"{name} imports {imported}"
-        for name in names
-        if (ROOT / name).exists() and not (ROOT / name).samefile(__file__)
-        for module, members in statement.findall((ROOT / name).read_text(encoding="utf-8"))
+        f"{path.relative_to(ROOT)} imports {imported}"
+        for path in tracked("*.py", "*.pyi", "*.cc", "*.md", "*.ipynb")
+        if not path.samefile(__file__)
+        for module, members in statement.findall(path.read_text(encoding="utf-8"))
         for imported in (module, *(f"{module}.{one}" for one in re.findall(r"\w+", members)))
         if imported in EARLIER_PATHS
     ]

@@ -3,5 +3,11 @@
 import os
 from pathlib import Path
 
-# The build that PABAL_BUILD names, or else that of `make test`.
+import pytest
+
+# The build that PABAL_BUILD names, or else that of `make test-all`.
 BUILD = Path(__file__).parents[2] / os.environ.get("PABAL_BUILD", "build/release")
+
+needs_build = pytest.mark.skipif(
+    not BUILD.exists(), reason=f"BUILD NOT TESTED: {BUILD} is missing; `make test-all` makes it"
+)

@@ -19,6 +19,7 @@ from kio.schema.index import schema_name_map
 from kio.static.constants import EntityType
 from text import snake
 
+from support.built import needs_build
 from support.kafka import KafkaReference
 
 HERE = Path(__file__).parent
@@ -38,6 +39,7 @@ def kio_name(name: str, kind: str) -> str:
     return snake(stem).replace("kraft", "k_raft")
 
 
+@needs_build
 def test_kio_encodes_every_known_message_equally(wire_bridge: Path) -> None:
     wrong, compared = [], Counter[str]()
     for name, kind, version, text in emitted(wire_bridge, "1", "4", "tame"):
@@ -72,6 +74,7 @@ def test_error_codes_equal_those_of_kio(schema_dir: Path) -> None:
 
 
 @pytest.mark.reference
+@needs_build
 def test_kafkas_classes_encode_every_message_equally(
     wire_bridge: Path, kafka: KafkaReference
 ) -> None:

@@ -23,5 +23,5 @@ def schema_dir() -> Path:
 @pytest.fixture(scope="session")
 def wire_bridge() -> Path:
     program = BUILD / "tests/unit/wire/wire_bridge"
-    assert program.exists(), f"{program} is missing; `make test` builds it"
+    assert program.exists(), f"{program} is missing; `make test-all` builds it"
     return program
