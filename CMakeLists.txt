@@ -6,7 +6,7 @@ if(WIN32)
 endif()
 
 if(SKBUILD)
-    # `make test` adds the tests to pip's build, which does not compile them itself.
+    # `make test-all` adds the tests to pip's build, which does not compile them itself.
     set(tests_by_default OFF)
     set(tests_on_request EXCLUDE_FROM_ALL)
 else()

@@ -1,6 +1,6 @@
 # make demo   set everything up and run the demonstration
 # make lab    set everything up and open the notebooks in JupyterLab
-# make test   set everything up and run the tests
+# make test   set everything up and run the short test suite; make test-all adds the long one
 # make build  set everything up and install pabal into .venv, with its simulator
 # make quick  run the tests of what you changed
 # make lint   run the linters on new files; make format rewrites these files
@@ -33,6 +33,7 @@ CTEST = ctest --output-on-failure -j $(JOBS) --test-dir
 # process that a test starts would compile its imports again.
 PYTEST = env -u PYTHONDONTWRITEBYTECODE $(BIN)/python -m pytest -n $$(($(JOBS) + 1)) \
     --dist loadgroup --no-loadscope-reorder
+PYTEST_WITH_EXHAUSTIVE = $(PYTEST) -m ""
 SERVERS = $(CURDIR)/build/servers
 MINUTES ?= 10
 SEEDED = PYTHONPATH=tests $(BIN)/python -m connect.seeded --minutes $(MINUTES)
@@ -44,9 +45,10 @@ CHECK_WITH = CXX=$(1) $(CONFIGURE_SANITIZED) -B build/$(1)-$(2) -D$(2)=ON && \
 # Without this, the sanitizers' reports show addresses instead of functions.
 SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
 
-.PHONY: demo build test quick lint format wheel wheels docs databases browser sanitize sanitize-build \
-    check-all check-compilers check-wheels check-aarch64 check-databases check-seeds check-faults \
-    check-exhaustive check-macos check-shop check-reports check-bare bench bench-short bench-summary lab clean
+.PHONY: demo build test test-all quick lint format wheel wheels docs databases browser sanitize \
+    sanitize-build check-all check-compilers check-wheels check-aarch64 check-databases check-seeds \
+    check-faults check-exhaustive check-macos check-shop check-reports check-bare bench bench-short \
+    bench-summary lab clean
 
 demo: $(VENV)/.demo $(PRODUCT)
 	$(BIN)/pabal demo
@@ -56,9 +58,14 @@ lab: $(VENV)/.lab $(PRODUCT)
 
 build: $(VENV)/.installed
 
-test: databases browser $(VENV)/.test build/.tests
+test: $(VENV)/.test-short $(PRODUCT)
+	$(PYTEST) $(PYTEST_FLAGS)
+
+# SUITE=long leaves out the tests of `make test`.
+test-all: SUITE = all
+test-all: databases browser $(VENV)/.test build/.tests
 	$(CTEST) build/release -LE exhaustive
-	$(PYTEST) -m "not exhaustive" $(PYTEST_FLAGS)
+	$(PYTEST) --suite=$(SUITE) $(PYTEST_FLAGS)
 
 quick: $(VENV)/.test $(VENV)/.installed
 	$(BIN)/python .ci/quick.py $(if $(SINCE),--since $(SINCE)) -- $(PYTEST)
@@ -90,16 +97,16 @@ sanitize-build: build/.system-clang
 	CXX=clang++-19 $(CONFIGURE_SANITIZED) -B build/sanitize -DPABAL_SANITIZE=ON
 	cmake --build build/sanitize -j $(JOBS) --target tests/all pabal-sim
 
-check-all: demo lint wheel test sanitize check-seeds check-wheels check-databases check-aarch64 \
+check-all: demo lint wheel test-all sanitize check-seeds check-wheels check-databases check-aarch64 \
     check-exhaustive check-macos check-compilers check-faults check-shop check-reports check-bare
 
 check-exhaustive: databases $(VENV)/.test build/.tests
 	$(CTEST) build/release -L exhaustive
-	$(PYTEST) -m exhaustive
+	$(PYTEST) --suite=all -m exhaustive
 
 # The search for faults, on all planted bugs and their corrections. Its rounds mostly wait.
 check-faults: $(VENV)/.test $(VENV)/.installed
-	PABAL_ALL_BUGS=1 $(PYTEST) -n 4 --dist load tests/faults/planted_test.py
+	PABAL_ALL_BUGS=1 $(PYTEST_WITH_EXHAUSTIVE) -n 4 --dist load tests/faults/planted_test.py
 
 # A shop that moves between two linked clusters under random faults.
 check-shop: $(VENV)/.test $(VENV)/.installed
@@ -114,7 +121,7 @@ check-seeds: export PABAL_SEED := $(or $(PABAL_SEED),$(strip $(shell od -An -N4 
 check-seeds: $(VENV)/.test build/.tests
 	@echo "To repeat this run: make check-seeds PABAL_SEED=$$PABAL_SEED"
 	$(CTEST) build/release -L seeded
-	$(PYTEST) $$(grep -rl --include='*_test.py' '^from support.seed import SEED' tests)
+	$(PYTEST_WITH_EXHAUSTIVE) $$(grep -rl --include='*_test.py' '^from support.seed import SEED' tests)
 
 # Each compiler, under the sanitizers above and under ThreadSanitizer. A simulation has one thread,
 # so the short ones are enough for the latter.
@@ -132,11 +139,12 @@ check-wheels: wheels
 check-databases: export PABAL_POSTGRES_BIN = $(SERVERS)/postgresql-18/bin
 check-databases: $(addprefix $(SERVERS)/,postgresql-18 mysql-server-8.4 mysql-server-9) \
     $(VENV)/.test $(VENV)/.installed
-	$(PYTEST) tests/connect -k "postgres and not mariadb and not mysql"
+	$(PYTEST_WITH_EXHAUSTIVE) tests/connect -k "postgres and not mariadb and not mysql"
 	$(SEEDED) postgres
 	for version in 8.4 9; do \
 	    export PABAL_MYSQL_BIN=$(SERVERS)/mysql-server-$$version/bin && \
-	    $(PYTEST) tests/connect -k "mariadb or mysql" && $(SEEDED) mysql || exit 1; \
+	    $(PYTEST_WITH_EXHAUSTIVE) tests/connect -k "mariadb or mysql" && \
+	    $(SEEDED) mysql || exit 1; \
 	done
 
 # One test starts its own program again, which a process under qemu cannot do.
@@ -149,7 +157,7 @@ check-aarch64: build/.system-aarch64
 check-macos: $(VENV)/.cross $(VENV)/.installed
 	$(BIN)/python cmake/check_macos.py build/release --jobs $(JOBS)
 
-# The README's two commands on minimal systems of Debian 12 and 13.
+# The README's two commands and `make test-all`, on minimal systems of Debian 12 and 13.
 check-bare:
 	sh cmake/system_packages.sh --packages debootstrap
 	sh cmake/check_bare_system.sh bookworm
@@ -216,9 +224,11 @@ $(VENV)/.demo: EXTRAS = demo frames pytest
 $(VENV)/.lab: EXTRAS = notebook
 $(VENV)/.lint: EXTRAS = lint
 $(VENV)/.test: EXTRAS = test
+$(VENV)/.test-short: EXTRAS = test-short
 $(VENV)/.wheel: EXTRAS = wheel
 # Most of their modules are never imported, so Python compiles them on demand.
-$(addprefix $(VENV)/.,cross demo lab lint test wheel): $(VENV)/.created pyproject.toml Makefile
+$(addprefix $(VENV)/.,cross demo lab lint test test-short wheel): $(VENV)/.created \
+    pyproject.toml Makefile
 	@echo "Installing the Python packages for: $(EXTRAS)"
 	@$(BIN)/pip install --quiet --no-compile $$($(BIN)/python cmake/extras.py $(EXTRAS))
 	@touch $@

@@ -1,10 +1,10 @@
 #!/bin/sh
-# Runs the README's two commands on a minimal Debian, in a clone of the last commit:
+# Runs the README's two commands and `make test-all` on a minimal Debian, from the last commit:
 #
 #     sh cmake/check_bare_system.sh trixie
 #
-# It needs root and debootstrap. The system is made anew in build/bare/RELEASE, and removed if both
-# commands pass. Further arguments replace the two commands' targets.
+# It needs root and debootstrap. The system is made anew in build/bare/RELEASE, and removed if all
+# commands pass. Further arguments replace these targets.
 set -eu
 
 release=${1:-}
@@ -12,7 +12,7 @@ case $release in
     "" | *[!a-z]*) echo "usage: $0 RELEASE [TARGET...], where RELEASE is e.g. trixie" >&2; exit 2 ;;
 esac
 shift
-[ $# -gt 0 ] || set -- demo test
+[ $# -gt 0 ] || set -- demo test test-all
 root=$(cd "$(dirname "$0")/.." && pwd)
 system=$root/build/bare/$release
 

@@ -1,4 +1,4 @@
-"""Fixtures that several test folders share."""
+"""Selects and orders the tests, and has the fixtures that several test folders share."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ import psutil
 import pytest
 
 import pabal
+from support import suites
 from support.kafka import KafkaBroker, KafkaMissing, KafkaReference, QuickKafka
 from support.old_kafka import OldKafka, started
 
@@ -33,6 +34,52 @@ LONG_GROUPS = (
 )
 MEMORY = "/dev/shm"
 NEEDED_BYTES = 4 << 30
+TESTS = Path(__file__).parent
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption(
+        "--suite",
+        choices=("short", "long", "all"),
+        help="which of pabal's tests to run (default: short, or all if files or folders are named)",
+    )
+
+
+def suite_of(config: pytest.Config) -> str:
+    named = (config.invocation_params.dir / argument for argument in config.args)
+    is_whole_tree = any(TESTS.resolve().is_relative_to(path.resolve()) for path in named)
+    return config.getoption("suite", None) or ("short" if is_whole_tree else "all")
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Keeps the short suite from importing the other files, whose libraries may be missing."""
+    if suite_of(config) == "short" and TESTS in collection_path.parents:
+        return not suites.may_have_short_tests(str(collection_path.relative_to(TESTS))) or None
+    return None
+
+
+def keep_suite(config: pytest.Config, items: list[pytest.Item]) -> None:
+    if (suite := suite_of(config)) == "all":
+        return
+    kept, others = [], []
+    for item in items:
+        is_short = suites.is_short(
+            f"{os.path.relpath(item.path, TESTS)}::{item.name}",
+            (marker.name for marker in item.iter_markers()),
+            getattr(item, "fixturenames", ()),
+        )
+        (kept if is_short == (suite == "short") else others).append(item)
+    config.hook.pytest_deselected(items=others)
+    items[:] = kept
+
+
+@pytest.hookimpl(wrapper=True, tryfirst=True)
+def pytest_sessionfinish(session: pytest.Session) -> Generator[None, None, None]:
+    """Says what the short suite has left out, below pytest's summary."""
+    yield
+    terminal = session.config.pluginmanager.get_plugin("terminalreporter")
+    if terminal and suite_of(session.config) == "short":
+        terminal.write_line(suites.LONG_SUITE_ADDS)
 
 
 def pytest_configure() -> None:
@@ -53,7 +100,8 @@ def pytest_configure() -> None:
 def pytest_collection_modifyitems(
     config: pytest.Config, items: list[pytest.Item]
 ) -> Generator[None, None, None]:
-    """Groups the tests by file for ``-n 3 --dist loadgroup --no-loadscope-reorder``."""
+    """Groups the suite's tests by file for ``-n 3 --dist loadgroup --no-loadscope-reorder``."""
+    keep_suite(config, items)
     if not hasattr(config, "workerinput"):
         return (yield)
     groups = {item.path: item.nodeid.partition("::")[0] for item in items}

@@ -2,7 +2,7 @@
 
 Each cell runs twice in a row, and has to show the same text both times unless it has the tag
 ``varies``. A cell with the tag ``exercise`` gets the solution below it for its second run. Of the
-long notebooks, ``make test`` repeats only the exercises, and draws each figure only once.
+long notebooks, an ordinary run repeats only the exercises, and draws each figure only once.
 """
 
 from __future__ import annotations

@@ -66,7 +66,7 @@ foreach(scenario full_disk slow_world)
 endforeach()
 
 # One seed of a scenario for each part of the core, for the sanitizers and for qemu, which are slow.
-# `make test` has run these scenarios above.
+# `make test-all` has run these scenarios above.
 foreach(scenario kill power_loss compaction leader_change quorum members transactions acls
         applications streams queues)
     pabal_sim(${scenario}_short "short;exhaustive" --scenario ${scenario} --seed 1)

@@ -1,0 +1,75 @@
+"""Divides the Python tests into the short suite of `make test` and the long one.
+
+The short suite needs only pabal without its simulator, and the extra `test-short`. Every other
+test is in the long suite. The lists hold beginnings of test ids, below tests/.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+SHORT = (
+    # The main uses, as whole folders.
+    "admin/",
+    "base/",
+    "broker/",
+    "client/",
+    "cluster/",
+    "explore/",
+    "files/",
+    "fixtures/",
+    "internal_topics/",
+    "rows/",
+    "schemas/",
+    "tables/",
+    "waits/",
+    # A sample of each other feature.
+    "balancing/command_test.py",
+    "command/produce_consume_test.py",
+    "conformance/apis_test.py",
+    "conformance/transactions_test.py",
+    "connect/lines_source_test.py",
+    "connect/rest_test.py",
+    "console/topics_test.py",
+    "faults/on_coordinators_test.py",
+    "faults/application_test.py",
+    "health/findings_test.py",
+    "http/http_server_test.py",
+    "links/command_test.py",
+    "queues/queue_jobs_test.py",
+    "registry/routes_test.py",
+    "repo/docs_test.py::test_examples_",
+    "repo/docs_test.py::test_readme_",
+    "repo/notebooks_test.py::test_a_long_notebook_runs[02-",
+    "repo/notebooks_test.py::test_each_cell_runs_twice[01-",
+    "search/reading_test.py",
+    "security/secured_cluster_test.py",
+    "streams/running_test.py",
+    "streams/steps_test.py",
+    "upgrade/upgrade_test.py",
+)
+# Tests within `SHORT` that need more than the short suite has.
+EXCEPT = (
+    # The simulator.
+    "base/killed_run_test.py::test_a_simulation_",
+    "base/many_open_files_test.py::test_a_simulation_",
+    # A compiler.
+    "cluster/macos_test.py",
+)
+LONG_MARKERS = {"exhaustive", "reference", "slow"}
+LONG_FIXTURES = {"kafka", "mariadb", "mypy", "old_kafka", "s3", "shared_postgres"}
+
+LONG_SUITE_ADDS = (
+    "`make test-all` adds the C++ tests, simulations, slow tests, those with Apache Kafka, "
+    "databases or a browser, and the other tests of Streams, connectors, links, security and tools."
+)
+
+
+def is_short(test_id: str, markers: Iterable[str] = (), fixtures: Iterable[str] = ()) -> bool:
+    is_listed = test_id.startswith(SHORT) and not test_id.startswith(EXCEPT)
+    return is_listed and LONG_MARKERS.isdisjoint(markers) and LONG_FIXTURES.isdisjoint(fixtures)
+
+
+def may_have_short_tests(path: str) -> bool:
+    """Whether the short suite has to look into a file or folder."""
+    return is_short(path) or any(start.startswith((f"{path}/", f"{path}::")) for start in SHORT)
