@@ -58,8 +58,8 @@ IoResult<LogFlush> PartitionLog::prepare_flush() {
         PABAL_TRY(log.write_epochs());
         PABAL_TRY(add(log.directory + "/" + std::string(leader_epoch_file)));
     }
-    // A snapshot at or below the log start offset is ignored when the log is opened. So the state
-    // needs a new snapshot, even if no producer has written since.
+    // Kafka ignores a snapshot at or below the log start offset. So the state needs a new
+    // snapshot, even if no producer has written since.
     const bool is_saved = !log.snapshots.empty() && log.snapshots.back() > log.log_start;
     if (log.producers_dirty || (log.producers && !is_saved)) {
         PABAL_TRY(log.write_producer_snapshot());

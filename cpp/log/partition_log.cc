@@ -125,7 +125,11 @@ IoStatus PartitionLog::State::roll(WallTime now) {
     PABAL_TRY(sync_truncation());
     // Indexes and snapshots that cannot be written now are rebuilt when needed.
     (void)active().close_for_appends();
-    if (producers_dirty) (void)write_producer_snapshot();
+    if (producers_dirty || (producers && !producers->empty())) {
+        // Once the earlier segments are deleted, only this snapshot knows their producers.
+        (void)write_producer_snapshot();
+        producers_dirty = true;  // The next flush syncs it, or a newer one.
+    }
     auto next = make_segment(log_end, SegmentFiles{}, now);
     PABAL_TRY(next->create_file());
     if (active().size() == 0 && active().base() != log_end) {
@@ -146,7 +150,7 @@ IoStatus PartitionLog::State::account(const BatchPlace& place, LeaderEpoch epoch
     if (producer.producer == no_producer_id) return {};
     if (!producers) producers = std::make_unique<ProducerState>();
     producers_dirty = true;
-    const auto completed = producers->appended(producer);
+    const auto completed = producers->appended(producer, last_append);
     if (!completed || !completed->aborted) return {};
     new_names = true;
     return active().transactions().append({completed->producer, completed->first_offset,
@@ -174,6 +178,7 @@ Result<PlannedAppend> PartitionLog::plan_append(const record::ValidatedBatch& ba
     State& log = *state_;
     if (!usable()) return Error{ErrorCode::kafka_storage_error, log.offline_reason};
 
+    log.last_append = now;
     PlannedAppend plan = plan_at(batch, log.log_end, epoch);  // Invariant: offsets-contiguous.
     plan.appended.log_start_offset = log.log_start;
     if (log.producers && plan.producer.producer != no_producer_id) {
@@ -333,6 +338,7 @@ Result<Offset> PartitionLog::append_as_follower(const Bytes& batches, WallTime n
     }
 
     if (auto status = log.sync_truncation(); !status.ok()) return log.storage_error(status.error());
+    log.last_append = now;
     // Writes as many batches at once as fit into the segment.
     for (std::size_t first = 0; first < pieces.size();) {
         const Offset from = log.log_end;

@@ -35,6 +35,7 @@ struct PartitionLog::State {
     std::string directory;
     LogConfig config;
     WallTime opened;
+    WallTime last_append = opened;  // No batch of the log was appended later.
 
     // In ascending order, never empty; the last one is active.
     std::vector<std::unique_ptr<Segment>> segments;
@@ -95,7 +96,7 @@ struct PartitionLog::State {
     // Rebuilds the producer state from the newest usable snapshot at or below `limit` and the
     // batches after it. Adds aborted transactions that end at or after `limit` to the transaction
     // indexes again.
-    IoStatus reload_producers(WallTime now, Offset limit);
+    IoStatus reload_producers(Offset limit);
     // Applies the batches in [from, log end offset) to the producer state.
     IoStatus replay_producers(Offset from, Offset index_from);
 

@@ -51,15 +51,16 @@ IoStatus PartitionLog::State::remove_snapshots_below(Offset offset) {
     return {};
 }
 
-IoStatus PartitionLog::State::reload_producers(WallTime now, Offset limit) {
+IoStatus PartitionLog::State::reload_producers(Offset limit) {
     producers.reset();
     PABAL_TRY(remove_snapshots_above(limit));
-    Offset from = log_start;
-    while (!snapshots.empty() && snapshots.back() > log_start) {
+    // Producers and open transactions outlive their records, so deleted batches count too.
+    Offset from = SABOTAGED("deletion-forgets-producers") ? log_start : segments.front()->base();
+    while (!snapshots.empty() && snapshots.back() >= from) {
         const std::string path = file_path(directory, snapshots.back(), producer_snapshot_suffix);
         PABAL_TRY_ASSIGN(const auto content, io::read_file(disk, path, max_snapshot_bytes));
         auto loaded = std::make_unique<ProducerState>();
-        if (loaded->load_snapshot(as_bytes(content), now, config.producer_id_expiration).ok()) {
+        if (loaded->load_snapshot(as_bytes(content)).ok()) {
             REACHED("producers-from-a-snapshot");
             from = snapshots.back();
             if (!loaded->empty()) producers = std::move(loaded);
@@ -71,6 +72,7 @@ IoStatus PartitionLog::State::reload_producers(WallTime now, Offset limit) {
         PABAL_TRY(disk.remove(path));
         snapshots.pop_back();
     }
+    if (from < log_start) REACHED("producers-from-deleted-batches");
     return replay_producers(from, limit);
 }
 
@@ -91,7 +93,7 @@ IoStatus PartitionLog::State::replay_producers(Offset from, Offset index_from) {
             if (batch.producer == no_producer_id) continue;
             if (!producers) producers = std::make_unique<ProducerState>();
             producers_dirty = true;
-            const auto completed = producers->appended(batch);
+            const auto completed = producers->appended(batch, last_append);
             if (completed && completed->aborted && completed->last_offset >= index_from) {
                 PABAL_TRY(segment.transactions().append(
                     {completed->producer, completed->first_offset, completed->last_offset,

@@ -60,7 +60,7 @@ std::optional<ProducerState::Written> ProducerState::duplicate_of(
 
 Status ProducerState::check(const ProducerBatch& batch, AppendOrigin origin) const {
     const auto found = producers_.find(batch.producer);
-    // The first batch of an unknown producer may have any sequence number.
+    // An unknown producer may have expired, so any sequence number is possible.
     if (found == producers_.end()) return {};
     const Producer& producer = found->second;
     // Invariant: fenced-producer-writes-nothing.
@@ -98,8 +98,10 @@ Status ProducerState::check(const ProducerBatch& batch, AppendOrigin origin) con
     return {};
 }
 
-std::optional<CompletedTransaction> ProducerState::appended(const ProducerBatch& batch) {
+std::optional<CompletedTransaction> ProducerState::appended(const ProducerBatch& batch,
+                                                            WallTime now) {
     Producer& producer = producers_[batch.producer];
+    producer.active_at = std::max(batch.max_timestamp, now.milliseconds);
     if (!batch.marker) {
         producer.take_epoch(batch.epoch);
         producer.remember({batch.last_sequence,
@@ -175,7 +177,7 @@ void ProducerState::forget_expired(WallTime now, Duration expiration) {
     const std::int64_t limit = expiration.to_milliseconds();
     std::erase_if(producers_, [&](const auto& entry) {
         return !entry.second.transaction_start &&
-               now.milliseconds - entry.second.last_timestamp >= limit;
+               now.milliseconds - entry.second.active_at >= limit;
     });
 }
 
@@ -193,33 +195,41 @@ std::string ProducerState::snapshot() const {
     const auto entries = [](const Producer& producer) {
         return std::max<std::size_t>(producer.batch_count, 1);
     };
+    const auto is_backdated = [](const Producer& producer) {
+        return producer.active_at > producer.last_timestamp;
+    };
     std::size_t count = 0;
-    for (const auto& [id, producer] : producers_) count += entries(producer);
+    for (const auto& [id, producer] : producers_)
+        count += entries(producer) + (is_backdated(producer) ? 1 : 0);
     std::string content(snapshot_header_size + count * snapshot_entry_size, '\0');
     auto* at = reinterpret_cast<std::uint8_t*>(content.data());
     put_big_endian(at, snapshot_version);
     put_big_endian(at + snapshot_entries_position, static_cast<std::int32_t>(count));
     std::uint8_t* entry = at + snapshot_header_size;
+    const auto put = [&](ProducerId id, const Producer& producer, std::size_t index,
+                         std::int64_t timestamp) {
+        const Batch batch = producer.batch_count > 0 ? producer.batches[index] : Batch{};
+        put_big_endian(entry, id.value());
+        put_big_endian(entry + 8, producer.epoch.value());
+        put_big_endian(entry + 10, batch.last_sequence);
+        put_big_endian(entry + 14, batch.last_offset.value());
+        put_big_endian(entry + 22, batch.offset_delta);
+        put_big_endian(entry + 26, timestamp);
+        put_big_endian(entry + 34, producer.coordinator_epoch);
+        put_big_endian(entry + 38, producer.transaction_start.value_or(Offset(-1)).value());
+        entry += snapshot_entry_size;
+    };
     for (const auto& [id, producer] : producers_) {
-        for (std::size_t i = 0; i < entries(producer); ++i) {
-            const Batch batch = producer.batch_count > 0 ? producer.batches[i] : Batch{};
-            put_big_endian(entry, id.value());
-            put_big_endian(entry + 8, producer.epoch.value());
-            put_big_endian(entry + 10, batch.last_sequence);
-            put_big_endian(entry + 14, batch.last_offset.value());
-            put_big_endian(entry + 22, batch.offset_delta);
-            put_big_endian(entry + 26, producer.last_timestamp);
-            put_big_endian(entry + 34, producer.coordinator_epoch);
-            put_big_endian(entry + 38, producer.transaction_start.value_or(Offset(-1)).value());
-            entry += snapshot_entry_size;
-        }
+        if (is_backdated(producer)) put(id, producer, entries(producer) - 1, producer.active_at);
+        for (std::size_t i = 0; i < entries(producer); ++i)
+            put(id, producer, i, producer.last_timestamp);
     }
     put_big_endian(at + snapshot_crc_position,
                    crc32c(as_bytes(content).subspan(snapshot_entries_position)));
     return content;
 }
 
-Status ProducerState::load_snapshot(ByteView content, WallTime now, Duration expiration) {
+Status ProducerState::load_snapshot(ByteView content) {
     const auto bad = [](std::string what) {
         return Error{ErrorCode::corrupt_message, "producer snapshot: " + std::move(what)};
     };
@@ -239,15 +249,16 @@ Status ProducerState::load_snapshot(ByteView content, WallTime now, Duration exp
     }
 
     *this = ProducerState();
-    const std::int64_t limit = expiration.to_milliseconds();
     for (std::int32_t i = 0; i < count; ++i) {
         const std::uint8_t* entry =
             at + snapshot_header_size + std::size_t(i) * snapshot_entry_size;
         const ProducerId id(get_big_endian<std::int64_t>(entry));
         const auto last_timestamp = get_big_endian<std::int64_t>(entry + 26);
         const Offset start(get_big_endian<std::int64_t>(entry + 38));
-        if (start < Offset(0) && now.milliseconds - last_timestamp >= limit) continue;
         Producer& producer = producers_[id];
+        // The entry before this one only told the time of the last append.
+        if (last_timestamp < producer.last_timestamp) producer.batch_count = 0;
+        producer.active_at = std::max(producer.active_at, last_timestamp);
         producer.epoch = ProducerEpoch(get_big_endian<std::int16_t>(entry + 8));
         producer.last_timestamp = last_timestamp;
         producer.coordinator_epoch = get_big_endian<std::int32_t>(entry + 34);

@@ -64,9 +64,9 @@ public:
     // Checks whether a batch may be appended. Errors: out_of_order_sequence_number,
     // invalid_producer_epoch, invalid_txn_state, transaction_coordinator_fenced.
     Status check(const ProducerBatch& batch, AppendOrigin origin) const;
-    // Records a batch that was appended or found in the log, without checks. Returns the
-    // transaction that it ended, if any.
-    std::optional<CompletedTransaction> appended(const ProducerBatch& batch);
+    // Records a batch that was appended or found in the log at the time `now`, without checks.
+    // Returns the transaction that it ended, if any.
+    std::optional<CompletedTransaction> appended(const ProducerBatch& batch, WallTime now = {});
 
     // Forgets all producers, because their ids were those of another cluster. A transaction is
     // still open only if the copy that failed over began after its last record.
@@ -85,14 +85,16 @@ public:
     std::optional<Offset> first_unstable_offset(Offset high_watermark) const;
     // Forgets transactions whose markers are below the high watermark.
     void forget_completed_below(Offset high_watermark);
+    // Unlike Kafka, counts from a producer's last append, however old its records were.
     void forget_expired(WallTime now, Duration expiration);
 
     // Returns the content of Kafka's `.snapshot` file: version, CRC-32C, entries. Kafka writes one
     // entry per producer. Here each remembered batch has an entry, oldest first, and Kafka uses the
-    // last one.
+    // last one. If the last append was later than its timestamp, a copy of the last entry with the
+    // time of the append comes first.
     std::string snapshot() const;
     // Replaces the whole state. An error describes what is wrong with the content.
-    Status load_snapshot(ByteView content, WallTime now, Duration expiration);
+    Status load_snapshot(ByteView content);
 
 private:
     struct Batch {
@@ -106,6 +108,7 @@ private:
         std::int8_t batch_count = 0;
         std::int32_t coordinator_epoch = -1;
         std::int64_t last_timestamp = -1;
+        std::int64_t active_at = -1;  // The later of `last_timestamp` and the last append.
         std::optional<Offset> transaction_start;
         std::array<Batch, remembered_batches> batches;  // Oldest first.
 

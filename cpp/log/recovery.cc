@@ -567,9 +567,10 @@ IoStatus Recovery::recover_producers() {
     // If the snapshot was lost, the batches are read instead.
     const bool lost = standing_holds_ && checkpoint_.standing->has_producers;
     if (clean_ && log_.snapshots.empty() && !lost) return {};
-    const bool nothing_before = log_.snapshots.empty() && scan_start_ <= log_.log_start;
+    const bool nothing_before =
+        log_.snapshots.empty() && scan_start_ <= log_.segments.front()->base();
     if (nothing_before && !saw_producers_) return {};
-    return log_.reload_producers(now_, scan_start_);
+    return log_.reload_producers(scan_start_);
 }
 
 // Syncs the transaction indexes that the scan has rebuilt below the recovery point. Later flushes

@@ -78,7 +78,7 @@ IoStatus PartitionLog::truncate_to(Offset offset) {
     if (log.epochs.truncate_from_end(end)) PABAL_TRY(log.write_epochs());
     if (!log.producers && !log.config.linked) return log.remove_snapshots_above(end);
     log.producers_dirty = true;
-    return log.reload_producers(log.opened, end);
+    return log.reload_producers(end);
 }
 
 IoStatus PartitionLog::truncate_fully_and_start_at(Offset offset) {

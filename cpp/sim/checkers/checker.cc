@@ -92,7 +92,7 @@ std::vector<std::unique_ptr<Checker>> all_checkers(const FlushPolicy& policy) {
     checkers.push_back(make_last_stable_offset_monotonic(policy));
     checkers.push_back(make_messages_in_order());
     checkers.push_back(make_metadata_never_lost());
-    checkers.push_back(make_no_duplicate_for_idempotent());
+    checkers.push_back(make_no_duplicate_for_idempotent(policy));
     checkers.push_back(make_offsets_contiguous());
     checkers.push_back(make_offsets_never_regress_on_failover());
     checkers.push_back(make_one_holder_per_record());

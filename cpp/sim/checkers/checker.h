@@ -283,7 +283,7 @@ std::unique_ptr<Checker> make_last_stable_offset_monotonic(const FlushPolicy& po
 std::unique_ptr<Checker> make_link_never_jumps();
 std::unique_ptr<Checker> make_messages_in_order();
 std::unique_ptr<Checker> make_metadata_never_lost();
-std::unique_ptr<Checker> make_no_duplicate_for_idempotent();
+std::unique_ptr<Checker> make_no_duplicate_for_idempotent(const FlushPolicy& policy);
 std::unique_ptr<Checker> make_no_transaction_stays_open();
 std::unique_ptr<Checker> make_no_write_taken_for_repetition();
 std::unique_ptr<Checker> make_offsets_contiguous();

@@ -12,6 +12,8 @@ namespace {
 
 class NoDuplicateForIdempotent final : public Checker {
 public:
+    explicit NoDuplicateForIdempotent(bool is_replicated) : is_replicated_(is_replicated) {}
+
     const char* invariant() const override { return "no-duplicate-for-idempotent"; }
 
     void sent(const SentBatch& batch) override {
@@ -24,7 +26,7 @@ public:
                  " was rejected although no data had been lost: " + why);
     }
 
-    // A broker rebuilds its producer state from the log start offset or the last fail-over. If it
+    // A replica may know producers only from the log start offset or the last fail-over on. If it
     // finds only a marker of a producer, it expects sequence number 0, as Kafka does.
     void refused_after_marker(const SentBatch& batch, const std::string& why) override {
         auto& known = partitions_[batch.partition];
@@ -36,6 +38,7 @@ public:
             base_offset + static_cast<std::int64_t>(batch.numbers.size());
     }
     void delete_requested(const Partition& partition, Offset offset) override {
+        if (!is_replicated_) return;
         auto& start = partitions_[partition].may_start_at;
         start = std::max(start.value_or(offset), offset);
     }
@@ -74,14 +77,15 @@ private:
     };
 
     std::map<Partition, Known> partitions_;
+    bool is_replicated_;
     std::map<std::int32_t, bool> idempotent_;
     bool power_was_lost_ = false;
 };
 
 }  // namespace
 
-std::unique_ptr<Checker> make_no_duplicate_for_idempotent() {
-    return std::make_unique<NoDuplicateForIdempotent>();
+std::unique_ptr<Checker> make_no_duplicate_for_idempotent(const FlushPolicy& policy) {
+    return std::make_unique<NoDuplicateForIdempotent>(policy.is_replicated || policy.is_linked);
 }
 
 }  // namespace pabal::sim

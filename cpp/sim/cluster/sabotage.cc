@@ -24,6 +24,8 @@ const std::vector<Sabotage>& sabotages() {
         {"recovery-leaves-the-damage", "appends after the damaged end of a log", "power_loss"},
         {"recovery-forgets-producers", "loses the producer state of a log when it restarts",
          "kill"},
+        {"deletion-forgets-producers", "forgets the producers of deleted records when it restarts",
+         "transactions_deleted"},
         {"offset-is-repeated", "assigns an offset twice", "kill"},
         {"duplicate-is-not-known", "does not recognize a duplicate batch", "kill"},
         {"refused-write-is-acknowledged", "acknowledges a write that the disk rejected",

@@ -392,7 +392,6 @@ private:
             const std::string why = partition.error_message.value_or("out of order");
             // Responses have no message before version 8.
             if (!partition.error_message || why.ends_with("last in the log: -1")) {
-                REACHED("sequence-number-may-be-forgotten");
                 self->each([&](Checker& checker) { checker.refused_after_marker(batch, why); });
             } else {
                 self->each([&](Checker& checker) { checker.refused(batch, why); });

@@ -197,7 +197,7 @@ TEST(ProducerStateTest, SnapshotsKeepTheLastBatchesAndOpenTransactions) {
     EXPECT_EQ(snapshot.size(), 10u + 3 * 46);
 
     ProducerState loaded;
-    ASSERT_TRUE(loaded.load_snapshot(as_bytes(snapshot), written_at, day).ok());
+    ASSERT_TRUE(loaded.load_snapshot(as_bytes(snapshot)).ok());
     EXPECT_EQ(loaded.snapshot(), snapshot);
     EXPECT_EQ(loaded.first_unstable_offset(Offset(100)), Offset(0));
     EXPECT_EQ(loaded.duplicate_of(data(1, 50, 51, 5))->base_offset, Offset(5));
@@ -212,9 +212,9 @@ TEST(ProducerStateTest, SnapshotsKeepTheLastBatchesAndOpenTransactions) {
     for (std::size_t i = 0; i < snapshot.size(); ++i) {
         std::string damaged = snapshot;
         damaged[i] = static_cast<char>(damaged[i] ^ 1);
-        EXPECT_FALSE(ProducerState().load_snapshot(as_bytes(damaged), written_at, day).ok()) << i;
+        EXPECT_FALSE(ProducerState().load_snapshot(as_bytes(damaged)).ok()) << i;
         EXPECT_FALSE(
-            ProducerState().load_snapshot(as_bytes(snapshot.substr(0, i)), written_at, day).ok())
+            ProducerState().load_snapshot(as_bytes(snapshot.substr(0, i))).ok())
             << i;
     }
 }
@@ -232,8 +232,27 @@ TEST(ProducerStateTest, IdleProducersExpireUnlessTheyHaveATransaction) {
     state.forget_expired(later, day);
     EXPECT_EQ(state.producer_count(), 1u);
     ProducerState loaded;
-    ASSERT_TRUE(loaded.load_snapshot(as_bytes(snapshot), later, day).ok());
+    ASSERT_TRUE(loaded.load_snapshot(as_bytes(snapshot)).ok());
+    loaded.forget_expired(later, day);
     EXPECT_EQ(loaded.producer_count(), 1u);
+}
+
+TEST(ProducerStateTest, ABackfillExpiresByTheTimeOfItsAppendAlsoAfterASnapshot) {
+    const WallTime now{written_at.milliseconds + 30 * day.to_milliseconds()};
+    ProducerState state;
+    for (int sequence = 0; sequence < 7; ++sequence) {
+        auto plain = data(1, sequence, sequence, sequence);
+        plain.transactional = false;
+        state.appended(plain, now);
+        ProducerState loaded;
+        ASSERT_TRUE(loaded.load_snapshot(as_bytes(state.snapshot())).ok());
+        EXPECT_EQ(loaded.snapshot(), state.snapshot());
+        loaded.forget_expired(WallTime{now.milliseconds + day.to_milliseconds() - 1}, day);
+        ASSERT_TRUE(loaded.duplicate_of(plain));
+        EXPECT_EQ(loaded.active_producer(ProducerId(1))->last_timestamp, written_at.milliseconds);
+        loaded.forget_expired(WallTime{now.milliseconds + day.to_milliseconds()}, day);
+        EXPECT_TRUE(loaded.empty());
+    }
 }
 
 }  // namespace
