@@ -13,7 +13,7 @@
 #include "base/time.h"
 #include "broker/affinity.h"
 #include "broker/append_lane.h"
-#include "broker/faults/refused_batches.h"
+#include "broker/early_refusals.h"
 #include "broker/first_heartbeat.h"
 #include "broker/gathering.h"
 #include "group/consumer/last_heartbeat.h"
@@ -47,12 +47,12 @@ struct Peer {
     Affinity affinity;
     AppendLane append_lane;
     Gathering gathering;
+    EarlyRefusals early_refusals;
     bool is_forwarded = false;  // By another broker, so that there is no connection.
     // For use on the connection's shard.
     std::function<bool()> is_closed = [] { return false; };
     // The client id of an application, which faults may select. Only FaultHook sets it.
     std::optional<std::string> application;
-    RefusedBatches refused_batches;
 
     // Clients that use librdkafka contain "rdkafka" in their name or version.
     bool is_librdkafka() const {

@@ -55,8 +55,7 @@ io::Task<Dispatch::Answer> FaultHook::run(Dispatch::Call* call) {
         peer.application = request.client_id;
     }
     const bool is_produce = wire::ApiKey{request.api_key} == wire::ApiKey::produce;
-    if (!is_produce || !faults().empty() || !peer.refused_batches.empty())
-        return run_with_faults(call);
+    if (!is_produce || !faults().empty()) return run_with_faults(call);
     call->note.emplace(*call->exchange);
     return context_->dispatch->handle(call);
 }
@@ -84,7 +83,6 @@ io::Task<Dispatch::Answer> FaultHook::run_with_faults(Dispatch::Call* call) {
         logged.was_dropped = !arrived;
     }
 
-    if (!request->peer->refused_batches.empty()) fail_batches_behind_refused(call, &plan);
     if (plan.ending && plan.ending->effect == FaultEffect::fail) fail(*plan.ending, call, &plan);
 
     Dispatch::Answer answer;
@@ -185,29 +183,13 @@ void FaultHook::fail(const Fault& fault, Dispatch::Call* call, Plan* plan) {
         subjects.visit_request(*call->exchange, [&](const Subject& one) {
             if (!one.records || fault.is_carried_out) return;
             if (!fault.fails_whole_request && !select(one)) return;
-            request.peer->refused_batches.add(topic_of(*context_, one), one.partition, *one.records,
-                                              code);
+            request.peer->early_refusals.add(
+                {one.topic, one.topic_id, PartitionIndex(one.partition)}, *one.records, code);
         });
     }
     const Error error{code, std::string(error_message(code))};
     plan->errors.push_back(subjects.fail(*call->exchange, request.version, fault, select, error));
     plan->is_handled = !fault.fails_whole_request || fault.is_carried_out;
-}
-
-void FaultHook::fail_batches_behind_refused(Dispatch::Call* call, Plan* plan) {
-    if (wire::ApiKey{call->request.api_key} != wire::ApiKey::produce) return;
-    std::vector<Fault> behind;
-    shared_->subjects_of(call->request.api_key)
-        .visit_request(*call->exchange, [&](const Subject& one) {
-            if (!one.records) return;
-            Fault fault;
-            fault.topic = topic_of(*context_, one);
-            fault.partition = one.partition;
-            fault.error =
-                call->request.peer->refused_batches.check(fault.topic, one.partition, *one.records);
-            if (fault.error != ErrorCode::none) behind.push_back(std::move(fault));
-        });
-    for (const Fault& fault : behind) fail(fault, call, plan);
 }
 
 io::Task<Dispatch::Answer> FaultHook::answer_changed(Dispatch::Call* call, const Plan* plan) {

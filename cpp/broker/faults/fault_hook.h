@@ -55,9 +55,8 @@ private:
     bool selects_client(const Fault& fault, const Peer& peer) const;
     bool selects(const Fault& fault, const Subject& subject) const;
     bool selects_any(const Fault& fault, Dispatch::Call* call) const;
-    // The next two take subjects out of the request, and add to the plan what fails them.
+    // Takes subjects out of the request, and adds to the plan what fails them.
     void fail(const Fault& fault, Dispatch::Call* call, Plan* plan);
-    void fail_batches_behind_refused(Dispatch::Call* call, Plan* plan);
     io::Task<Dispatch::Answer> answer_changed(Dispatch::Call* call, const Plan* plan);
     void shorten(Dispatch::Call* call, const FetchOffsets& offsets, std::int32_t records) const;
 

@@ -14,7 +14,8 @@
 //
 // Differences from Kafka: if a request names a partition twice, both batches are appended and
 // answered; Kafka keeps only the second. A gap in the sequence numbers is reported only after the
-// current end of the log is committed, which proves that this broker is still the leader.
+// current end of the log is committed, which proves that this broker is still the leader. After
+// a refused batch, the producer's later batches are refused until it comes again.
 #include <algorithm>
 #include <utility>
 
@@ -42,6 +43,8 @@ struct Produced {
     PartitionResponse* response;
     // Unless it is appended at once or refused; complete after Partition::append_waiting.
     std::optional<runtime::AppendOutcome> outcome{};
+    // An earlier batch of its producer that did not reach the partition.
+    std::optional<runtime::RefusedBatch> refused_before{};
 
     // The remaining fields are for a response that has to wait.
     bool waits = false;
@@ -149,6 +152,7 @@ public:
     void split(wire::ProduceResponse* response, Batches* batches) {
         response->responses.reserve(message_->topic_data.size());
         const Status transaction = check_transactional_id();
+        EarlyRefusals& early = request_->peer->early_refusals;
         for (auto& data : message_->topic_data) {
             const runtime::Topic* topic = find_topic(data.name, data.topic_id);
             const Error refusal =
@@ -160,13 +164,19 @@ public:
             for (const auto& each : data.partition_data) {
                 auto* result = &topic_response.partition_responses.emplace_back();
                 result->index = each.index;
+                const EarlyRefusals::Target target{topic_response.name, data.topic_id, each.index};
                 if (refusal.code != ErrorCode::none) {
                     refuse(result, refusal.code, refusal.message);
+                    if (each.records) early.add(target, *each.records, refusal.code);
                     continue;
                 }
                 Produced batch{one_piece(each.records), result};
+                if (!early.empty() && batch.records && topic->route(each.index))
+                    batch.refused_before = early.take(target, *batch.records);
                 if (!append_at_once(topic->partition(each.index), &batch)) {
                     refuse(result, batches->add(topic, each.index, std::move(batch)));
+                    if (each.records && !topic->route(each.index))
+                        early.add(target, *each.records, result->error_code);
                 } else if (batch.waits) {
                     batches->add(topic, each.index, std::move(batch));
                 } else {
@@ -198,6 +208,7 @@ public:
                 co_await turn;
             }
             runtime::Partition* partition = part.partition.get();
+            if (part.item.refused_before) partition->note_refused(*part.item.refused_before);
             if (!accept(participation, part)) continue;
             const Bytes& records = *part.item.records;
             runtime::AppendOutcome* outcome = &part.item.outcome.emplace();
@@ -303,7 +314,7 @@ private:
         all_at_once_ = all_at_once_ && partition && batch->records && !here.has_move_under_way() &&
                        at_once_bytes_ < here.turn().bytes() &&
                        partition->appends_at_once(*batch->records) &&
-                       !transactional(batch->records);
+                       !transactional(batch->records) && !batch->refused_before;
         if (!all_at_once_) return false;
         at_once_bytes_ += batch->records->size() + runtime::batch_overhead_bytes;
         const auto outcome = partition->append(*batch->records, acks_, allows_zstd());
@@ -342,6 +353,7 @@ private:
                    "the first batch of the transaction must have sequence number 0");
         } else if (verdict != ErrorCode::none) {
             refuse_participation(response, verdict, request_->version);
+            part.partition->refuse(*part.item.records, response->error_code);
         } else {
             return true;
         }

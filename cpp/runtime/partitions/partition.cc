@@ -28,6 +28,7 @@ Partition::Partition(PartitionContext* context, std::shared_ptr<const std::strin
 
 Partition::~Partition() {
     ASSERT(waiters_.empty(), "all waits end before the partition is destroyed");
+    ASSERT(waiting_.empty(), "no batch points into a request that has ended");
 }
 
 ErrorCode Partition::unavailable() const {
@@ -346,7 +347,6 @@ void Partition::lead(const replication::Leadership& leadership) {
     if (is_new_epoch) complete_fail_over();
     if (!log_) return;
     if (led && !leads()) ++reign_;
-    if (!leads()) refused_producers_.clear();
     wake(led && !leads());
     if (leads() && committable_end() < log_->log_end_offset()) want_flush();
     if (leads()) want_isr_change();

@@ -9,7 +9,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
-#include <set>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -29,6 +29,7 @@
 #include "replication/leader.h"
 #include "runtime/partitions/partition_observer.h"
 #include "runtime/partitions/recent_markers.h"
+#include "runtime/partitions/refused_batches.h"
 #include "runtime/partitions/topic_config.h"
 #include "runtime/storage/journal_writer.h"
 
@@ -92,7 +93,7 @@ struct MovingPartition {
     Offset flush_target;
     Offset durable_end;
     std::optional<Offset> compacted_end;
-    std::set<ProducerId> refused_producers;
+    RefusedBatches refused;
     bool names_synced;
     std::unique_ptr<replication::PartitionCopy> copy;
     bool awaits_reset;
@@ -157,6 +158,9 @@ public:
                                         bool zstd_allowed, std::function<bool()> allowed,
                                         AppendOutcome* outcome);
     void append_waiting();
+    // For batches that the caller refuses, so that the producer's later ones do not overtake them.
+    AppendOutcome refuse(const Bytes& records, ErrorCode error);
+    void note_refused(const RefusedBatch& batch);
     // Held by an append in turns during its write. Whatever else changes the end of a leader's log
     // passes through it, except in the coordinators' topics, where writes never suspend.
     io::Turnstile* writers() { return &writers_; }
@@ -344,8 +348,14 @@ private:
     AppendOutcome append_validated(const record::ValidatedBatch& batch, log::AppendOrigin origin,
                                    WallTime now);
     void add_waiting(WaitingBatch waiting);
+    ErrorCode may_write(const WaitingBatch& waiting) const;
+    // Appends the first of the batches, and those that can share its write. Returns their number.
+    std::size_t append_some(std::span<const WaitingBatch> waiting);
+    // Returns the refusal of a batch that would overtake another, or for which there is no room.
+    std::optional<AppendOutcome> hold_back(const record::ValidatedBatch& batch,
+                                           log::AppendOrigin origin);
     record::ValidationRules rules(bool zstd_allowed) const;
-    AppendOutcome rejected(const record::RejectedBatch& batch);
+    AppendOutcome rejected(const Bytes& records, const record::RejectedBatch& batch);
     io::Task<AppendOutcome> append_in_slices(record::ValidatedBatch batch);
     io::Task<IoStatus> write_in_turns(const log::PlannedAppend* plan);
     AppendOutcome conclude(const record::ValidatedBatch& batch,
@@ -417,8 +427,7 @@ private:
     Offset saved_high_watermark_{0};  // In the last checkpoint.
     std::uint32_t reign_ = 0;         // Counts how often this broker stopped leading the partition.
     RecentMarkers markers_;
-    // Producers with a batch that could not be written, until they send it again.
-    std::set<ProducerId> refused_producers_;
+    RefusedBatches refused_;
     std::unique_ptr<replication::PartitionCopy> copy_;  // Null unless it leads a copy.
     bool awaits_reset_ = false;
     bool flushing_ = false;

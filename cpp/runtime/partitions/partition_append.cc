@@ -89,11 +89,12 @@ bool Partition::appends_at_once(const Bytes& records) const {
 }
 
 AppendOutcome Partition::append(const Bytes& records, RequiredAcks acks, bool zstd_allowed) {
-    if (const ErrorCode error = may_append(acks); error != ErrorCode::none) return {error};
+    if (const ErrorCode error = may_append(acks); error != ErrorCode::none)
+        return refuse(records, error);
     const io::Clock& clock = storage_->ports->clock;
     const WallTime now = clock.wall_now();
     const auto validated = record::validate(records, rules(zstd_allowed), now, context_->codecs);
-    if (!validated.ok()) return rejected(validated.error());
+    if (!validated.ok()) return rejected(records, validated.error());
     const bool timed = directory_->pace.takes_sample();
     const Instant began = timed ? clock.now() : Instant();
     AppendOutcome outcome = append_validated(*validated, log::AppendOrigin::client, now);
@@ -111,10 +112,30 @@ AppendOutcome Partition::append_trusted(const Bytes& batch, RequiredAcks acks,
     return append_validated(record::trusted(batch), origin, storage_->ports->clock.wall_now());
 }
 
+AppendOutcome Partition::refuse(const Bytes& records, ErrorCode error) {
+    if (const auto batch = RefusedBatch::of(records, error)) note_refused(*batch);
+    return {error};
+}
+
+void Partition::note_refused(const RefusedBatch& batch) {
+    append_waiting();  // These batches arrived before it.
+    refused_.add(batch, log_.get());
+}
+
+std::optional<AppendOutcome> Partition::hold_back(const record::ValidatedBatch& batch,
+                                                  log::AppendOrigin origin) {
+    if (origin == log::AppendOrigin::client) {
+        if (const ErrorCode error = refused_.check(batch, *log_); error != ErrorCode::none)
+            return AppendOutcome{error, "an earlier batch of this producer is not written yet"};
+    }
+    if (!has_room_for(batch.bytes)) return conclude(batch, no_room(), {});
+    return std::nullopt;
+}
+
 AppendOutcome Partition::append_validated(const record::ValidatedBatch& batch,
                                           log::AppendOrigin origin, WallTime now) {
     std::vector<log::WrittenBatches> written;
-    if (!has_room_for(batch.bytes)) return conclude(batch, no_room(), written);
+    if (auto refusal = hold_back(batch, origin)) return std::move(*refusal);
     const auto appended =
         log_->append(batch, leader_->epoch(), now, origin, usable_journal() ? &written : nullptr);
     return conclude(batch, appended, written);
@@ -122,14 +143,16 @@ AppendOutcome Partition::append_validated(const record::ValidatedBatch& batch,
 
 void Partition::append_soon(const Bytes& records, RequiredAcks acks, bool zstd_allowed,
                             AppendOutcome* outcome) {
-    outcome->error = may_append(acks);
-    if (outcome->error != ErrorCode::none) return;
+    if (const ErrorCode error = may_append(acks); error != ErrorCode::none) {
+        *outcome = refuse(records, error);
+        return;
+    }
     const WallTime now = storage_->ports->clock.wall_now();
     auto validated = record::validate(records, rules(zstd_allowed), now, context_->codecs);
     if (validated.ok()) {
         add_waiting({std::move(*validated), acks, reign_, outcome});
     } else {
-        *outcome = rejected(validated.error());
+        *outcome = rejected(records, validated.error());
     }
 }
 
@@ -148,37 +171,48 @@ void Partition::add_waiting(WaitingBatch waiting) {
 void Partition::append_waiting() {
     if (waiting_.empty()) return;
     const std::size_t bytes = std::exchange(waiting_bytes_, 0);
-    std::vector<record::ValidatedBatch> batches;
-    std::vector<AppendOutcome*> outcomes;
-    batches.reserve(waiting_.size());
-    outcomes.reserve(waiting_.size());
-    for (WaitingBatch& waiting : std::exchange(waiting_, {})) {
-        waiting.outcome->error = may_append(waiting.acks);
-        // What was verified about the batch's transaction held only in that reign.
-        if (waiting.outcome->error == ErrorCode::none && waiting.reign != reign_)
-            waiting.outcome->error = ErrorCode::not_leader_or_follower;
-        if (waiting.outcome->error != ErrorCode::none) continue;
-        if (!has_room_for(waiting.batch.bytes)) {
-            *waiting.outcome = conclude(waiting.batch, no_room(), {});
-            continue;
-        }
-        batches.push_back(std::move(waiting.batch));
-        outcomes.push_back(waiting.outcome);
-    }
+    const std::vector<WaitingBatch> waiting = std::exchange(waiting_, {});
     const io::Clock& clock = storage_->ports->clock;
     const bool timed = directory_->pace.takes_sample();
     const Instant began = timed ? clock.now() : Instant();
-    for (std::size_t done = 0; done < batches.size();) {
-        std::vector<log::WrittenBatches> written;
-        const auto results =
-            log_->append_together(std::span(batches).subspan(done), leader_->epoch(),
-                                  clock.wall_now(), usable_journal() ? &written : nullptr);
-        for (const Result<log::AppendedBatch>& result : results) {
-            *outcomes[done] = conclude(batches[done], result, std::exchange(written, {}));
-            outcomes[done++]->shared_its_write = results.size() > 1;
-        }
-    }
+    for (std::span rest(waiting); !rest.empty();) rest = rest.subspan(append_some(rest));
     if (timed) directory_->pace.record(time_per_turn(clock.now() - began, bytes, context_->turn));
+}
+
+ErrorCode Partition::may_write(const WaitingBatch& waiting) const {
+    if (const ErrorCode error = may_append(waiting.acks); error != ErrorCode::none) return error;
+    // What was verified about the batch's transaction held only in that reign.
+    return waiting.reign == reign_ ? ErrorCode::none : ErrorCode::not_leader_or_follower;
+}
+
+// A batch is refused only when it is the first, so that the later ones are judged after it.
+std::size_t Partition::append_some(std::span<const WaitingBatch> waiting) {
+    const WaitingBatch& first = waiting.front();
+    const ErrorCode error = may_write(first);
+    auto refusal = error == ErrorCode::none ? hold_back(first.batch, log::AppendOrigin::client)
+                                            : refuse(first.batch.bytes, error);
+    if (refusal) {
+        *first.outcome = std::move(*refusal);
+        return 1;
+    }
+    std::vector<record::ValidatedBatch> batches;
+    batches.reserve(waiting.size());
+    batches.push_back(first.batch);
+    for (const WaitingBatch& next : waiting.subspan(1)) {
+        if (may_write(next) != ErrorCode::none || refused_.concern(next.batch, *log_) ||
+            !has_room_for(next.batch.bytes))
+            break;
+        batches.push_back(next.batch);
+    }
+    std::vector<log::WrittenBatches> written;
+    const auto results =
+        log_->append_together(batches, leader_->epoch(), storage_->ports->clock.wall_now(),
+                              usable_journal() ? &written : nullptr);
+    for (std::size_t i = 0; i < results.size(); ++i) {
+        *waiting[i].outcome = conclude(batches[i], results[i], std::exchange(written, {}));
+        waiting[i].outcome->shared_its_write = results.size() > 1;
+    }
+    return results.size();
 }
 
 io::Task<AppendOutcome> Partition::append_in_turns(Bytes records, RequiredAcks acks,
@@ -195,19 +229,23 @@ io::Task<void> Partition::append_soon_in_turns(Bytes records, RequiredAcks acks,
                                                std::function<bool()> allowed,
                                                AppendOutcome* outcome) {
     const auto self = shared_from_this();
-    outcome->error = may_append(acks);
-    if (outcome->error != ErrorCode::none) co_return;
+    ErrorCode error = may_append(acks);
+    if (error != ErrorCode::none) {
+        *outcome = refuse(records, error);
+        co_return;
+    }
     const record::ValidationRules applied = rules(zstd_allowed);
     const Validated batch = co_await validate_anywhere(context_, records, applied);
 
     io::Turnstile::Pass pass(&writers_, &storage_->ports->clock);
     co_await pass.admitted();
-    outcome->error = may_append(acks);
-    if (outcome->error == ErrorCode::none && !allowed())
+    error = may_append(acks);
+    if (error != ErrorCode::none) {
+        *outcome = refuse(records, error);
+    } else if (!allowed()) {
         outcome->error = ErrorCode::concurrent_transactions;
-    if (outcome->error != ErrorCode::none) co_return;
-    if (!batch.ok()) {
-        *outcome = rejected(batch.error());
+    } else if (!batch.ok()) {
+        *outcome = rejected(records, batch.error());
     } else if (batch->bytes.size() <= context_->turn.bytes() && !directory_->pace.is_slow()) {
         add_waiting({*batch, acks, reign_, outcome});
     } else {
@@ -224,13 +262,13 @@ io::Task<AppendOutcome> Partition::append_in_slices(record::ValidatedBatch batch
         co_return append_validated(batch, origin, clock->wall_now());
 
     std::vector<log::WrittenBatches> written;
-    if (!has_room_for(batch.bytes)) co_return conclude(batch, no_room(), written);
+    const std::optional<AppendOutcome> held = hold_back(batch, origin);
+    if (held) co_return *held;
     const auto plan = log_->plan_append(batch, leader_->epoch(), clock->wall_now(), origin);
     if (!plan.ok()) co_return conclude(batch, plan.error(), written);
     const IoStatus status = co_await write_in_turns(&*plan);
     // The metadata waits for the write, so only a failed disk or a kill can have intervened.
-    const AppendOutcome refusal{unavailable()};
-    if (refusal.error != ErrorCode::none) co_return refusal;
+    if (!log_) co_return refuse(batch.bytes, unavailable());
     const auto appended =
         log_->complete_append(batch, *plan, status, usable_journal() ? &written : nullptr);
     co_return conclude(batch, appended, written);
@@ -268,11 +306,12 @@ io::Task<IoStatus> Partition::write_in_turns(const log::PlannedAppend* plan) {
     co_return status;
 }
 
-AppendOutcome Partition::rejected(const record::RejectedBatch& batch) {
+AppendOutcome Partition::rejected(const Bytes& records, const record::RejectedBatch& batch) {
     ++storage_->traffic.batches_rejected;
     AppendOutcome outcome{batch.error.code, batch.error.message, batch.record_errors};
     // As in Kafka, errors of single records come with the log start offset.
     if (!outcome.record_errors.empty()) outcome.log_start_offset = log_->log_start_offset();
+    refuse(records, outcome.error);
     return outcome;
 }
 
@@ -286,16 +325,9 @@ AppendOutcome Partition::conclude(const record::ValidatedBatch& batch,
         outcome.error = appended.error().code;
         outcome.message = appended.error().message;
         outcome.log_start_offset = log_->log_start_offset();
-        // After a failed write, later batches of the producer are out of order. With that error,
-        // librdkafka would start a new epoch and send records again that other partitions have.
-        if (outcome.error == ErrorCode::out_of_order_sequence_number &&
-            refused_producers_.contains(batch.producer_id)) {
-            outcome.error = ErrorCode::kafka_storage_error;
-            outcome.message = "an earlier batch of this producer could not be written";
-            return outcome;
-        }
         if (outcome.error == ErrorCode::kafka_storage_error) {
-            if (batch.producer_id != no_producer_id) refused_producers_.insert(batch.producer_id);
+            if (const auto refused = RefusedBatch::of(batch.bytes, outcome.error))
+                refused_.add(*refused, log_.get());
             ++storage_->traffic.storage_errors;
             context_->write_failed(*this, IoError{0, outcome.message});
             REACHED("write-is-refused");
@@ -303,7 +335,6 @@ AppendOutcome Partition::conclude(const record::ValidatedBatch& batch,
         }
         return outcome;
     }
-    if (!refused_producers_.empty()) refused_producers_.erase(batch.producer_id);
     outcome.base_offset = appended->base_offset;
     outcome.end_offset = appended->last_offset + 1;
     outcome.append_time = appended->append_time;

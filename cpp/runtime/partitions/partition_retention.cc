@@ -58,6 +58,7 @@ Result<Offset> Partition::delete_records(Offset offset) {
 
 void Partition::apply_retention() {
     if (!log_) return;
+    refused_.forget_written(*log_);
     const auto segments = log_->segment_count();
     const auto moved = log_->apply_retention(high_watermark(), storage_->ports->clock.wall_now());
     if (!moved.ok()) {
