@@ -302,16 +302,13 @@ bool Compaction::is_last_of_producer(const record::RecordBatchView& batch) const
     return batch.is_control() && producer.epoch == batch.producer_epoch();
 }
 
-bool Compaction::survives(const record::RecordBatchView& batch,
-                          const record::RecordView& record) const {
+bool Compaction::survives(const record::RecordView& record, bool tombstone_expires) const {
     if (record.offset > latest_) return true;
     if (!record.key) return false;
     const auto newest = keys_.find(*record.key);  // Invariant: latest-value-kept.
     if (newest && (record.offset < *newest || SABOTAGED("compaction-drops-the-newest")))
         return false;
-    if (record.value) return true;
-    const auto horizon = batch.delete_horizon();
-    return !horizon || plan_.now < *horizon;
+    return record.value || !tombstone_expires;
 }
 
 IoStatus Compaction::clean_batch(const CompactionSource& source) {
@@ -323,9 +320,14 @@ IoStatus Compaction::clean_batch(const CompactionSource& source) {
         output_->transaction_bytes += static_cast<std::int64_t>(TransactionIndex::entry_size);
     }
     const auto horizon = batch.delete_horizon();
+    const bool is_replicated = batch.last_offset() < plan_.means.replicated_end;
+    const bool expires = is_replicated && horizon && *horizon <= plan_.now;
     // A marker without records is kept as long as a tombstone, for consumers that are reading now.
-    const bool discarded =
-        discardable && (!batch.is_control() || (horizon && *horizon <= plan_.now));
+    const bool discarded = discardable && (!batch.is_control() || expires);
+    if (expires) {
+        REACHED("tombstone-expires");
+        expired_end_ = batch.next_offset();
+    }
 
     std::optional<BatchRecords> records;
     std::vector<record::RecordView> retained;
@@ -336,7 +338,7 @@ IoStatus Compaction::clean_batch(const CompactionSource& source) {
             const auto record = records->next();
             if (!record.ok()) return damaged(source, record.error().message);
             if (!*record) break;
-            if (!batch.is_control() && !survives(batch, **record)) continue;
+            if (!batch.is_control() && !survives(**record, expires)) continue;
             if (!(*record)->value) has_tombstones = true;
             retained.push_back(**record);
         }
@@ -350,15 +352,24 @@ IoStatus Compaction::clean_batch(const CompactionSource& source) {
         io_bytes_ += static_cast<std::int64_t>(bytes.size());
         return output_->add(bytes, last, max_timestamp, plan_.config.index_interval_bytes);
     };
-    // A new replica learns the place of a fail-over from the first batch of its leader epoch.
-    const bool begins_epoch = plan_.config.linked && batch.leader_epoch() > cleaned_epoch_;
-    if (begins_epoch) cleaned_epoch_ = batch.leader_epoch();
+    // A new replica learns where a leader epoch begins from its first batch. It needs that for the
+    // offset of a fail-over, and to tell a replica that is away where their logs diverge.
+    const bool begins_epoch =
+        (plan_.config.linked || !is_replicated) && batch.leader_epoch() > cleaned_epoch_;
+    cleaned_epoch_ = std::max(cleaned_epoch_, batch.leader_epoch());
     if (retained.empty()) {
         if (!is_last_of_producer(batch) && !ends_cleaning && !begins_epoch) return {};
         REACHED("compaction-keeps-an-empty-batch");
         return add(empty_batch(batch), batch.is_legacy() ? -1 : batch.max_timestamp().milliseconds);
     }
-    const bool begins_to_wait = !horizon && (has_tombstones || (discardable && batch.is_control()));
+    const bool may_age = has_tombstones || (discardable && batch.is_control());
+    if (may_age && !is_replicated) {
+        REACHED("tombstone-awaits-a-replica");
+        ++held_count_;
+    }
+    // Beyond the mapped keys, the values that the tombstones delete are still in the log.
+    const bool begins_to_wait =
+        !horizon && may_age && is_replicated && batch.last_offset() <= latest_;
     const bool complete = retained.size() == static_cast<std::size_t>(batch.record_count());
     if (complete && !begins_to_wait && !batch.is_legacy())
         return add(batch.bytes(), batch.max_timestamp().milliseconds);

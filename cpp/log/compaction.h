@@ -37,6 +37,8 @@ struct CompactionMeans {
     std::size_t key_map_bytes = 128 << 20;
     double key_map_load_factor = 0.9;
     DigestSecret secret;
+    // Tombstones and markers from this offset on do not age, because a replica may lack them.
+    Offset replicated_end{INT64_MAX};
 };
 
 // A closed segment that is read.
@@ -96,6 +98,10 @@ public:
     // The offset below which the log is clean, once finished. It is less than the plan's end if the
     // keys did not fit into the map.
     Offset clean_end() const { return latest_ + 1; }
+    // The end of the tombstones and markers that have expired so far.
+    Offset expired_end() const { return expired_end_; }
+    // The number of batches with tombstones or markers that wait for a replica.
+    std::int64_t held_count() const { return held_count_; }
     // Returns the bytes that were read and written since the last call.
     std::int64_t take_io_bytes() { return std::exchange(io_bytes_, 0); }
     std::int64_t bytes_before() const { return bytes_before_; }
@@ -141,12 +147,14 @@ private:
     IoStatus clean_some();
     IoStatus clean_batch(const CompactionSource& source);
     bool is_last_of_producer(const record::RecordBatchView& batch) const;
-    bool survives(const record::RecordBatchView& batch, const record::RecordView& record) const;
+    bool survives(const record::RecordView& record, bool tombstone_expires) const;
     IoStatus close_group();
 
     CompactionPlan plan_;
     KeyMap keys_;
     Offset latest_;  // The last offset whose key was mapped.
+    Offset expired_end_{0};
+    std::int64_t held_count_ = 0;
     LeaderEpoch cleaned_epoch_{0};  // That of the last batch that was cleaned.
     Phase phase_ = Phase::mapping;
     Transactions mapped_transactions_;

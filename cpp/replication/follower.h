@@ -10,6 +10,7 @@
 #include "base/ids.h"
 #include "base/time.h"
 #include "replication/leader.h"
+#include "replication/tombstones.h"
 
 namespace pabal::replication {
 
@@ -30,6 +31,7 @@ struct LeaderAnswer {
     Offset log_start{-1};
     std::optional<EpochEnd> diverging;
     WallTime asked_at;  // The response may be that old, if it was held up on its way.
+    TombstoneBounds tombstones{};
 };
 
 // The state of the follower's own log.

@@ -34,6 +34,7 @@ pabal_sim_scenario(power_loss 10 --seed 3)
 pabal_sim_scenario(queues 10 --seed 4)
 pabal_sim_scenario(slow_world 3)
 pabal_sim_scenario(streams 6 --seed 3)
+pabal_sim_scenario(tombstones 10)
 pabal_sim_scenario(transactions_older 5)
 
 foreach(scenario kill power_loss leader_change members_move cut eligible transactions_move

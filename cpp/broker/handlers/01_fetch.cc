@@ -62,6 +62,7 @@ public:
         }
         max_bytes_ = std::clamp(message.max_bytes, 0, context->partitions.fetch_max_bytes());
         min_bytes_ = std::min(message.min_bytes, max_bytes_);
+        is_extended_ = message.is_extended;
     }
 
     // Returns the follower's id, or -1 for a consumer.
@@ -355,6 +356,10 @@ private:
         data.last_stable_offset = outcome->last_stable_offset;
         data.log_start_offset = outcome->log_start_offset;
         data.preferred_read_replica = outcome->preferred_read_replica;
+        if (is_extended_) {
+            data.replicated_end = outcome->tombstones.replicated_end;
+            data.intact_from = outcome->tombstones.intact_from;
+        }
         if (outcome->diverging) {
             data.diverging_epoch.epoch = outcome->diverging->epoch;
             data.diverging_epoch.end_offset = outcome->diverging->end_offset;
@@ -386,6 +391,7 @@ private:
     const Access* access_;
     FetchSession* session_;
     bool full_;  // The response contains all partitions, not only those that changed.
+    bool is_extended_ = false;  // The request asks for pabal's own fields.
     Isolation isolation_;
     replication::Reader reader_ = replication::Reader::consumer;
     replication::FollowerFetch follower_;  // Its id is -1 for a consumer.

@@ -165,7 +165,7 @@ double Cleaner::bytes_per_second() const {
     return view.broker_number("log.cleaner.io.max.bytes.per.second");
 }
 
-log::CompactionMeans Cleaner::means() {
+log::CompactionMeans Cleaner::means(const Partition& partition) {
     const metadata::ConfigView view(*config_, *context_->image);
     log::CompactionMeans means;
     means.key_map_bytes = static_cast<std::size_t>(
@@ -173,6 +173,7 @@ log::CompactionMeans Cleaner::means() {
     means.key_map_load_factor =
         std::clamp(view.broker_number("log.cleaner.io.buffer.load.factor"), 0.01, 1.0);
     means.secret = {random_.next(), random_.next()};
+    means.replicated_end = partition.replicated_end();
     return means;
 }
 
@@ -255,7 +256,8 @@ io::Task<bool> Cleaner::clean(Choice choice) {
     choice.range.first_dirty = fresh->first_dirty;
     truncated_.erase(partition->id());
 
-    auto prepared = partition->writable_log()->prepare_compaction(choice.range, means(), now);
+    auto prepared =
+        partition->writable_log()->prepare_compaction(choice.range, means(*partition), now);
     if (!prepared.ok()) {
         refused(*partition, prepared.error());
         co_return false;
@@ -278,6 +280,13 @@ io::Task<bool> Cleaner::clean(Choice choice) {
                                             {"up_to", clean_end.value()},
                                             {"bytes_before", work.compaction->bytes_before()},
                                             {"bytes_after", work.compaction->bytes_after()}});
+    if (work.compaction->held_count() > 0) {
+        storage_->log->info("kept tombstones and markers that a replica may still lack",
+                            {{"topic", partition->topic_name()},
+                             {"partition", partition->id().partition},
+                             {"from", work.compaction->plan().means.replicated_end},
+                             {"batches", work.compaction->held_count()}});
+    }
     co_return true;
 }
 
@@ -302,6 +311,7 @@ io::Task<bool> Cleaner::clean_in_steps(Work* work) {
         }
         if (**progress == Progress::finished) co_return true;
         if (**progress == Progress::segment_ready) {
+            partition->tombstones_removed_below(compaction->expired_end());
             const auto replaced = partition->writable_log()->replace_segments(
                 *compaction, storage_->ports->clock.wall_now());
             if (!replaced.ok()) {

@@ -70,7 +70,7 @@ private:
 
     Duration backoff() const;
     double bytes_per_second() const;
-    log::CompactionMeans means();
+    log::CompactionMeans means(const Partition& partition);
     void add_compacted_ends(std::vector<OffsetsByName>* by_directory) const;
     io::Task<void> write_checkpoints();
 

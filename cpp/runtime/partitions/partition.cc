@@ -220,6 +220,8 @@ ReadOutcome Partition::read_as_follower(const replication::ReadPlace& place,
     outcome = read_up_to(readable, place.offset, isolation, max_bytes, at_least_one);
     outcome.throttled = throttled;
     outcome.held_back = held_back;
+    if (config_->log.compacted || compacted_end_)
+        outcome.tombstones = {replicated_end(), tombstones_.intact_from()};
     return outcome;
 }
 
@@ -324,6 +326,7 @@ void Partition::opened(std::unique_ptr<log::PartitionLog> log, Offset high_water
     WITNESS(log_taken(context_->broker_id, id_, context_->shard));
     log_ = std::move(log);
     ++log_generation_;
+    tombstones_ = replication::Tombstones(log_->log_end_offset());
     flush_target_ = durable_end_ = log_->recovery_point();
     leader_.emplace(context_->broker_id, high_watermark, bounds(), context_->replica_lag_max);
     leader_->set_min_in_sync_replicas(config_->min_in_sync_replicas);

@@ -72,6 +72,7 @@ struct ReadOutcome {
     Rope records;
     // Only for reads with read_committed.
     std::vector<log::AbortedTransaction> aborted_transactions;
+    replication::TombstoneBounds tombstones{};  // Only for the followers of a compacted log.
 };
 
 // The outcome of appending fetched records to a follower.
@@ -94,6 +95,7 @@ struct MovingPartition {
     Offset durable_end;
     std::optional<Offset> compacted_end;
     RefusedBatches refused;
+    replication::Tombstones tombstones;
     bool names_synced;
     std::unique_ptr<replication::PartitionCopy> copy;
     bool awaits_reset;
@@ -230,7 +232,7 @@ public:
     replication::FollowerStep bounds_told(const replication::PartitionFollower& follower,
                                           replication::LogBounds leader, LeaderEpoch epoch) const;
     // Appends fetched batches unchanged, then takes over the leader's high watermark and log start
-    // offset.
+    // offset. Empties the log instead if it may have missed tombstones.
     ReplicateOutcome replicate(const Bytes& batches, const replication::LeaderAnswer& answer);
     // Truncate the log where it diverges from the leader's; `truncate_fully` restarts it at
     // `offset`. The caller awaits Partitions::checkpoints_synced before the next fetch.
@@ -313,6 +315,9 @@ public:
     // The offset below which the log is compacted; nothing if it never was.
     std::optional<Offset> compacted_end() const { return compacted_end_; }
     void set_compacted_end(std::optional<Offset> end) { compacted_end_ = end; }
+    // See replication::Tombstones. Both need the log.
+    Offset replicated_end() const { return tombstones_.replicated_end(*leader_); }
+    void tombstones_removed_below(Offset end) { tombstones_.removed_below(end); }
     void save_checkpoint();
     // The same if the high watermark has moved and other replicas depend on it.
     void save_high_watermark();
@@ -375,6 +380,9 @@ private:
     void want_isr_change();
     io::Task<void> remove_segments_after(Duration delay);
     replication::PartitionCopy::Consent consent() const;
+    // Returns the first offset that fetched batches skip, because compaction has removed it.
+    std::optional<Offset> first_gap(const Bytes& batches) const;
+    bool may_have_missed_tombstones(const Bytes& batches, const replication::LeaderAnswer& answer);
     bool lacks_reset() const;
     void complete_fail_over();
 
@@ -428,6 +436,7 @@ private:
     std::uint32_t reign_ = 0;         // Counts how often this broker stopped leading the partition.
     RecentMarkers markers_;
     RefusedBatches refused_;
+    replication::Tombstones tombstones_;
     std::unique_ptr<replication::PartitionCopy> copy_;  // Null unless it leads a copy.
     bool awaits_reset_ = false;
     bool flushing_ = false;

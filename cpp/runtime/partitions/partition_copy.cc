@@ -20,18 +20,6 @@ namespace {
 // leader that the reset, which follows these markers, is missing.
 constexpr std::int32_t fail_over_coordinator_epoch = INT32_MAX;
 
-// Returns whether compaction has removed records between `from` and the end of the batches.
-bool lacks_records(const Bytes& batches, Offset from) {
-    record::BatchWalker walker(batches, record::Formats::all);
-    for (auto next = walker.next(); next.ok() && *next; next = walker.next()) {
-        const record::RecordBatchView& batch = **next;
-        if (record::first_offset_of(batch, log::max_inflated_bytes) > from) return true;
-        if (batch.record_count() <= batch.last_offset_delta()) return true;
-        from = batch.next_offset();
-    }
-    return false;
-}
-
 }  // namespace
 
 bool Partition::copies() const {
@@ -86,8 +74,7 @@ ReplicateOutcome Partition::append_copied(const Bytes& batches, replication::Lea
                                           LeaderEpoch source_epoch) {
     const WallTime now = storage_->ports->clock.wall_now();
     const bool is_empty = log_->log_end_offset() == log_->log_start_offset();
-    if (config_->log.compacted && !batches.empty() &&
-        (is_empty || lacks_records(batches, log_->log_end_offset()))) {
+    if (config_->log.compacted && !batches.empty() && (is_empty || first_gap(batches))) {
         const WallTime written = copy().complete_at() ? now : last_written();
         if (!copy().may_take_compacted(bounds(), consent(), written,
                                        config_->log.delete_retention_milliseconds, now))

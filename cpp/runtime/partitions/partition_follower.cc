@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/probe.h"
 #include "io/ports.h"
 #include "log/batch_scanner.h"
 #include "record/legacy_message.h"
@@ -33,6 +34,27 @@ replication::FollowerStep Partition::bounds_told(const replication::PartitionFol
     return follower.bounds_told(leader, {bounds(), epoch, std::nullopt});
 }
 
+std::optional<Offset> Partition::first_gap(const Bytes& batches) const {
+    Offset from = log_->log_end_offset();
+    record::BatchWalker walker(batches, record::Formats::all);
+    for (auto next = walker.next(); next.ok() && *next; next = walker.next()) {
+        const record::RecordBatchView& batch = **next;
+        if (record::first_offset_of(batch, log::max_inflated_bytes) > from) return from;
+        if (batch.record_count() <= batch.last_offset_delta()) return from;
+        from = batch.next_offset();
+    }
+    return std::nullopt;
+}
+
+bool Partition::may_have_missed_tombstones(const Bytes& batches,
+                                           const replication::LeaderAnswer& answer) {
+    if (leads()) return false;  // The copy of a link stops instead.
+    tombstones_.told(answer.tombstones, leader_epoch(), bounds());
+    if (!config_->log.compacted && answer.tombstones.intact_from < Offset(0)) return false;
+    const auto gap = first_gap(batches);
+    return gap && !tombstones_.may_cross(*gap, answer.high_watermark);
+}
+
 ReplicateOutcome Partition::replicate(const Bytes& batches,
                                       const replication::LeaderAnswer& answer) {
     ReplicateOutcome outcome;
@@ -43,6 +65,18 @@ ReplicateOutcome Partition::replicate(const Bytes& batches,
         context_->write_failed(*this, IoError{errno_value, outcome.message});
         return outcome;
     };
+    if (may_have_missed_tombstones(batches, answer)) {
+        REACHED("compacted-log-is-copied-anew");
+        storage_->log->warning(
+            "copying a compacted log anew: its leader may have removed tombstones that it lacks",
+            {{"topic", *topic_name_},
+             {"partition", id_.partition},
+             {"end", log_->log_end_offset()}});
+        const IoStatus emptied = truncate_fully(answer.log_start);
+        if (!emptied.ok()) return {ErrorCode::kafka_storage_error, emptied.error().message};
+        outcome.start_moved = true;
+        return outcome;
+    }
     const auto now = storage_->ports->clock.wall_now();
     if (!batches.empty()) {
         if (!has_room_for(batches))

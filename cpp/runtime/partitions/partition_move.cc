@@ -21,7 +21,7 @@ std::unique_ptr<MovingPartition> Partition::hand_over() {
         return nullptr;
     auto moving = std::make_unique<MovingPartition>(
         MovingPartition{nullptr, *leader_, leadership_, flush_target_, durable_end_, compacted_end_,
-                        refused_, names_synced_, std::move(copy_), awaits_reset_});
+                        refused_, tombstones_, names_synced_, std::move(copy_), awaits_reset_});
     deleted_ = moved_away_ = true;
     moving->log = shut();
     return moving;
@@ -39,6 +39,7 @@ void Partition::take_over(MovingPartition moving) {
     durable_end_ = moving.durable_end;
     compacted_end_ = moving.compacted_end;
     refused_ = std::move(moving.refused);
+    tombstones_ = moving.tombstones;
     names_synced_ = moving.names_synced;
     copy_ = std::move(moving.copy);
     awaits_reset_ = moving.awaits_reset;

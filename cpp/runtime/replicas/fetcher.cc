@@ -313,6 +313,7 @@ FollowerFetchRequest Fetcher::build() {
     const auto* broker = image ? image->broker(self) : nullptr;
     request.replica_id = self;
     request.replica_state.replica_id = self;
+    request.is_extended = peer_->options.link.empty();
     if (broker) request.replica_state.replica_epoch = broker->epoch;
     // The first fetch of a session does not wait, so that the session is open soon.
     const Duration wait = session_id_ == 0 && !sessionless_ ? Duration() : wait_;
@@ -459,6 +460,7 @@ io::Task<void> Fetcher::take(wire::FetchResponse response, InFlight request) {
             answer.asked_at = request.asked_at;
             answer.high_watermark = data.high_watermark;
             answer.log_start = data.log_start_offset;
+            answer.tombstones = {data.replicated_end, data.intact_from};
             if (data.diverging_epoch.end_offset >= Offset(0)) {
                 answer.diverging = replication::EpochEnd{data.diverging_epoch.epoch,
                                                          data.diverging_epoch.end_offset};

@@ -85,6 +85,7 @@ std::vector<std::unique_ptr<Checker>> all_checkers(const FlushPolicy& policy) {
     checkers.push_back(make_acl_changes_atomic());
     checkers.push_back(make_acl_changes_in_order());
     checkers.push_back(make_committed_was_handed_out());
+    checkers.push_back(make_compacted_replicas_agree());
     checkers.push_back(make_each_input_has_one_effect());
     checkers.push_back(make_every_record_is_finished());
     checkers.push_back(make_fenced_producer_writes_nothing());

@@ -157,6 +157,8 @@ public:
     virtual void saw(const Sight&) {}
     virtual void read_all(const Content&) {}
     virtual void replica_read(const Replica&) {}
+    // The replicas of a compacted partition that end at the same offset were read as tables.
+    virtual void tables_read(const Partition&, const std::map<BrokerId, Results>&) {}
     // A broker reported it as the leader of a partition, or of the metadata quorum.
     virtual void leader_reported(const Partition&, BrokerId, LeaderEpoch) {}
     // A client requested the deletion of all records below `offset`, and then received the
@@ -271,6 +273,7 @@ std::unique_ptr<Checker> make_acked_never_lost(const FlushPolicy& policy);
 std::unique_ptr<Checker> make_acl_changes_atomic();
 std::unique_ptr<Checker> make_acl_changes_in_order();
 std::unique_ptr<Checker> make_committed_was_handed_out();
+std::unique_ptr<Checker> make_compacted_replicas_agree();
 std::unique_ptr<Checker> make_copied_offsets_never_regress();
 std::unique_ptr<Checker> make_copy_is_prefix();
 std::unique_ptr<Checker> make_deleted_keys_stay_deleted();

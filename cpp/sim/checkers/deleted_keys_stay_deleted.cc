@@ -43,7 +43,7 @@ public:
             each.seemed_to_live = lives;
             each.is_copied = !lives && each.tombstone < copy.log_end_offset;
         }
-        // What happens later is not up to the link: a follower that is away can miss a tombstone.
+        // What happens later is not up to the link.
         std::erase_if(deletions_, [](const Deletion& each) { return each.is_copied; });
     }
 

@@ -6,6 +6,7 @@
 
 #include "base/shuffle.h"
 #include "sim/client/stored_log.h"
+#include "sim/client/stored_table.h"
 #include "sim/cluster/broker.h"
 #include "sim/cluster/run.h"
 #include "sim/cluster/sabotage.h"
@@ -304,6 +305,22 @@ private:
         ledger_.each([&](Checker& checker) { checker.replica_read(replica); });
     }
 
+    // Coordinators write until they stop, so the replicas of their topics may end differently.
+    void show_tables(const Partition& partition) {
+        const std::string directory = std::string(first_log_directory) + "/" + text(partition);
+        std::map<Offset, std::map<BrokerId, Results>> by_end;
+        for (auto& node : nodes_) {
+            const auto process = node->machine.boot();
+            const auto batches = read_stored_log(process->ports().disk, directory);
+            if (node->cluster != partition.cluster || !batches.ok() || batches->empty()) continue;
+            const auto table = read_stored_table(process->ports().disk, directory);
+            by_end[batches->back().last_offset][BrokerId(node->id)] =
+                table.ok() ? *table : Results{{table.error().message, 1}};
+        }
+        for (const auto& equal : by_end)
+            ledger_.each([&](Checker& checker) { checker.tables_read(partition, equal.second); });
+    }
+
     // Asks the leader how far the metadata log is committed, once all brokers have that much.
     io::Task<Status> ask_for_quorum() {
         const Duration patience = Duration::seconds(2);
@@ -352,6 +369,8 @@ private:
         auto stopped = co_await stop_all();
         if (!stopped) co_return;
         show_replicas();
+        show_tables({"__consumer_offsets", 0});
+        show_tables({"__transaction_state", 0});
         for (auto& node : nodes_) node->machine.lose_power();
         auto up = co_await start_all();
         if (!up) co_return;

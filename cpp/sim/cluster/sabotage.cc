@@ -41,6 +41,8 @@ const std::vector<Sabotage>& sabotages() {
         {"stored-state-is-not-verified", "trusts stored offsets that do not fit the log", "groups"},
         {"markers-miss-the-store", "leaves the offsets of ended transactions pending in the store",
          "transactions_move"},
+        {"tombstones-expire-by-time-alone", "removes tombstones that a replica has not copied",
+         "tombstones"},
         {"compaction-drops-the-newest", "loses the newest value of a key in compaction",
          "compaction"},
         {"cleaned-segment-is-not-synced",

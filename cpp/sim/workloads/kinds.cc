@@ -9,11 +9,12 @@
 namespace pabal::sim {
 namespace {
 
-constexpr std::array<std::pair<std::string_view, MakeWorkload>, 16> kinds{{
+constexpr std::array<std::pair<std::string_view, MakeWorkload>, 17> kinds{{
     {"produce", make_produce},
     {"consume", make_consume},
     {"commit-offsets", make_commit_offsets},
     {"join-groups", make_join_groups},
+    {"delete-groups", make_delete_groups},
     {"delete-records", make_delete_records},
     {"change-acls", make_change_acls},
     {"change-topics", make_change_topics},
