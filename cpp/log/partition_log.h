@@ -291,8 +291,9 @@ public:
     // persist checkpoint() before it responds.
     IoStatus raise_log_start_offset(Offset offset);
     // Rolls the segment by age, deletes segments by time, size and log start offset, and forgets
-    // expired producers. Returns true if the log start offset moved.
-    IoResult<bool> apply_retention(Offset high_watermark, WallTime now);
+    // expired producers. Without `by_age`, nothing expires. Returns true if the log start offset
+    // moved.
+    IoResult<bool> apply_retention(Offset high_watermark, WallTime now, bool by_age = true);
     // Returns what compaction (KIP-58) can clean, if everything below `cleaned_up_to` is already
     // clean. An impossible `cleaned_up_to`, below the log's start or above its end, counts as
     // "nothing is clean".

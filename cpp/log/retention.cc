@@ -36,11 +36,11 @@ IoStatus PartitionLog::raise_log_start_offset(Offset offset) {
     return {};
 }
 
-IoResult<bool> PartitionLog::apply_retention(Offset high_watermark, WallTime now) {
+IoResult<bool> PartitionLog::apply_retention(Offset high_watermark, WallTime now, bool by_age) {
     State& log = *state_;
     if (!usable()) return IoError{0, log.offline_reason};
     if (log.producers) {
-        log.producers->forget_expired(now, log.config.producer_id_expiration);
+        if (by_age) log.producers->forget_expired(now, log.config.producer_id_expiration);
         log.producers->forget_completed_below(high_watermark);
         if (log.producers->empty()) log.producers_dirty = true;
     }
@@ -56,7 +56,8 @@ IoResult<bool> PartitionLog::apply_retention(Offset high_watermark, WallTime now
         if ((is_active && segment.size() == 0) || end > high_watermark) break;
 
         bool expired = !is_active && end <= log.log_start;
-        if (!expired && log.config.retention_deletes && log.config.retention_milliseconds >= 0) {
+        if (!expired && by_age && log.config.retention_deletes &&
+            log.config.retention_milliseconds >= 0) {
             PABAL_TRY_ASSIGN(const auto newest, segment.newest_time());
             const std::int64_t from = newest.value_or(log.opened).milliseconds;
             expired = now.milliseconds - from > log.config.retention_milliseconds;

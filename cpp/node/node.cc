@@ -18,6 +18,7 @@
 #include "metadata/cluster_delta.h"
 #include "metadata/cordon.h"
 #include "node/broker_shard.h"
+#include "node/checked_clock.h"
 #include "node/health.h"
 #include "node/log_directories.h"
 #include "node/reserve.h"
@@ -47,15 +48,18 @@ struct Bound {
 struct Node::Parts {
     Parts(std::vector<io::Ports> node_ports, metadata::BrokerConfig node_config,
           NodeOptions node_options, Logger node_log)
-        : ports(node_ports.front()),
-          config(std::move(node_config)),
+        : config(std::move(node_config)),
           options(std::move(node_options)),
-          log(node_log.with({{"node", config.node_id()}})) {
+          log(node_log.with({{"node", config.node_id()}})),
+          time(options.compares_clocks ? std::make_unique<runtime::NodeTime>(
+                                             &node_ports.front().clock, config.node_id(), &log)
+                                       : nullptr),
+          ports(with_checked_clock(node_ports.front())) {
         std::vector<io::Clock*> clocks;
         std::vector<BrokerShard*> all;
         for (io::Ports& each : node_ports) {
             clocks.push_back(&each.clock);
-            all.push_back(&shards.emplace_back(std::move(each), &config, &log));
+            all.push_back(&shards.emplace_back(with_checked_clock(each), &config, &log));
         }
         mailboxes = io::Mailbox::connect(clocks);
         for (const auto& mailbox : mailboxes)
@@ -63,6 +67,7 @@ struct Node::Parts {
         first = all.front();
     }
 
+    io::Ports with_checked_clock(const io::Ports& shard);
     Status bind();
     io::Task<Status> start();
     // Stops everything that start() has started, in the order of a clean shutdown.
@@ -83,10 +88,12 @@ struct Node::Parts {
     io::Task<void> add_directory_metrics(Metrics* metrics);
     std::string why_not_ready() const;
 
-    io::Ports ports;  // Of the first shard, on which everything here lives.
     metadata::BrokerConfig config;
     NodeOptions options;
     Logger log;
+    std::unique_ptr<runtime::NodeTime> time;  // Null if no clocks are compared.
+    std::deque<CheckedClock> checked_clocks;
+    io::Ports ports;  // Of the first shard, on which everything here lives.
     rpc::NodeCredentials credentials{std::make_shared<rpc::Credentials>(),
                                      std::make_shared<rpc::Credentials>()};
     broker::Security security{&ports, &config, &log, credentials, options.read_provided};
@@ -174,6 +181,13 @@ io::Task<void> Node::kill() {
     return parts_->kill();
 }
 
+io::Ports Node::Parts::with_checked_clock(const io::Ports& shard) {
+    if (!time) return shard;
+    const auto& [clock, network, disk, random, open_store, compute, give_way] = shard;
+    io::Clock& checked = checked_clocks.emplace_back(&clock, time.get());
+    return {checked, network, disk, random, open_store, compute, give_way};
+}
+
 Status Node::Parts::bind() {
     for (const metadata::ListenerConfig& listener : config.listeners()) {
         Bound made;
@@ -238,6 +252,7 @@ io::Task<Status> Node::Parts::start() {
 
     runtime::Partitions::Options partition_options;
     partition_options.log_directories = directories.directories;
+    if (time) partition_options.allows_expiry = [this] { return time->allows_expiry(); };
     partition_options.directory_failed = [this](DirectoryId directory, const std::string& why) {
         // Without its metadata log, a node cannot work.
         if (directory == directories.metadata_directory) return failed(why);
@@ -268,6 +283,7 @@ io::Task<Status> Node::Parts::start() {
     controller_options.metadata_directory = directories.metadata_directory;
     controller_options.ignores_case = directories.ignores_case;
     controller_options.log = &log;
+    controller_options.time = time.get();
     std::vector<metadata::Endpoint> broker_endpoints;
     for (const Bound& each : bound) {
         if (each.config.controller) {
@@ -347,6 +363,7 @@ void Node::Parts::make_broker(runtime::ControllerOptions controller_options,
     runtime::BrokerLifecycle::Options broker_options;
     broker_options.cluster_id = directories.cluster_id;
     broker_options.incarnation = controller_options.incarnation;
+    broker_options.time = time.get();
     broker_options.endpoints = std::move(endpoints);
     for (const auto& directory : first->partitions->log_directories())
         if (directory->online()) broker_options.directories.push_back(directory->id);
@@ -591,6 +608,7 @@ io::Task<std::string> Node::Parts::render_metrics() {
     if (starting || !telemetry) co_return std::string();
     Metrics sum;
     security.add_metrics(&sum);
+    if (time && (config.is_broker() || controller->active())) time->add_metrics(&sum);
     const auto image = controller->image();
     sum.gauge("pabal_topics", "Topics of the cluster.")
         .set(static_cast<std::int64_t>(image->topic_count()));

@@ -34,6 +34,8 @@ struct NodeOptions {
     bool format_empty_directories = true;
     // Holds space for a start on a full disk; see reserve.h.
     bool reserves_space = false;
+    // False if all nodes of the cluster have the same clock, because they run in one process.
+    bool compares_clocks = true;
     // The initial voters of a quorum whose voters are stored in its log (KIP-853). They are written
     // when an empty metadata log directory is formatted, and ignored otherwise. `by_configuration`:
     // the voters are static, or this node is the only one. `nobody_yet`: the node joins an existing

@@ -49,8 +49,9 @@ Instant Clock::policy_now() const {
 }
 
 WallTime Clock::wall_now() const {
+    const Duration error = skew_.wall_error ? *skew_.wall_error : Duration();
     return WallTime{wall_epoch_milliseconds + (policy_now() - Instant()).to_milliseconds() +
-                    skew_.wall_offset.to_milliseconds()};
+                    (skew_.wall_offset + error).to_milliseconds()};
 }
 
 EventId Clock::arm(io::TimerId timer, Instant link) {

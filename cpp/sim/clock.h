@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -17,6 +18,8 @@ struct Skew {
     Duration offset;                     // For link time, because machines boot at different times.
     std::int64_t drift_per_million = 0;  // How much faster link time runs.
     Duration wall_offset;                // For wall time.
+    // Added to wall time, and may change. Null for none.
+    std::shared_ptr<Duration> wall_error = nullptr;
 };
 
 class Clock final : public io::Clock {

@@ -40,7 +40,9 @@ Machine::Machine(Scheduler& scheduler, Network& network, std::string name,
       network_(network),
       name_(std::move(name)),
       skew_(skew),
-      disk_(scheduler, name_, disk_capacity_bytes) {}
+      disk_(scheduler, name_, disk_capacity_bytes) {
+    skew_.wall_error = std::make_shared<Duration>();
+}
 
 void Machine::set_store_sabotage(StoreSabotage sabotage) {
     store_sabotage_ = sabotage;

@@ -37,6 +37,8 @@ public:
 
     const std::string& name() const { return name_; }
     Disk& disk() { return disk_; }
+    // Moves the wall clock of the running process and of later ones.
+    void set_clock_error(Duration error) { *skew_.wall_error = error; }
     // All stores that were ever opened on this machine, by directory.
     const std::map<std::string, std::shared_ptr<StoreImage>>& stores() const { return stores_; }
     // Applies to existing and future stores.

@@ -26,6 +26,7 @@ foreach(scenario acls applications cluster_power_loss compaction cut decisions e
     pabal_sim_scenario(${scenario} 10)
 endforeach()
 pabal_sim_scenario(broken_directory 4)
+pabal_sim_scenario(clocks 10)
 pabal_sim_scenario(cluster_compaction 6)
 pabal_sim_scenario(cluster_directory_moves 4 --seed 4)
 pabal_sim_scenario(directory_moves 10 --seed 10)

@@ -14,6 +14,7 @@
 #include "controller/users.h"
 #include "metadata/features.h"
 #include "metadata/record.h"
+#include "runtime/controller/node_time.h"
 #include "runtime/controller/state.h"
 
 namespace pabal::runtime {
@@ -417,13 +418,16 @@ io::Task<wire::BrokerHeartbeatResponse> Controller::answer(wire::BrokerHeartbeat
     const BrokerImage* known = active_ ? state_->head.broker(id) : nullptr;
     const bool was_leaving = known && known->in_controlled_shutdown;
     auto plan = [&](const ClusterImage& image) {
-        return controller::heartbeat(request, state_->sessions.others_know_of_shutdown(id, image),
-                                     config_, image);
+        auto outcome = controller::heartbeat(
+            request, state_->sessions.others_know_of_shutdown(id, image), config_, image);
+        if (options_.time && request.clock >= 0) options_.time->fill(&outcome.response);
+        return outcome;
     };
     if (known && known->epoch == request.broker_epoch) {
         state_->sessions.spoke(id, request.broker_epoch, request.current_metadata_offset,
                                ports_.clock.now());
         arm_tick();
+        if (options_.time) options_.time->heard(request, state_->head);
         auto outcome = plan(state_->head);
         // Most heartbeats change nothing, and everything in their response is committed.
         const BrokerImage* published = image()->broker(id);

@@ -11,6 +11,7 @@
 #include "metadata/features.h"
 #include "metadata/record.h"
 #include "metadata/snapshot.h"
+#include "runtime/controller/node_time.h"
 #include "runtime/controller/state.h"
 #include "wire/add_raft_voter.h"
 #include "wire/describe_quorum.h"
@@ -155,6 +156,7 @@ void Controller::schedule_token_expiry() {
         Duration::milliseconds(config_.integer("delegation.token.expiry.check.interval.ms"));
     state_->token_timer = ports_.clock.at_policy(ports_.clock.policy_now() + interval, [this] {
         schedule_token_expiry();
+        if (options_.time && !options_.time->allows_expiry()) return;
         auto submitted = submit_in_parts(
             controller::remove_expired_tokens(state_->head, ports_.clock.wall_now()));
         if (!submitted.ok() && options_.log)

@@ -77,6 +77,8 @@ struct RemoveRaftVoterResponse;
 
 namespace pabal::runtime {
 
+class NodeTime;
+
 struct CallContext {
     security::Principal principal;
     std::string client_id;
@@ -92,6 +94,7 @@ struct ControllerOptions {
     // Follow the bootstrap records if this node is the first active controller of its cluster.
     std::vector<metadata::Record> first_records;
     bool ignores_case = false;  // The file system of one of this node's directories does.
+    NodeTime* time = nullptr;   // Outlives the controller. Null if no clocks are compared.
 };
 
 // The registration of this node's broker; `image` has the finalized features.

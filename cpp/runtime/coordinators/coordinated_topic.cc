@@ -332,7 +332,7 @@ io::Task<void> CoordinatedTopic::expire() {
     for (Pointer each : partitions) {
         if (!each->loaded_ || each->log_->closed()) continue;
         visited += each->id_count();
-        each->expire();
+        if (partitions_->allows_expiry()) each->expire();
         each->resident_->review_busy();
         if (visited < ids_before_yield) continue;
         visited = 0;

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "metadata/cordon.h"
+#include "runtime/controller/node_time.h"
 #include "wire/broker_registration.h"
 
 namespace pabal::runtime {
@@ -176,6 +177,7 @@ io::Task<bool> BrokerLifecycle::send_heartbeat() {
     request.current_metadata_offset = publisher_->image()->offset();
     request.want_shut_down = want_shut_down_;
     request.want_fence = want_fence_;
+    if (options_.time) options_.time->fill(&request);
     request.cordoned_log_dirs = cordon_to_report();
     const std::size_t reported = failed_directories_.size();
     for (DirectoryId directory : failed_directories_) request.offline_log_dirs.push_back(directory);
@@ -191,6 +193,9 @@ io::Task<bool> BrokerLifecycle::send_heartbeat() {
         registered_ = false;
         co_return want_shut_down_;
     }
+    // A response that has waited in a paused process tells an old time.
+    const bool is_fresh = code == ErrorCode::none && clock_->now() <= deadline;
+    if (options_.time && is_fresh && !controller_->active()) options_.time->answered(*response);
     if (code == ErrorCode::none && reported == failed_directories_.size())
         failures_reported_ = !want_fence_ || response->is_fenced;
     co_return code == ErrorCode::none && response->should_shut_down;
@@ -212,6 +217,7 @@ io::Task<void> BrokerLifecycle::send_heartbeats() {
             if (end) may_end_ = true;
         } else {
             heartbeat_due_ = false;
+            if (options_.time) options_.time->count_votes(*publisher_->image());
         }
         if (may_end_) break;
         const Duration time = want_shut_down_ ? shutdown_pause : interval_;

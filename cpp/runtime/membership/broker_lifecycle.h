@@ -52,6 +52,7 @@ public:
         BrokerEpoch previous_epoch{-1};  // Of the last run, if it ended with a clean shutdown.
         // Returns the directories that are cordoned now.
         std::function<std::vector<DirectoryId>()> cordoned;
+        NodeTime* time = nullptr;  // Null if no clocks are compared.
     };
     // All arguments outlive this object.
     BrokerLifecycle(io::Clock* clock, const metadata::BrokerConfig* config, Controller* controller,

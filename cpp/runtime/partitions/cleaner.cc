@@ -173,7 +173,7 @@ log::CompactionMeans Cleaner::means(const Partition& partition) {
     means.key_map_load_factor =
         std::clamp(view.broker_number("log.cleaner.io.buffer.load.factor"), 0.01, 1.0);
     means.secret = {random_.next(), random_.next()};
-    means.replicated_end = partition.replicated_end();
+    means.replicated_end = context_->allows_expiry() ? partition.replicated_end() : Offset(0);
     return means;
 }
 
@@ -192,6 +192,8 @@ io::Task<std::optional<Cleaner::Choice>> Cleaner::choose() {
         }
         if (storage_->background.stopping()) break;
         if (!partition->log() || !partition->log()->usable() || is_paused(*partition)) continue;
+        const bool keeps_young = partition->log()->config().min_compaction_lag_milliseconds > 0;
+        if (keeps_young && !context_->allows_expiry()) continue;
         const auto& id = partition->id();
         if (uncleanable_.count(id) > 0 || passed_over_.count(id) > 0) continue;
         const auto range = partition->log()->cleanable(partition->compacted_end(),

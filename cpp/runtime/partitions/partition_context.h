@@ -60,6 +60,7 @@ struct PartitionContext {
     // The partition may have a change of its in-sync replicas for the controller.
     std::function<void(std::shared_ptr<Partition>)> isr_change_due;
     std::function<void(Partition&)> log_truncated;
+    std::function<bool()> allows_expiry;
     // The partition's log refused a write. Called in the midst of it.
     std::function<void(Partition&, const IoError&)> write_failed;
 };

@@ -60,7 +60,8 @@ void Partition::apply_retention() {
     if (!log_) return;
     refused_.forget_written(*log_);
     const auto segments = log_->segment_count();
-    const auto moved = log_->apply_retention(high_watermark(), storage_->ports->clock.wall_now());
+    const WallTime now = storage_->ports->clock.wall_now();
+    const auto moved = log_->apply_retention(high_watermark(), now, context_->allows_expiry());
     if (!moved.ok()) {
         context_->write_failed(*this, moved.error());
         return;

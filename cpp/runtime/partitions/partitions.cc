@@ -32,6 +32,7 @@ Partitions::Partitions(io::Ports* ports, const metadata::BrokerConfig* config, B
     context_.write_failed = [this](Partition& partition, const IoError& error) {
         opener_.write_failed(partition, error);
     };
+    context_.allows_expiry = options_.allows_expiry;
     context_.log_truncated = [this](Partition& partition) {
         housekeeping_.cleaner().truncated(partition);
     };

@@ -44,6 +44,8 @@ public:
         // At least one; formatted and locked, with the ids in their meta.properties.
         std::vector<LogDirectory> log_directories;
         UnflushedLogs::Limits unflushed_limits;
+        // Whether the time is certain enough to delete data for its age. Called on every shard.
+        std::function<bool()> allows_expiry = [] { return true; };
         // Called when a log directory has failed and others are online.
         std::function<void(DirectoryId directory, const std::string& why)> directory_failed;
         // Called when a partition lies in another directory than the metadata says (KIP-858). The
@@ -128,6 +130,7 @@ public:
     ReplicationQuota& follower_quota() { return context_.quotas->follower; }
     // The newest that was applied; null before the first.
     const std::shared_ptr<const metadata::ClusterImage>& image() const { return context_.image; }
+    bool allows_expiry() const { return context_.allows_expiry(); }
     bool rack_aware() const { return context_.rack_aware; }
     bool is_eligible(BrokerId broker, BrokerEpoch epoch) const {
         return context_.is_eligible(broker, epoch);

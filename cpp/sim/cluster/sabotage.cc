@@ -32,6 +32,7 @@ const std::vector<Sabotage>& sabotages() {
          "full_disk"},
         {"reads-past-the-high-watermark", "serves records above the high watermark to consumers",
          "power_loss"},
+        {"own-clock-is-trusted", "lets data expire by its own wrong clock", "clocks"},
         {"commit-is-forgotten-at-load", "loads only some of the committed offsets of groups",
          "groups"},
         {"evicts-before-it-is-stored", "evicts groups whose newest offsets are not in the store",

@@ -49,6 +49,7 @@ struct FaultSpec {
     // "kill", "kill-in-disk-operation", "power-loss", "power-loss-in-disk-operation", "restart",
     // "come-and-go" (of several brokers), "disk-full", "disk-errors", "directory-breaks",
     // "disk-slow", "pause", "network-slow", "reset-streams", "cut", "split", "advance",
+    // "clock-jump" (of one among several brokers),
     // "kill-behind-split" (of several brokers), "cut-line" (between two clusters)
     std::string kind;
     // The most brokers that are affected at once, all of one cluster; the number is random.

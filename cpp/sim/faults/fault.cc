@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "io/gate.h"
+#include "sim/faults/clock_jump.h"
 
 namespace pabal::sim {
 namespace {
@@ -309,6 +310,7 @@ std::unique_ptr<Fault> make_fault(const std::string& kind) {
     if (kind == "pause") return std::make_unique<Pause>();
     if (kind == "network-slow") return std::make_unique<NetworkSlow>();
     if (kind == "reset-streams") return std::make_unique<ResetStreams>();
+    if (kind == "clock-jump") return std::make_unique<ClockJump>();
     if (kind == "cut") return std::make_unique<Cut>();
     if (kind == "cut-line") return std::make_unique<CutLine>();
     if (kind == "split") return std::make_unique<Split>();
