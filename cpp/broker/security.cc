@@ -112,8 +112,15 @@ void Security::add_metrics(Metrics* sum) const {
     for (const Listener& each : listeners_) {
         if (!each.current || !each.current->tls) continue;
         sum->gauge("pabal_certificate_expiry_timestamp_seconds",
-                   "When the listener's certificate expires.", {{"listener", each.name}})
-            .set(each.current->tls->valid_until.milliseconds / 1000);
+                   "When the listener's certificate or an authority above it expires.",
+                   {{"listener", each.name}})
+            .set(each.current->tls->chain_valid_until.milliseconds / 1000);
+        for (const auto& [subject, until] : each.current->tls->trusted_until) {
+            sum->gauge("pabal_authority_expiry_timestamp_seconds",
+                       "When a certificate of the listener's trust store expires.",
+                       {{"listener", each.name}, {"subject", subject}})
+                .set(until.milliseconds / 1000);
+        }
     }
 }
 
@@ -236,6 +243,9 @@ void Security::install(Listener* listener, std::shared_ptr<const ListenerSecurit
     if (const auto& tls = loaded->tls; tls && !security::is_valid_at(*tls, now))
         log_->warning(now < tls->valid_from ? "the certificate is not valid yet"
                                             : "the certificate has expired",
+                      {{"listener", listener->name}, {"subject", tls->subject}});
+    else if (tls && tls->chain_valid_until < now)
+        log_->warning("an authority of the certificate has expired",
                       {{"listener", listener->name}, {"subject", tls->subject}});
 }
 

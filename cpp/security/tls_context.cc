@@ -1,7 +1,9 @@
 #include "security/tls_context.h"
 
 #include <openssl/ssl.h>
+#include <openssl/x509v3.h>
 
+#include <algorithm>
 #include <ctime>
 
 #include "security/certificate.h"
@@ -102,6 +104,42 @@ Status choose_ciphers(SSL_CTX* context, const Settings& settings) {
     return {};
 }
 
+std::vector<X509*> trusted_by(const SSL_CTX* context) {
+    std::vector<X509*> trusted;
+    const auto* objects = X509_STORE_get0_objects(SSL_CTX_get_cert_store(context));
+    for (int index = 0; index < sk_X509_OBJECT_num(objects); ++index) {
+        if (X509* each = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(objects, index)))
+            trusted.push_back(each);
+    }
+    return trusted;
+}
+
+WallTime expiry_of(const X509* certificate) {
+    return wall_time_of(X509_get0_notAfter(certificate));
+}
+
+// Follows the issuers through both stores. Of a renewed authority, the newest certificate counts.
+WallTime expiry_of_chain(SSL_CTX* context) {
+    std::vector<X509*> issuers = trusted_by(context);
+    STACK_OF(X509)* chain = nullptr;
+    SSL_CTX_get0_chain_certs(context, &chain);
+    for (int index = 0; index < sk_X509_num(chain); ++index)
+        issuers.push_back(sk_X509_value(chain, index));
+    std::ranges::sort(issuers, std::greater(), expiry_of);
+
+    X509* last = SSL_CTX_get0_certificate(context);
+    WallTime expiry = expiry_of(last);
+    const auto issued = [&last](X509* by) { return X509_check_issued(by, last) == X509_V_OK; };
+    // The bound ends a circle of authorities that have signed each other.
+    for (std::size_t depth = 0; depth < issuers.size() && !issued(last); ++depth) {
+        const auto issuer = std::ranges::find_if(issuers, issued);
+        if (issuer == issuers.end()) break;
+        last = *issuer;
+        expiry = std::min(expiry, expiry_of(last));
+    }
+    return expiry;
+}
+
 int verify_mode(TlsRole role, const Settings& settings) {
     if (role == TlsRole::client)
         return settings.boolean("enable.ssl.certificate.verification", true) ? SSL_VERIFY_PEER
@@ -135,13 +173,18 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::make(TlsRole role, const S
         const X509* own = SSL_CTX_get0_certificate(context);
         made.subject = subject_of(own);
         made.valid_from = wall_time_of(X509_get0_notBefore(own));
-        made.valid_until = wall_time_of(X509_get0_notAfter(own));
+        made.valid_until = expiry_of(own);
     } else if (role == TlsRole::server) {
         return invalid_setting(
             "TLS needs a key: set ssl.keystore.location, or ssl.keystore.key and "
             "ssl.keystore.certificate.chain");
     }
     PABAL_TRY_ASSIGN(const bool has_trusted, load_store(context, settings, "ssl.truststore"));
+    if (has_key) made.chain_valid_until = expiry_of_chain(context);
+    for (const X509* each : trusted_by(context)) {
+        WallTime& until = made.trusted_until[subject_of(each)];
+        until = std::max(until, expiry_of(each));
+    }
     if (!has_trusted && verify_mode(role, settings) != SSL_VERIFY_NONE)
         SSL_CTX_set_default_verify_paths(context);
     return std::make_shared<const TlsContext>(std::move(made));

@@ -3,6 +3,7 @@
 // one.
 #pragma once
 
+#include <map>
 #include <memory>
 
 #include "base/time.h"
@@ -25,6 +26,10 @@ struct TlsContext {
     std::string subject;
     WallTime valid_from;
     WallTime valid_until;
+    // When the first of its own certificate and the authorities above it expires.
+    WallTime chain_valid_until;
+    // When each certificate of the trust store expires, by subject. Of several, the last counts.
+    std::map<std::string, WallTime> trusted_until;
 };
 
 }  // namespace pabal::security
