@@ -31,10 +31,15 @@ rocksdb::Slice slice(std::string_view text) {
     return {text.data(), text.size()};
 }
 
+// A missing file is no fault of the disk: the store's other files refer to it.
+bool is_damage(const rocksdb::Status& status) {
+    return status.IsCorruption() || status.IsPathNotFound();
+}
+
 IoError store_error(const rocksdb::Status& status, std::string what) {
     what += ": ";
     if (status.IsNoSpace()) return IoError{ENOSPC, what + "no space left on device"};
-    if (status.IsCorruption() || status.IsNotSupported() || status.IsInvalidArgument()) {
+    if (is_damage(status) || status.IsNotSupported() || status.IsInvalidArgument()) {
         return IoError{0, what + "it is damaged, or not a pabal store (" + status.ToString() + ")"};
     }
     if (status.IsBusy()) {
@@ -177,8 +182,13 @@ public:
 private:
     IoError failure(const rocksdb::Status& status, const char* verb) {
         has_failed_ = true;
-        if (status.IsCorruption()) damaged_ = true;
-        return store_error(status, std::string("cannot ") + verb + " the store " + directory_);
+        IoError error =
+            store_error(status, std::string("cannot ") + verb + " the store " + directory_);
+        if (is_damage(status)) {
+            damaged_ = true;
+            error.message += "; it is rebuilt after a stop and a start";
+        }
+        return error;
     }
 
     const std::string directory_;

@@ -1,5 +1,7 @@
 #include "runtime/storage/broker_store.h"
 
+#include <cerrno>
+
 #include "io/gate.h"
 #include "io/ports.h"
 
@@ -25,10 +27,7 @@ io::Task<IoResult<io::Store*>> BrokerStore::opened() {
             answer.emplace(ports_->open_store(directory_));
             // Without an errno, the content is at fault and not the disk.
             if (answer->ok() || answer->error().errno_value != 0) return;
-            log_.warning("the store is damaged and is made again from the logs",
-                         {{"why", answer->error().message}});
-            if (ports_->disk.remove(directory_).ok())
-                answer.emplace(ports_->open_store(directory_));
+            if (remove(answer->error())) answer.emplace(ports_->open_store(directory_));
         };
         co_await ports_->disk.run(work);
         opening_ = false;
@@ -40,11 +39,27 @@ io::Task<IoResult<io::Store*>> BrokerStore::opened() {
             store_ = owned_.get();
         } else {
             error_ = answer->error();
+            if (error_->errno_value == EIO)
+                error_->message += "; if the disk works, delete that folder to have it rebuilt";
         }
         opened_.notify_all();
     }
     if (!store_) co_return IoResult<io::Store*>(*error_);
     co_return IoResult<io::Store*>(store_);
+}
+
+bool BrokerStore::remove(const IoError& damage) {
+    log_.warning("the store is damaged and is made again from the logs", {{"why", damage.message}});
+    return ports_->disk.remove(directory_).ok();
+}
+
+io::Task<void> BrokerStore::replace(IoError damage) {
+    store_ = nullptr;
+    std::function<void()> work = [this, &damage] {
+        owned_.reset();
+        remove(damage);
+    };
+    co_await ports_->disk.run(work);
 }
 
 io::Task<void> BrokerStore::close() {

@@ -29,6 +29,9 @@ public:
 
     // The open store. The first call opens it; others wait for that.
     io::Task<IoResult<io::Store*>> opened();
+    // Replaces a store whose damage showed only when it was read. On the first shard, before any
+    // other part uses the store.
+    io::Task<void> replace(IoError damage);
     // Null unless the store is open.
     io::Store* if_open() const { return store_; }
     const std::string& directory() const { return directory_; }
@@ -39,6 +42,9 @@ public:
     io::Siblings<BrokerStore> siblings{this};
 
 private:
+    // Blocks.
+    bool remove(const IoError& damage);
+
     io::Ports* ports_;
     std::string directory_;
     Logger log_;

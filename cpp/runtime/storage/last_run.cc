@@ -7,6 +7,7 @@
 #include "log/commit_journal.h"
 #include "log/journal_replay.h"
 #include "runtime/storage/boot_mark.h"
+#include "runtime/storage/broker_store.h"
 #include "runtime/storage/partition_directory.h"
 #include "runtime/storage/storage.h"
 #include "security/text.h"
@@ -65,6 +66,11 @@ io::Task<Status> LastRun::load() {
     if (!usable.ok()) co_return usable;
     if (!clean_shutdown_) {
         auto loaded = co_await storage_->checkpoints.load();
+        if (!loaded.ok() && loaded.error().errno_value == 0 && storage_->store->if_open()) {
+            const IoError damage = loaded.error();
+            co_await storage_->store->replace(damage);
+            loaded = co_await storage_->checkpoints.load();
+        }
         if (!loaded.ok()) {
             co_return Error{ErrorCode::kafka_storage_error,
                             "the store cannot be read: " + loaded.error().message};
