@@ -608,7 +608,8 @@ io::Task<std::string> Node::Parts::render_metrics() {
     if (starting || !telemetry) co_return std::string();
     Metrics sum;
     security.add_metrics(&sum);
-    if (time && (config.is_broker() || controller->active())) time->add_metrics(&sum);
+    if (config.is_broker() || controller->active())
+        runtime::NodeTime::add_metrics(time.get(), &sum);
     const auto image = controller->image();
     sum.gauge("pabal_topics", "Topics of the cluster.")
         .set(static_cast<std::int64_t>(image->topic_count()));

@@ -58,14 +58,20 @@ bool NodeTime::allows_expiry() {
     return !pauses;
 }
 
-void NodeTime::add_metrics(Metrics* metrics) {
+bool NodeTime::awaits_confirmation() {
     const auto lock = observe();
-    metrics
-        ->gauge("pabal_clock_ahead_seconds",
-                "How far this machine's clock is ahead of those of most nodes.")
-        .set(seconds_ahead());
-    metrics->gauge("pabal_expiry_paused", "1 while nothing expires because the time is in doubt.")
-        .set(time_.allows_expiry() ? 0 : 1);
+    return time_.basis() == ClusterTime::Basis::unconfirmed;
+}
+
+void NodeTime::add_metrics(NodeTime* time, Metrics* metrics) {
+    Gauge& ahead = metrics->gauge("pabal_clock_ahead_seconds",
+                                  "How far this machine's clock is ahead of those of most nodes.");
+    Gauge& paused = metrics->gauge("pabal_expiry_paused",
+                                   "1 while nothing expires because the time is in doubt.");
+    if (time == nullptr) return;
+    const auto lock = time->observe();
+    ahead.set(time->seconds_ahead());
+    paused.set(time->time_.allows_expiry() ? 0 : 1);
 }
 
 void NodeTime::fill(wire::BrokerHeartbeatRequest* request) {

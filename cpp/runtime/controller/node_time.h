@@ -31,7 +31,9 @@ public:
     WallTime wall_now(const io::Clock& machine);
     // Returns whether data may be deleted for its age, and logs it when that changes.
     bool allows_expiry();
-    void add_metrics(Metrics* metrics);
+    bool awaits_confirmation();
+    // `time` is null on a node that compares no clocks.
+    static void add_metrics(NodeTime* time, Metrics* metrics);
 
     // The steps of a heartbeat: on the broker, twice on the active controller, and on the broker.
     void fill(wire::BrokerHeartbeatRequest* request);

@@ -72,6 +72,8 @@ void BrokerLifecycle::published() {
     // applied the change.
     if (registered_ && (!self || self->fenced || want_shut_down_)) heartbeat_due_ = true;
     if (registered_ && cordon_to_report()) heartbeat_due_ = true;
+    // A broker that has just joined may have settled whose clock is right.
+    if (registered_ && options_.time && options_.time->awaits_confirmation()) heartbeat_due_ = true;
     // Brokers in controlled shutdown wait until all others have applied that.
     std::set<BrokerId> leaving;
     for (const auto& [id, broker] : image->brokers())
