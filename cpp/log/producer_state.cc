@@ -196,7 +196,8 @@ std::string ProducerState::snapshot() const {
         return std::max<std::size_t>(producer.batch_count, 1);
     };
     const auto is_backdated = [](const Producer& producer) {
-        return producer.active_at > producer.last_timestamp;
+        constexpr std::int64_t usual_delay_milliseconds = 1000;
+        return producer.active_at - usual_delay_milliseconds > producer.last_timestamp;
     };
     std::size_t count = 0;
     for (const auto& [id, producer] : producers_)

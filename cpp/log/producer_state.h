@@ -90,7 +90,7 @@ public:
 
     // Returns the content of Kafka's `.snapshot` file: version, CRC-32C, entries. Kafka writes one
     // entry per producer. Here each remembered batch has an entry, oldest first, and Kafka uses the
-    // last one. If the last append was later than its timestamp, a copy of the last entry with the
+    // last one. If the last append was well after its timestamp, a copy of the last entry with the
     // time of the append comes first.
     std::string snapshot() const;
     // Replaces the whole state. An error describes what is wrong with the content.
