@@ -50,6 +50,7 @@ public:
 
 enum class OpenMode {
     read_only,
+    uncached,    // Reads only, and bypasses the page cache where the file system can.
     read_write,  // The file must exist.
     create,      // Opens for reading and writing; creates a missing file.
     create_new,  // Opens for reading and writing; the file must not exist.

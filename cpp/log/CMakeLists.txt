@@ -1,3 +1,3 @@
 pabal_folder(log NO_EXCEPTIONS LINKS io record wire base
     COLD
-        log_copy.cc)
+        log_copy.cc segment_rewrite.cc)

@@ -1,5 +1,4 @@
 // Lists the batches around some offsets, for share groups, which hand out records by their offsets.
-// Reads only the headers.
 #include <algorithm>
 #include <set>
 
@@ -30,11 +29,11 @@ private:
     std::set<ProducerId> open_;
 };
 
-IoStatus list_in(const Segment& segment, const BatchQuery& query, BatchListing* listing) {
-    PABAL_TRY_ASSIGN(const std::int64_t position, segment.position_of(query.first));
-    if (position == segment.size()) return IoStatus();
+IoStatus list_in(const Segment& segment, std::int64_t position, std::int64_t end,
+                 const BatchQuery& query, BatchListing* listing) {
+    if (position == end) return IoStatus();
     PABAL_TRY_ASSIGN(const auto file, segment.file());
-    BatchScanner scanner(*file, position, segment.size());
+    BatchScanner scanner(*file, position, end);
     std::int64_t bytes = 0;
     while (true) {
         PABAL_TRY_ASSIGN(const bool found, scanner.next());
@@ -71,9 +70,22 @@ Result<BatchListing> PartitionLog::list_batches(const BatchQuery& query) const {
     const State& log = *state_;
     if (query.first < log.log_start) return BatchListing{{}, log.log_start};
     const std::size_t index = log.segment_of(query.first);
-    BatchListing listing{{}, std::min(log.end_of_segment(index), query.bound)};
-    const IoStatus listed = list_in(*log.segments[index], query, &listing);
-    if (!listed.ok()) return log.storage_error(listed.error());
+    const Segment& segment = *log.segments[index];
+    PABAL_TRY_ASSIGN(const Extent intact, log.intact_extent(index, query.first));
+    const auto found = segment.find(query.first);
+    if (!found.ok()) return log.read_error(segment, found.error());
+    const std::int64_t position = *found ? (*found)->position : intact.end_position;
+    BatchListing listing{{}, std::min(intact.end, query.bound)};
+    const IoStatus listed = list_in(segment, position, intact.end_position, query, &listing);
+    if (!listed.ok()) return log.read_error(segment, listed.error());
+    std::int64_t end = position;
+    for (const ListedBatch& batch : listing.batches) end += batch.bytes.length;
+    // The listing's end may rest on the base offset of the next batch.
+    const Offset listed_end =
+        listing.batches.empty() ? query.first : listing.batches.back().last + 1;
+    if (listing.end > listed_end) end = std::min(end + 1, intact.end_position);
+    if (listing.end > query.first && !segment.is_recent(position, end))
+        PABAL_TRY(log.verify(segment, intact, query.first, *found, end));
     if (!query.marks_aborted || listing.batches.empty()) return listing;
     PABAL_TRY_ASSIGN(auto transactions, aborted_transactions(query.first, listing.end));
     AbortedProducers aborted(std::move(transactions));

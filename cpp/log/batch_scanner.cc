@@ -111,4 +111,21 @@ IoResult<Offset> BatchScanner::first_offset() {
     return record::first_offset_of(batch_, max_inflated_bytes);
 }
 
+IoResult<std::optional<BatchScanner::Label>> BatchScanner::following() const {
+    std::uint8_t copy[record::header_size];
+    ByteView header;
+    const std::int64_t header_end = next_ + std::ssize(copy);
+    if (header_end <= loaded_at_ + static_cast<std::int64_t>(loaded_)) {
+        header = ByteView(buffer_.get() + (next_ - loaded_at_), sizeof copy);
+    } else if (header_end <= end_) {
+        PABAL_TRY_ASSIGN(const std::size_t read,
+                         file_.read(static_cast<std::uint64_t>(next_), {copy, sizeof copy}));
+        header = ByteView(copy, read);
+    }
+    if (header.size() < sizeof copy) return std::optional<Label>();
+    const auto batch = record::RecordBatchView::parse(header);
+    if (!batch.ok()) return std::optional<Label>();
+    return std::optional(Label{batch->base_offset(), batch->leader_epoch()});
+}
+
 }  // namespace pabal::log

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "base/bytes.h"
@@ -57,6 +58,13 @@ public:
     IoResult<bool> crc_is_right();
     // Returns the batch's first offset. Loads and decompresses a legacy wrapper for that.
     IoResult<Offset> first_offset();
+    // The fields of a batch that its checksum does not cover.
+    struct Label {
+        Offset base_offset;
+        LeaderEpoch epoch;
+    };
+    // Returns the label of the next batch, if one of the current format follows.
+    IoResult<std::optional<Label>> following() const;
 
 private:
     // Loads up to `size` bytes from `position` on; fewer at the end of the file.

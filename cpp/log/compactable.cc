@@ -17,6 +17,8 @@ IoResult<Cleanable> PartitionLog::cleanable(std::optional<Offset> cleaned_up_to,
     if (range.first_dirty < log.log_start || range.first_dirty > log.log_end)
         range.first_dirty = log.log_start;
     range.end = log.segments.front()->base();
+    // Compaction would make lost records look like superseded ones.
+    if (is_damaged()) return range;
 
     std::int64_t oldest = INT64_MAX;
     bool ended = false;
@@ -58,7 +60,7 @@ IoResult<std::unique_ptr<Compaction>> PartitionLog::prepare_compaction(const Cle
     plan.now = now;
     plan.first_dirty = range.first_dirty;
     plan.end = range.end;
-    plan.truncations = log.truncations;
+    plan.truncations = log.truncations + log.healings;
     for (std::size_t i = 0; i + 1 < log.segments.size(); ++i) {
         const Segment& segment = *log.segments[i];
         const Offset end = log.end_of_segment(i);
@@ -88,7 +90,8 @@ IoResult<bool> PartitionLog::replace_segments(const Compaction& compaction, Wall
     State& log = *state_;
     if (!usable()) return IoError{0, log.offline_reason};
     const CleanedSegment& cleaned = compaction.cleaned();
-    if (compaction.plan().truncations != log.truncations) return false;
+    if (compaction.plan().truncations != log.truncations + log.healings || is_damaged())
+        return false;
     const std::size_t first = log.segment_of(cleaned.base);
     const std::size_t count = cleaned.replaces.size();
     if (first + count >= log.segments.size()) return false;
@@ -110,6 +113,7 @@ IoResult<bool> PartitionLog::replace_segments(const Compaction& compaction, Wall
         return {};
     };
     const auto swap = [&]() -> IoStatus {
+        PABAL_TRY(log.remove_list());
         PABAL_TRY(rename_all(cleaned.base, cleaned_suffix, swap_suffix));
         for (const Offset base : cleaned.replaces) {
             std::vector<std::string> paths;
@@ -127,6 +131,7 @@ IoResult<bool> PartitionLog::replace_segments(const Compaction& compaction, Wall
     REACHED("segments-are-replaced");
     auto segment = log.make_segment(cleaned.base, cleaned.files, now);
     segment->set_max_timestamp(cleaned.max_timestamp);
+    if (segment->has_transactions()) (void)segment->transactions().read_all();  // For its digest.
     log.segments[first] = std::move(segment);
     log.segments.erase(log.segments.begin() + static_cast<std::ptrdiff_t>(first + 1),
                        log.segments.begin() + static_cast<std::ptrdiff_t>(first + count));
@@ -138,6 +143,8 @@ IoResult<bool> PartitionLog::replace_segments(const Compaction& compaction, Wall
     });
     log.new_names = true;
     log.was_compacted = true;
+    ++log.replacements;
+    PABAL_TRY(log.write_list());
     return true;
 }
 

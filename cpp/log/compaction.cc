@@ -179,19 +179,19 @@ void Compaction::discard() {
 
 IoError Compaction::damaged(const CompactionSource& source, const std::string& what) const {
     return IoError{0, source.file->path() + " cannot be compacted at position " +
-                          std::to_string(scanner_->position()) + ": " + what};
+                          std::to_string(batches_->scanner().position()) + ": " + what};
 }
 
 IoResult<bool> Compaction::next_batch(const CompactionSource& source) {
-    if (!scanner_) scanner_.emplace(*source.file, 0, source.size, BatchScanner::recovery_window);
-    PABAL_TRY_ASSIGN(const bool found, scanner_->next());
+    if (!batches_)
+        batches_.emplace(*source.file, Extent{source.base, source.end, 0, source.size}, nullptr);
+    PABAL_TRY_ASSIGN(const bool found, batches_->next());
     if (!found) {
-        if (scanner_->stop() != BatchScanner::Stop::end) return damaged(source, scanner_->reason());
-        scanner_.reset();
+        if (!batches_->fault().empty()) return damaged(source, batches_->fault());
+        batches_.reset();
         return false;
     }
-    PABAL_TRY_ASSIGN(const auto batch, scanner_->whole());
-    if (!batch.crc_is_right()) return damaged(source, "the batch checksum is wrong");
+    PABAL_TRY_ASSIGN(const auto batch, batches_->scanner().whole());
     const auto size = static_cast<std::int64_t>(batch.size());
     budget_ -= size;
     io_bytes_ += size;
@@ -199,8 +199,8 @@ IoResult<bool> Compaction::next_batch(const CompactionSource& source) {
 }
 
 IoResult<BatchRecords> Compaction::open_records(const CompactionSource& source) {
-    auto records =
-        BatchRecords::open(scanner_->batch(), codecs_, plan_.config.max_decompressed_record_bytes);
+    auto records = BatchRecords::open(batches_->scanner().batch(), codecs_,
+                                      plan_.config.max_decompressed_record_bytes);
     if (!records.ok()) return damaged(source, records.error().message);
     return std::move(records).value();
 }
@@ -220,7 +220,7 @@ IoStatus Compaction::map_some() {
         source_ = plan_.sources.size();
     }
     if (source_ < plan_.sources.size()) return {};
-    scanner_.reset();
+    batches_.reset();
     make_groups();
     source_ = 0;
     phase_ = groups_.empty() ? Phase::finished : Phase::cleaning;
@@ -228,7 +228,7 @@ IoStatus Compaction::map_some() {
 }
 
 IoResult<bool> Compaction::map_batch(const CompactionSource& source) {
-    const auto& batch = scanner_->batch();
+    const auto& batch = batches_->scanner().batch();
     const bool aborted = mapped_transactions_.may_discard(batch);
     if (!batch.is_control() && !aborted) {
         PABAL_TRY_ASSIGN(auto records, open_records(source));
@@ -312,7 +312,7 @@ bool Compaction::survives(const record::RecordView& record, bool tombstone_expir
 }
 
 IoStatus Compaction::clean_batch(const CompactionSource& source) {
-    const auto& batch = scanner_->batch();
+    const auto& batch = batches_->scanner().batch();
     std::optional<AbortedTransactionEntry> kept_abort;
     const bool discardable = cleaned_transactions_.may_discard(batch, &kept_abort);
     if (kept_abort) {

@@ -23,7 +23,7 @@
 #include "base/result.h"
 #include "base/time.h"
 #include "log/batch_records.h"
-#include "log/batch_scanner.h"
+#include "log/intact_batches.h"
 #include "log/key_map.h"
 #include "log/partition_log.h"
 #include "log/segment.h"
@@ -62,7 +62,7 @@ struct CompactionPlan {
     std::vector<CompactionSource> sources;  // From the start of the log up to `end`.
     std::vector<AbortedTransactionEntry> aborted;  // Ordered by first offset.
     std::map<ProducerId, ActiveProducer> producers;
-    // The log's truncation count at the start. If it has changed, the cleaning is void.
+    // How often the log was truncated or healed. If that has changed, the cleaning is void.
     std::uint32_t truncations = 0;
 };
 
@@ -163,7 +163,7 @@ private:
     std::vector<std::vector<std::size_t>> groups_;
     std::size_t group_ = 0;
     std::size_t source_ = 0;  // An index into `sources`, or into the group while cleaning.
-    std::optional<BatchScanner> scanner_;
+    std::optional<IntactBatches> batches_;
     record::Codecs codecs_;
     std::unique_ptr<Output> output_;
     CleanedSegment cleaned_;

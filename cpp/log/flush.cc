@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <iterator>
 
+#include "base/crc32c.h"
 #include "base/probe.h"
 #include "io/disk.h"
 #include "log/file_name.h"
 #include "log/partition_log_state.h"
+#include "log/segment_list.h"
 
 namespace pabal::log {
 
@@ -18,8 +20,10 @@ IoStatus LogFlush::run() {
 }
 
 IoStatus PartitionLog::State::write_epochs() {
-    PABAL_TRY(io::replace_file_unsynced(disk, directory + "/" + std::string(leader_epoch_file),
-                                        epochs.text()));
+    const std::string text = epochs.text();
+    PABAL_TRY(io::replace_file_unsynced(disk, path_of(leader_epoch_file), text));
+    epochs_checksum = crc32c(as_bytes(text));
+    list_state = ListState::outdated;
     epochs_dirty = false;
     new_names = true;
     return {};
@@ -66,6 +70,13 @@ IoResult<LogFlush> PartitionLog::prepare_flush() {
         if (log.producers) {
             PABAL_TRY(add(file_path(log.directory, log.log_end, producer_snapshot_suffix)));
         }
+    }
+    using ListState = State::ListState;
+    if (log.list_state == ListState::outdated || log.lists_snapshot == log.snapshots.empty())
+        PABAL_TRY(log.write_list());
+    if (log.list_state == ListState::unsynced) {
+        PABAL_TRY(add(log.path_of(segment_list_file)));
+        log.list_state = ListState::synced;
     }
     flush.standing_ = log.current_standing();
     flush.new_names_ = log.new_names;
@@ -138,6 +149,7 @@ LogCheckpoint PartitionLog::checkpoint() const {
     checkpoint.recovery_point = state_->recovery_point;
     checkpoint.was_compacted = state_->was_compacted;
     checkpoint.standing = state_->standing;
+    checkpoint.copies = state_->copies;
     return checkpoint;
 }
 

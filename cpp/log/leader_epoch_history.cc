@@ -54,12 +54,15 @@ std::optional<LeaderEpochHistory::Entry> LeaderEpochHistory::end_of(LeaderEpoch 
 }
 
 std::optional<LeaderEpoch> LeaderEpochHistory::epoch_of(Offset offset) const {
-    std::optional<LeaderEpoch> epoch;
-    for (const Entry& entry : entries_) {
-        if (entry.start_offset > offset) break;
-        epoch = entry.epoch;
-    }
-    return epoch;
+    const auto above = std::ranges::upper_bound(entries_, offset, {}, &Entry::start_offset);
+    if (above == entries_.begin()) return std::nullopt;
+    return (above - 1)->epoch;
+}
+
+bool LeaderEpochHistory::allows(Offset offset, LeaderEpoch epoch) const {
+    if (entries_.empty() || epoch == no_leader_epoch) return true;
+    if (const auto known = epoch_of(offset)) return epoch == *known;
+    return epoch >= LeaderEpoch(0) && epoch <= entries_.front().epoch;
 }
 
 std::string LeaderEpochHistory::text() const {

@@ -33,6 +33,8 @@ public:
     void clear() { entries_.clear(); }
 
     std::optional<LeaderEpoch> latest() const;
+    // Returns whether a batch at `offset` can have this epoch.
+    bool allows(Offset offset, LeaderEpoch epoch) const;
     // Returns the largest known epoch at or below `epoch` and its end offset; the latest epoch ends
     // at `log_end`. If `epoch` is below all known epochs, returns `epoch` itself, ending where the
     // first known one begins. Returns nothing if `epoch` is above all of them.

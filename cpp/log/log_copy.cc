@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/crc32c.h"
 #include "base/probe.h"
 #include "io/disk.h"
 #include "log/file_name.h"
@@ -169,13 +170,18 @@ void LogCopy::replace_files_of(PartitionLog* log) const {
     state.directory = directory_;
     state.deleted.clear();  // These files are removed with the old directory.
     state.new_names = true;
+    state.epochs_checksum = crc32c(as_bytes(state.epochs.text()));
     for (const auto& segment : state.segments) {
         const Offset base = segment->base();
         ASSERT(copied_bytes({base, log_suffix}) == segment->size(), "the copy is complete");
+        const auto digest = segment->transactions().digest();
         segment->use_files({segment->size(), copied_bytes({base, offset_index_suffix}),
                             copied_bytes({base, time_index_suffix}),
                             copied_bytes({base, transaction_index_suffix})});
+        if (segment->has_transactions()) segment->transactions().expect(digest);
     }
+    (void)state.write_list();
+    if (state.tail.state != LogTail::State::whole) (void)state.write_tail();
 }
 
 }  // namespace pabal::log

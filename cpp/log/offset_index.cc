@@ -9,7 +9,8 @@ std::int64_t relative_offset(const std::uint8_t* entry) {
     return get_big_endian<std::int32_t>(entry);
 }
 std::int64_t position_of(const std::uint8_t* entry) {
-    return get_big_endian<std::int32_t>(entry + 4);
+    // Unsigned, so that a damaged entry cannot point before the file.
+    return get_big_endian<std::uint32_t>(entry + 4);
 }
 
 }  // namespace

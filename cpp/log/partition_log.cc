@@ -117,7 +117,7 @@ std::size_t PartitionLog::State::segment_of(Offset offset) const {
 std::unique_ptr<Segment> PartitionLog::State::make_segment(Offset base, SegmentFiles files,
                                                            WallTime created) {
     return std::make_unique<Segment>(disk, directory, base, files, config.index_interval_bytes,
-                                     created);
+                                     created, suspicion);
 }
 
 IoStatus PartitionLog::State::roll(WallTime now) {
@@ -132,14 +132,15 @@ IoStatus PartitionLog::State::roll(WallTime now) {
     }
     auto next = make_segment(log_end, SegmentFiles{}, now);
     PABAL_TRY(next->create_file());
-    if (active().size() == 0 && active().base() != log_end) {
+    if (active().size() == 0 && active().base() != log_end && !active().is_cut()) {
         // The empty segment's base offset is too far below the next offset, so it is replaced.
+        PABAL_TRY(remove_list());
         PABAL_TRY(active().remove_files());
         segments.pop_back();
     }
     segments.push_back(std::move(next));
     new_names = true;
-    return {};
+    return write_list();
 }
 
 IoStatus PartitionLog::State::account(const BatchPlace& place, LeaderEpoch epoch,
@@ -152,6 +153,7 @@ IoStatus PartitionLog::State::account(const BatchPlace& place, LeaderEpoch epoch
     producers_dirty = true;
     const auto completed = producers->appended(producer, last_append);
     if (!completed || !completed->aborted) return {};
+    list_state = ListState::outdated;
     new_names = true;
     return active().transactions().append({completed->producer, completed->first_offset,
                                            completed->last_offset, completed->last_stable_offset});
@@ -403,7 +405,7 @@ Result<Offset> PartitionLog::append_as_follower(const Bytes& batches, WallTime n
 }
 
 Result<ReadResult> PartitionLog::read(Offset from, Offset bound, std::int32_t max_bytes,
-                                      bool at_least_one) const {
+                                      bool at_least_one, Checks checks) const {
     const State& log = *state_;
     if (from < log.log_start || from > log.log_end) {
         return Error{ErrorCode::offset_out_of_range,
@@ -418,24 +420,33 @@ Result<ReadResult> PartitionLog::read(Offset from, Offset bound, std::int32_t ma
          ++index) {
         const Segment& segment = *log.segments[index];
         if (segment.base() >= bound) break;
+        from = std::max(from, segment.base());
+        PABAL_TRY_ASSIGN(const Extent intact, log.intact_extent(index, from));
         const auto found = segment.find(from);
-        if (!found.ok()) return log.storage_error(found.error());
-        if (!*found) continue;  // Compaction has removed the rest of this segment.
+        if (!found.ok()) return log.read_error(segment, found.error());
+        if (!*found) {
+            PABAL_TRY(log.verify(segment, intact, from, *found, intact.end_position));
+            continue;  // Compaction has removed the rest of this segment.
+        }
         const BatchPlace& place = **found;
 
-        std::int64_t end = segment.size();
-        if (bound < log.end_of_segment(index)) {
+        std::int64_t end = intact.end_position;
+        if (bound < intact.end) {
             const auto position = segment.position_of(bound);
-            if (!position.ok()) return log.storage_error(position.error());
+            if (!position.ok()) return log.read_error(segment, position.error());
             end = *position;
         }
-        if (end <= place.position) break;
+        if (end <= place.position) {
+            // Unless its base offset is damaged, the batch lies above the bound.
+            PABAL_TRY(log.verify(segment, intact, from, place, place.position + place.size));
+            break;
+        }
         const std::int64_t wanted = std::max<std::int32_t>(max_bytes, 0);
         if (end - place.position > wanted) {
             result.first_batch_larger_than_limit = place.size > wanted;
             if (!result.first_batch_larger_than_limit) {
                 const auto boundary = segment.boundary_at_or_below(place.position + wanted);
-                if (!boundary.ok()) return log.storage_error(boundary.error());
+                if (!boundary.ok()) return log.read_error(segment, boundary.error());
                 end = *boundary;
             } else if (at_least_one) {
                 end = place.position + place.size;
@@ -443,8 +454,11 @@ Result<ReadResult> PartitionLog::read(Offset from, Offset bound, std::int32_t ma
                 break;
             }
         }
+        if (checks == Checks::all ||
+            (checks == Checks::unless_recent && !segment.is_recent(place.position, end)))
+            PABAL_TRY(log.verify(segment, intact, from, place, end));
         const auto file = segment.file();
-        if (!file.ok()) return log.storage_error(file.error());
+        if (!file.ok()) return log.read_error(segment, file.error());
         result.records.append((*file)->range(static_cast<std::uint64_t>(place.position),
                                              static_cast<std::uint32_t>(end - place.position)));
         break;
@@ -467,7 +481,7 @@ Result<std::vector<AbortedTransaction>> PartitionLog::aborted_transactions(Offse
         const Segment& segment = *state_->segments[i];
         if (!segment.has_transactions()) continue;
         const auto entries = segment.transactions().read_all();
-        if (!entries.ok()) return state_->storage_error(entries.error());
+        if (!entries.ok()) return state_->read_error(segment, entries.error());
         for (const auto& entry : *entries) {
             if (entry.last_offset >= from && entry.first_offset < upper) {
                 aborted.push_back({entry.producer, entry.first_offset});

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -18,6 +19,7 @@
 #include "base/result.h"
 #include "base/rope.h"
 #include "base/time.h"
+#include "log/damage.h"
 
 namespace pabal::io {
 class Disk;
@@ -29,7 +31,10 @@ struct ValidatedBatch;
 
 namespace pabal::log {
 
+struct CheckPlan;
 struct PlannedAppend;
+class SegmentCheck;
+class SegmentRewrite;
 
 // The topic settings that the log needs. Durations and sizes of -1 mean "no limit".
 struct LogConfig {
@@ -69,6 +74,13 @@ struct LogStanding {
     bool has_producers = false;       // If true, a producer snapshot at `end_offset` exists.
 };
 
+// How many replicas a log has, which decides what `open` does about lost data.
+enum class Copies : std::uint8_t {
+    unknown,  // It fails. Such a log keeps no list of its segments.
+    one,      // It notes damage. A lost end counts as damage, so that no offset is used twice.
+    several,  // It notes damage. A lost end is noted in the log's tail, and fetched again.
+};
+
 // The persisted state of a log besides its files. It comes from the store or from Kafka's
 // checkpoint files.
 struct LogCheckpoint {
@@ -82,6 +94,14 @@ struct LogCheckpoint {
     // The log was compacted at some time, so offsets may have gaps whatever the settings say now.
     bool was_compacted = false;
     std::optional<LogStanding> standing;  // At `recovery_point`; a hint that is verified.
+    // Kafka or an older pabal ran last, and has not kept the list of segments.
+    bool is_foreign = false;
+    bool is_by_name = false;  // From Kafka's files, which a crash may have left outdated.
+
+    // The rest comes from the metadata.
+    Copies copies = Copies::unknown;
+    LeaderEpoch leader_epoch{INT32_MAX};          // No batch has a higher one.
+    LogTail::State tail = LogTail::State::whole;  // At best, judging by how the broker stopped.
 };
 
 // The source of an append. It decides which producer fields are checked (KIP-98).
@@ -129,6 +149,22 @@ struct ReadResult {
     Rope records;  // Whole batches in one file range; the first one contains the requested offset.
     // The first batch is larger than `max_bytes`. It is included only if `at_least_one` was set.
     bool first_batch_larger_than_limit = false;
+};
+
+// Which of its batches a read checks.
+enum class Checks : std::uint8_t {
+    all,
+    // Not those that were appended or checked lately, so that readers at the end cost no copy.
+    unless_recent,
+    none,  // The caller only counts bytes.
+};
+
+// A part of a segment's `.log`.
+struct SegmentBytes {
+    Offset base;
+    std::shared_ptr<io::File> file;
+    std::int64_t position = 0;
+    std::int64_t end = 0;
 };
 
 // Asks for the batches that have offsets from `first` to `last`, below `bound`.
@@ -220,7 +256,7 @@ class PartitionLog {
 public:
     // Opens or creates the log in `directory` and recovers everything above the checkpoint. The
     // result is a prefix of what was appended. Acknowledged records in the middle are never dropped
-    // silently: damage there is an error that names file and position. Blocks.
+    // silently: see `Copies`. Blocks.
     static IoResult<std::unique_ptr<PartitionLog>> open(io::Disk& disk, std::string directory,
                                                         LogConfig config, LogCheckpoint checkpoint,
                                                         WallTime now);
@@ -256,11 +292,12 @@ public:
     // Reads whole batches, starting with the one that contains `from`, up to `bound` (a batch
     // boundary: the high watermark, last stable offset or log end offset). Returns at most
     // `max_bytes`, but at least one batch if `at_least_one` is set. A read never crosses a segment,
-    // so it may return less. Errors: offset_out_of_range, kafka_storage_error.
-    Result<ReadResult> read(Offset from, Offset bound, std::int32_t max_bytes,
-                            bool at_least_one) const;
+    // so it may return less. Errors: offset_out_of_range, corrupt_message at known damage, and
+    // kafka_storage_error, also at damage that this read is the first to meet.
+    Result<ReadResult> read(Offset from, Offset bound, std::int32_t max_bytes, bool at_least_one,
+                            Checks checks = Checks::all) const;
 
-    // Like `read`, but says where each batch begins and ends. Errors: kafka_storage_error.
+    // Like `read`, but says where each batch begins and ends.
     Result<BatchListing> list_batches(const BatchQuery& query) const;
 
     // Finds the first record below `bound` with a timestamp at or after `timestamp`.
@@ -364,6 +401,39 @@ public:
 
     // The repair that `open` made; nothing if the log was intact.
     const std::optional<LogRepair>& repair() const;
+
+    // --- damage (integrity.cc)
+    // Returns the damage above the log start offset, in ascending order.
+    std::vector<Damage> damage() const;
+    // Returns the first damage that ends above `offset`.
+    std::optional<Damage> damage_after(Offset offset) const;
+    // Whether there is any, or the log's derived state still shows its effects.
+    bool is_damaged() const;
+    bool is_compacted() const;
+    const LogTail& tail() const;
+    // Notes that the tail is whole again.
+    IoStatus caught_up();
+    // `action` is called when a segment comes under suspicion, possibly in the midst of a read.
+    void on_suspicion(std::function<void()> action);
+    void suspect_all() const;
+    // Segments are named by their base offsets.
+    std::optional<Offset> suspected_segment() const;
+    std::vector<Offset> segment_bases() const;
+    // Makes reads check all batches that exist now.
+    void forget_recent();
+    IoResult<CheckPlan> plan_check(Offset segment);
+    // Takes the verdict of a finished check, and rebuilds what is wrong among the derived files.
+    // May roll the log.
+    IoStatus conclude(const SegmentCheck& check, WallTime now);
+    // Returns the derived files that were damaged and rebuilt since the last call.
+    std::vector<std::string> take_rebuilt_files();
+    // The segment must lie below the recovery point of a durable checkpoint.
+    IoResult<std::unique_ptr<SegmentRewrite>> prepare_rewrite(Offset segment);
+    IoStatus replace_segment(const SegmentRewrite& rewrite);
+    // Rebuilds what was derived across damage, if that is healed, truncated or deleted by now.
+    IoStatus rebuild_if_healed();
+    // Returns the bytes from `first` to the end of the last segment that begins below `end`.
+    IoResult<std::vector<SegmentBytes>> files_between(Offset first, Offset end) const;
 
     struct State;
 

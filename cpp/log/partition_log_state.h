@@ -21,6 +21,10 @@ namespace pabal::log {
 inline constexpr std::string_view leader_epoch_file = "leader-epoch-checkpoint";
 // An empty file that tells the next process of a truncation that may not be durable.
 inline constexpr std::string_view truncation_marker_file = "pabal-truncating";
+// Exists while the log's tail is not whole.
+inline constexpr std::string_view incomplete_file = "pabal-incomplete";
+
+class BatchScanner;
 
 struct PartitionLog::State {
     State(io::Disk& disk_port, std::string path, LogConfig rules, WallTime time)
@@ -62,6 +66,22 @@ struct PartitionLog::State {
     mutable std::string disk_failure;  // Reads set it too.
     std::optional<LogRepair> repair;
 
+    Copies copies = Copies::unknown;
+    LogTail tail;
+    std::function<void()> suspicion;
+    bool had_damage = false;         // If false, no segment has any.
+    std::uint32_t replacements = 0;  // Of segments, by compaction and by healing.
+    std::uint32_t healings = 0;
+    // From this segment on, producers, aborted transactions and epochs may be wrong, because they
+    // were derived across damage. They are rebuilt once that is healed.
+    std::optional<Offset> stale_from;
+    std::vector<std::string> rebuilt;  // Derived files that were damaged, until they are reported.
+    enum class ListState : std::uint8_t { synced, unsynced, outdated };
+    ListState list_state = ListState::synced;
+    bool lists_snapshot = false;
+    std::uint32_t epochs_checksum = 0;  // Of the file as it was read or written.
+
+    std::string path_of(std::string_view name) const { return directory + '/' + std::string(name); }
     Segment& active() { return *segments.back(); }
     const Segment& active() const { return *segments.back(); }
     // Returns the index of the last segment that begins at or below `offset`.
@@ -102,6 +122,29 @@ struct PartitionLog::State {
 
     // Converts a disk error to an error for clients, and remembers it if the disk has failed.
     Error storage_error(const IoError& error) const;
+
+    // --- integrity.cc
+    // Writes the list of the segments from index `first` on.
+    IoStatus write_list(std::size_t first = 0);
+    IoStatus remove_list();
+    IoStatus write_tail();
+    // Like `storage_error`, but a missing or invalid file only brings its segment under suspicion.
+    Error read_error(const Segment& segment, const IoError& error) const;
+    Error damage_error(const Damage& damage) const;
+    // Returns the undamaged part of a segment that has `offset`. Error: corrupt_message.
+    Result<Extent> intact_extent(std::size_t index, Offset offset) const;
+    // Checks a read within `extent`, for which the look-up of `from` has given `found`.
+    Status verify(const Segment& segment, Extent extent, Offset from,
+                  const std::optional<BatchPlace>& found, std::int64_t until) const;
+    IoResult<CheckPlan> plan_check(std::size_t index);
+    bool is_current(const CheckPlan& plan) const;
+    IoStatus conclude(const SegmentCheck& check, WallTime now);
+    // Visits the intact batches from `from` on. Damage makes what is derived from them stale.
+    using BatchVisitor = std::function<IoStatus(Segment&, BatchScanner&)>;
+    IoStatus replay(Offset from, const BatchVisitor& visit);
+    void mark_stale_from(Offset offset);
+    IoStatus learn_epochs_from(Offset from);
+    IoStatus rebuild_from(Offset from);
 
     LogStanding current_standing() const;
     // Deletes the oldest segments. Their files are kept as `.deleted` for a while.

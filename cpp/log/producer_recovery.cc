@@ -77,35 +77,20 @@ IoStatus PartitionLog::State::reload_producers(Offset limit) {
 }
 
 IoStatus PartitionLog::State::replay_producers(Offset from, Offset index_from) {
-    for (std::size_t index = segment_of(from); index < segments.size() && from < log_end; ++index) {
-        Segment& segment = *segments[index];
-        if (segment.size() == 0) continue;
-        PABAL_TRY_ASSIGN(const std::int64_t position, segment.position_of(from));
-        PABAL_TRY_ASSIGN(const auto file, segment.file());
-        BatchScanner scanner(*file, position, segment.size(), BatchScanner::lookup_window * 16);
-        while (true) {
-            PABAL_TRY_ASSIGN(const bool found, scanner.next());
-            if (!found) break;
-            if (!scanner.batch().has_producer_id() && !scanner.batch().is_control()) continue;
-            if (scanner.batch().is_control()) PABAL_TRY(scanner.whole());
-            const auto batch = producer_batch_of(scanner.batch());
-            if (batch.resets) reset_producers();
-            if (batch.producer == no_producer_id) continue;
-            if (!producers) producers = std::make_unique<ProducerState>();
-            producers_dirty = true;
-            const auto completed = producers->appended(batch, last_append);
-            if (completed && completed->aborted && completed->last_offset >= index_from) {
-                PABAL_TRY(segment.transactions().append(
-                    {completed->producer, completed->first_offset, completed->last_offset,
-                     completed->last_stable_offset}));
-            }
-        }
-        if (scanner.stop() != BatchScanner::Stop::end) {
-            return IoError{0, file->path() + " holds no record batch at position " +
-                                  std::to_string(scanner.position()) + ": " + scanner.reason()};
-        }
-    }
-    return {};
+    return replay(from, [&](Segment& segment, BatchScanner& scanner) -> IoStatus {
+        if (scanner.batch().is_control()) PABAL_TRY(scanner.whole());
+        const auto batch = producer_batch_of(scanner.batch());
+        if (batch.resets) reset_producers();
+        if (batch.producer == no_producer_id) return {};
+        if (!producers) producers = std::make_unique<ProducerState>();
+        producers_dirty = true;
+        const auto completed = producers->appended(batch, last_append);
+        if (!completed || !completed->aborted || completed->last_offset < index_from) return {};
+        list_state = ListState::outdated;
+        return segment.transactions().append({completed->producer, completed->first_offset,
+                                              completed->last_offset,
+                                              completed->last_stable_offset});
+    });
 }
 
 }  // namespace pabal::log

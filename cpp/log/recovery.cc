@@ -3,11 +3,14 @@
 #include <algorithm>
 #include <map>
 
+#include "base/crc32c.h"
 #include "base/probe.h"
 #include "io/disk.h"
 #include "log/batch_scanner.h"
-#include "log/big_endian.h"
+#include "log/checkpoint_text.h"
 #include "log/file_name.h"
+#include "log/inventory.h"
+#include "log/segment_check.h"
 
 namespace pabal::log {
 namespace {
@@ -27,6 +30,7 @@ public:
           now_(now),
           gaps_(log.config.compacted || log.config.linked || checkpoint.was_compacted) {
         log.was_compacted = checkpoint.was_compacted;
+        log.copies = checkpoint.copies;
     }
 
     IoStatus run();
@@ -39,19 +43,23 @@ private:
     IoStatus make_segments();
     IoStatus read_epochs();
     IoStatus learn_epochs();
+    void note_epoch(const record::RecordBatchView& batch);
 
     bool standing_is(std::size_t index) const;
     IoResult<bool> end_without_scan();
     IoStatus scan();
-    // Sets `expected_` to the offset after the last valid batch. Returns true if the segment has no
-    // damage.
+    // Sets `expected_` to the offset after the last valid batch. Returns false if the log was cut.
     IoResult<bool> scan_segment(std::size_t index, std::int64_t position);
     IoStatus note_legacy_gap(BatchScanner& scanner);
-    IoStatus damaged(std::size_t index, std::int64_t position, std::int64_t file_size,
-                     const std::string& reason);
-    IoStatus damaged_between(std::size_t index);
-    IoResult<std::int64_t> valid_batch_after(const io::File& file, std::int64_t position,
-                                             std::int64_t end) const;
+    IoResult<bool> has_wrong_label(const BatchScanner& scanner) const;
+    // Both return true if the log goes on after the damage, and false if it was cut there.
+    IoResult<bool> damaged(std::size_t index, std::int64_t position, std::int64_t file_size,
+                           const std::string& reason);
+    IoResult<bool> damaged_between(std::size_t index);
+    IoResult<Extent> pass_damage(Segment& segment, IntactBatches& batches);
+    IoStatus judge_end();
+    IoStatus check_suspects();
+    bool notes_damage() const { return log_.copies != Copies::unknown; }
     IoStatus drop_segments_after(std::size_t index);
     IoStatus recover_producers();
     IoStatus sync_transaction_indexes();
@@ -70,9 +78,13 @@ private:
     std::vector<Offset> cleaned_logs_;
     std::vector<Offset> swaps_;
     bool has_epochs_ = false;
+    bool has_list_ = false;
+    Inventory inventory_;
     bool clean_ = false;           // The files need no scan.
     bool standing_holds_ = false;  // The checkpoint's standing matches the files.
     bool saw_producers_ = false;
+    bool was_truncating_ = false;  // The last process ended during a truncation.
+    bool cut_synced_ = false;      // The scan has cut off a damaged end below the recovery point.
     Offset scan_start_;  // Everything from here on was read batch by batch.
     Offset expected_;    // The expected offset of the next batch.
 };
@@ -91,11 +103,13 @@ IoStatus Recovery::run() {
     // A loss of power may have kept the index entries of the batches that it took.
     if (clean_ && !checkpoint_.clean_shutdown && log_.active().has_transactions())
         PABAL_TRY(log_.active().transactions().truncate_to_offset(log_.log_end));
+    PABAL_TRY(judge_end());
     PABAL_TRY(log_.sync_truncation());
     if (log_.log_end < checkpoint_.log_start_offset) {
         REACHED("recovery-begins-at-the-deleted");
         // All records here were deleted before the crash. The log continues at its log start
         // offset.
+        PABAL_TRY(log_.remove_list());
         for (auto& segment : log_.segments) PABAL_TRY(segment->remove_files());
         log_.segments.clear();
         log_.log_end = checkpoint_.log_start_offset;
@@ -113,7 +127,66 @@ IoStatus Recovery::run() {
     if (log_.epochs.truncate_from_end(log_.log_end)) log_.epochs_dirty = true;
     log_.epochs.truncate_from_start(log_.log_start);
     PABAL_TRY(recover_producers());
-    return sync_transaction_indexes();
+    PABAL_TRY(sync_transaction_indexes());
+    if (!notes_damage()) return {};
+
+    if (!inventory_.list && !gaps_) PABAL_TRY(check_joins(log_, scan_start_));
+    PABAL_TRY(check_suspects());
+    if (log_.stale_from) {
+        PABAL_TRY(log_.rebuild_from(*log_.stale_from));
+        PABAL_TRY(check_suspects());  // The replay may have met more damage.
+    }
+    const bool is_new = !has_list_ && log_.log_end == Offset(0);
+    if (is_new || (inventory_.matches && clean_)) return {};
+    return log_.write_list();
+}
+
+// Compares the end of the log with what the disk is known to have had.
+IoStatus Recovery::judge_end() {
+    if (!notes_damage() || SABOTAGED("lost-end-is-believed")) return {};
+    const bool has_peers = log_.copies == Copies::several;
+    // The checkpoint may be older than a truncation, or stem from a topic of the same name.
+    const bool is_binding =
+        checkpoint_.clean_shutdown || (!was_truncating_ && !checkpoint_.is_by_name) || cut_synced_;
+    Offset had = is_binding ? checkpoint_.recovery_point : Offset(0);
+    if (is_binding && has_peers && checkpoint_.writes_survived)
+        had = std::max(had, checkpoint_.high_watermark);
+    const bool is_short = std::max(log_.log_end, checkpoint_.log_start_offset) < had;
+    if (inventory_.has_lost_end && !log_.repair) {
+        log_.repair = LogRepair{path(log_.active().base()), log_.active().size(), log_.log_end, 0,
+                                "the end of the file is missing"};
+    }
+    if (!has_peers) {
+        // A link copies the lost records again.
+        if (!is_short || log_.config.linked) return {};
+        PABAL_TRY(log_.active().create_file());
+        log_.active().mark_cut();
+        log_.repair.reset();
+        log_.log_end = had;
+        return log_.roll(now_);
+    }
+    LogTail tail{checkpoint_.tail};
+    if (is_short || inventory_.has_lost_end)
+        tail = {LogTail::State::lost, checkpoint_.clean_shutdown && is_short ? had : Offset(-1)};
+    if (tail.state <= log_.tail.state) return {};
+    log_.tail = tail;
+    return log_.write_tail();
+}
+
+IoStatus Recovery::check_suspects() {
+    for (std::size_t index = 0; index < log_.segments.size(); ++index) {
+        Segment& segment = *log_.segments[index];
+        // Without a list, the index has no digest until it is read.
+        if (!inventory_.list && segment.has_transactions() &&
+            !segment.transactions().read_all().ok())
+            segment.suspect();
+        if (!segment.is_suspected()) continue;
+        PABAL_TRY_ASSIGN(CheckPlan plan, log_.plan_check(index));
+        SegmentCheck check(std::move(plan));
+        PABAL_TRY(check.step(INT32_MAX));
+        PABAL_TRY(log_.conclude(check, now_));
+    }
+    return {};
 }
 
 IoStatus Recovery::read_directory() {
@@ -144,8 +217,14 @@ IoStatus Recovery::take_file(const io::DirectoryEntry& entry) {
         return {};
     }
     if (name == truncation_marker_file) {
-        log_.truncation_unsynced = true;
+        log_.truncation_unsynced = was_truncating_ = true;
         return {};
+    }
+    has_list_ |= name == segment_list_file && notes_damage();
+    if (name == incomplete_file && log_.copies == Copies::several) {
+        PABAL_TRY_ASSIGN(const std::string end, io::read_file(log_.disk, log_.path_of(name), 4096));
+        log_.tail = {end.empty() ? LogTail::State::doubtful : LogTail::State::lost,
+                     Offset(number_of(end).value_or(-1))};
     }
     // Snapshots of the metadata quorum, which are not the log's.
     const bool of_quorum = name.find(".checkpoint") != std::string::npos;
@@ -253,6 +332,8 @@ IoStatus Recovery::make_segments() {
         }
         log_.segments.push_back(log_.make_segment(base, files, now_));
     }
+    PABAL_TRY_ASSIGN(inventory_, take_inventory(log_, checkpoint_, has_list_));
+    log_.lists_snapshot = inventory_.list && inventory_.list->has_snapshot;
     if (log_.segments.empty()) {
         const Offset base = checkpoint_.log_start_offset;
         log_.segments.push_back(log_.make_segment(base, SegmentFiles{}, now_));
@@ -265,6 +346,10 @@ IoStatus Recovery::make_segments() {
 // Adds the epochs after the latest known one from the batches, including those below the recovery
 // point, which no other step reads.
 IoStatus Recovery::learn_epochs() {
+    // The scan learns the others, and knows damage when it sees it.
+    const Offset scanned_from = notes_damage() && !checkpoint_.clean_shutdown
+                                    ? checkpoint_.recovery_point
+                                    : Offset(INT64_MAX);
     for (std::size_t i = 0; i < log_.segments.size(); ++i) {
         const auto& segment = log_.segments[i];
         if (segment->size() == 0) continue;
@@ -278,9 +363,8 @@ IoStatus Recovery::learn_epochs() {
         while (true) {
             PABAL_TRY_ASSIGN(const bool found, scanner.next());
             if (!found) break;
-            const auto epoch = scanner.batch().leader_epoch();
-            if (epoch <= log_.epochs.latest().value_or(no_leader_epoch)) continue;
-            log_.epochs.assign(epoch, scanner.batch().base_offset());
+            if (scanner.batch().base_offset() >= scanned_from) return {};
+            note_epoch(scanner.batch());
         }
     }
     return {};
@@ -291,12 +375,16 @@ IoStatus Recovery::read_epochs() {
     const std::string file = log_.directory + "/" + std::string(leader_epoch_file);
     PABAL_TRY_ASSIGN(const std::string text, io::read_file(log_.disk, file, max_epoch_file_bytes));
     auto parsed = LeaderEpochHistory::parse(text);
-    if (parsed.ok()) {
+    log_.epochs_checksum = crc32c(as_bytes(text));
+    const bool is_listed =
+        !inventory_.list || inventory_.list->epochs_checksum == log_.epochs_checksum;
+    if (parsed.ok() && is_listed) {
         log_.epochs = std::move(*parsed);
         // A loss of power may have undone a truncation in the segments, but not in this file.
         if (log_.truncation_unsynced && !checkpoint_.writes_survived) return learn_epochs();
-    } else if (text.find_first_not_of('\0') == std::string::npos) {
-        // The replaced file never reached the disk. The epochs are rebuilt from the batches.
+    } else if (notes_damage() || text.find_first_not_of('\0') == std::string::npos) {
+        // After a crash, the replaced file may just not have reached the disk.
+        if (checkpoint_.clean_shutdown) log_.rebuilt.push_back(file);
         REACHED("epochs-are-learnt-again");
         log_.epochs_dirty = true;
         return learn_epochs();
@@ -341,9 +429,12 @@ IoResult<bool> Recovery::end_without_scan() {
     if (!checkpoint_.clean_shutdown || checkpoint_.standing) return false;
 
     // After Kafka's clean shutdown, only batches after the last index entry are read.
+    const auto is_expected = [&] {
+        return !notes_damage() || log_.log_end == checkpoint_.recovery_point;
+    };
     if (last.size() == 0) {
         log_.log_end = scan_start_ = last.base();
-        return true;
+        return is_expected();
     }
     const auto position = last.last_indexed_position();
     if (!position.ok()) return false;
@@ -356,7 +447,7 @@ IoResult<bool> Recovery::end_without_scan() {
         end = scanner.batch().next_offset();
     }
     log_.log_end = scan_start_ = end;
-    return scanner.stop() == BatchScanner::Stop::end;
+    return scanner.stop() == BatchScanner::Stop::end && is_expected();
 }
 
 IoStatus Recovery::scan() {
@@ -380,14 +471,17 @@ IoStatus Recovery::scan() {
             const bool may_be_gap = gaps_ && (expected_ < checkpoint_.recovery_point ||
                                               checkpoint_.writes_survived || !checkpoint_.standing);
             if (segment.base() != expected_ && !may_be_gap) {
-                PABAL_TRY(damaged_between(index));
-                break;
+                PABAL_TRY_ASSIGN(const bool goes_on, damaged_between(index));
+                if (!goes_on) break;
             }
-            expected_ = std::max(expected_, segment.base());
+            expected_ = notes_damage() ? segment.base() : std::max(expected_, segment.base());
         }
         PABAL_TRY_ASSIGN(const bool whole, scan_segment(index, position));
         if (!whole) break;
-        if (index + 1 < log_.segments.size()) PABAL_TRY(segment.close_for_appends());
+        if (index + 1 == log_.segments.size()) break;
+        const IoStatus closed = segment.close_for_appends();
+        if (!notes_damage() || !segment.is_suspected()) PABAL_TRY(closed);
+        if (segment.is_cut()) log_.mark_stale_from(segment.base());
     }
     log_.log_end = expected_;
     if (log_.log_end < checkpoint_.recovery_point) {
@@ -405,7 +499,10 @@ IoResult<bool> Recovery::scan_segment(std::size_t index, std::int64_t position) 
     Segment& segment = *log_.segments[index];
     const std::int64_t file_size = segment.size();
     PABAL_TRY(segment.forget_indexes_from(position, expected_));
-    if (segment.has_transactions()) PABAL_TRY(segment.transactions().truncate_to_offset(expected_));
+    if (segment.has_transactions()) {
+        PABAL_TRY(position == 0 ? segment.remove_transactions()
+                                : segment.transactions().truncate_to_offset(expected_));
+    }
     if (position >= file_size) return true;
 
     PABAL_TRY_ASSIGN(const auto file, segment.file());
@@ -429,11 +526,12 @@ IoResult<bool> Recovery::scan_segment(std::size_t index, std::int64_t position) 
             reason = "the batch checksum is wrong";
             break;
         }
-        const auto epoch = scanner.batch().leader_epoch();
-        if (epoch > log_.epochs.latest().value_or(no_leader_epoch)) {
-            log_.epochs.assign(epoch, scanner.batch().base_offset());
-            log_.epochs_dirty = true;
+        PABAL_TRY_ASSIGN(const bool is_mislabelled, has_wrong_label(scanner));
+        if (is_mislabelled) {
+            reason = "the batch's base offset or leader epoch does not fit its neighbours";
+            break;
         }
+        note_epoch(scanner.batch());
         if (batch.is_legacy() && !gaps_) PABAL_TRY(note_legacy_gap(scanner));
         if (scanner.batch().has_producer_id()) saw_producers_ = true;
         expected_ = scanner.batch().next_offset();
@@ -444,9 +542,27 @@ IoResult<bool> Recovery::scan_segment(std::size_t index, std::int64_t position) 
     log_.unflushed_bytes += segment.size() - position;
     if (scanner.stop() == BatchScanner::Stop::end) return true;
 
-    if (reason.empty()) reason = scanner.reason();
-    PABAL_TRY(damaged(index, scanner.position(), file_size, reason));
-    return false;
+    return damaged(index, scanner.position(), file_size,
+                   reason.empty() ? scanner.reason() : reason);
+}
+
+// The scan learns the log's end and its epochs from fields that no checksum covers.
+IoResult<bool> Recovery::has_wrong_label(const BatchScanner& scanner) const {
+    const record::RecordBatchView& batch = scanner.batch();
+    const LeaderEpoch epoch = batch.leader_epoch();
+    const LeaderEpoch before = log_.epochs.latest().value_or(no_leader_epoch);
+    const bool leaves_gap = batch.base_offset() > expected_;
+    if (!notes_damage() || epoch == no_leader_epoch) return false;
+    if (epoch == before && !leaves_gap) return false;
+    const Offset synced = checkpoint_.recovery_point;
+    if (leaves_gap && expected_ < synced && batch.last_offset() >= synced && !was_truncating_ &&
+        !checkpoint_.is_foreign)
+        return true;
+    if (epoch < before || epoch > checkpoint_.leader_epoch) return true;
+    PABAL_TRY_ASSIGN(const auto next, scanner.following());
+    return next &&
+           ((leaves_gap && next->base_offset <= batch.last_offset()) ||
+            (next->epoch < epoch && next->epoch >= before && next->epoch >= LeaderEpoch(0)));
 }
 
 // Allows gaps in the log if one precedes the current message. Kafka may have compacted the topic
@@ -457,45 +573,93 @@ IoStatus Recovery::note_legacy_gap(BatchScanner& scanner) {
     return {};
 }
 
-// Decides whether damage is the result of a crash, and is cut off, or lost data, which is an error.
+// Decides whether damage is the result of a crash, and is cut off, or lost data.
 // Invariant: recovery-is-prefix.
-IoStatus Recovery::damaged(std::size_t index, std::int64_t position, std::int64_t file_size,
-                           const std::string& reason) {
+IoResult<bool> Recovery::damaged(std::size_t index, std::int64_t position, std::int64_t file_size,
+                                 const std::string& reason) {
     Segment& segment = *log_.segments[index];
-    const std::string place = path(segment.base()) + " is damaged at position " +
-                              std::to_string(position) + " (offset " +
-                              std::to_string(expected_.value()) + "): " + reason;
-    if (expected_ < checkpoint_.recovery_point) {
-        return IoError{0, place + "; this is below the recovery point " +
-                              std::to_string(checkpoint_.recovery_point.value()) +
-                              ", so records that were safely on disk are lost" + hint};
-    }
-    if (checkpoint_.writes_survived) {
+    const bool is_last = index + 1 == log_.segments.size();
+    const bool is_synced = expected_ < checkpoint_.recovery_point;
+    if (is_synced || checkpoint_.writes_survived) {
         PABAL_TRY_ASSIGN(const auto file, segment.file());
-        PABAL_TRY_ASSIGN(const std::int64_t valid,
-                         valid_batch_after(*file, position + 1, file_size));
-        if (valid >= 0 || index + 1 < log_.segments.size()) {
-            return IoError{
-                0, place + "; " +
-                       (valid >= 0 ? "valid batches follow at position " + std::to_string(valid)
-                                   : std::string("later segments follow")) +
-                       " and the machine has not rebooted, so a crash does not explain this" +
-                       hint};
+        const Offset end = is_last ? segment.base() + INT32_MAX : log_.end_of_segment(index);
+        IntactBatches batches(*file, {expected_, end, position, file_size}, nullptr);
+        PABAL_TRY_ASSIGN(const Extent skipped, batches.skip_damage());
+        const bool batches_follow = skipped.end_position < file_size;
+        if (!notes_damage() && (is_synced || batches_follow || !is_last)) {
+            std::string why = batches_follow ? "valid batches follow at position " +
+                                                   std::to_string(skipped.end_position)
+                                             : "later segments follow";
+            why += " and the machine has not rebooted, so a crash does not explain this";
+            if (is_synced) {
+                why = "this is below the recovery point " +
+                      std::to_string(checkpoint_.recovery_point.value()) +
+                      ", so records that were safely on disk are lost";
+            }
+            return IoError{0, path(segment.base()) + " is damaged at position " +
+                                  std::to_string(position) + " (offset " +
+                                  std::to_string(expected_.value()) + "): " + reason + "; " + why +
+                                  hint};
         }
+        if (batches_follow || !is_last) {
+            PABAL_TRY_ASSIGN(const Extent rest, pass_damage(segment, batches));
+            expected_ = is_last ? rest.first : end;
+            if (!is_last || rest.position == file_size) return true;
+            position = rest.position;
+        }
+        // A killed process leaves a part of a batch, but never a whole one that is wrong.
+        BatchScanner last(*file, position, file_size);
+        PABAL_TRY_ASSIGN(const bool is_whole, last.next());
+        inventory_.has_lost_end |= is_whole;
+        cut_synced_ = expected_ < checkpoint_.recovery_point;
     }
     log_.repair =
         LogRepair{path(segment.base()), position, expected_, file_size - position, reason};
     REACHED("recovery-cuts-damage");
-    if (SABOTAGED("recovery-leaves-the-damage")) return {};
+    if (SABOTAGED("recovery-leaves-the-damage")) return false;
+    PABAL_TRY(log_.remove_list());
     log_.begin_truncation();
     PABAL_TRY(segment.truncate(position, expected_));
-    return drop_segments_after(index);
+    PABAL_TRY(drop_segments_after(index));
+    return false;
+}
+
+// Keeps the rest of a damaged segment, and learns its epochs. Returns what follows its last intact
+// batch.
+IoResult<Extent> Recovery::pass_damage(Segment& segment, IntactBatches& batches) {
+    REACHED("recovery-passes-damage");
+    segment.set_size(batches.rest().end_position);
+    segment.suspect();
+    log_.mark_stale_from(segment.base());
+    Extent rest = batches.rest();
+    while (batches.rest().position < segment.size()) {
+        PABAL_TRY_ASSIGN(const bool is_intact, batches.next());
+        if (!is_intact) {
+            PABAL_TRY(batches.skip_damage());
+            continue;
+        }
+        rest = batches.rest();
+        note_epoch(batches.scanner().batch());
+    }
+    return rest;
+}
+
+void Recovery::note_epoch(const record::RecordBatchView& batch) {
+    if (batch.leader_epoch() <= log_.epochs.latest().value_or(no_leader_epoch)) return;
+    log_.epochs.assign(batch.leader_epoch(), batch.base_offset());
+    log_.epochs_dirty = true;
 }
 
 // Handles a segment before `index` that ends early, after a whole batch: its last writes are
 // missing.
-IoStatus Recovery::damaged_between(std::size_t index) {
-    const Segment& before = *log_.segments[index - 1];
+IoResult<bool> Recovery::damaged_between(std::size_t index) {
+    Segment& before = *log_.segments[index - 1];
+    if (notes_damage() && (expected_ < checkpoint_.recovery_point || checkpoint_.writes_survived)) {
+        // A list knows better: a follower may have copied a gap.
+        if (!inventory_.list) before.mark_cut();
+        if (before.is_cut()) log_.mark_stale_from(before.base());
+        return true;
+    }
     const std::string reason = "it ends at offset " + std::to_string(expected_.value()) +
                                ", but the next segment begins at " +
                                std::to_string(log_.segments[index]->base().value());
@@ -511,36 +675,12 @@ IoStatus Recovery::damaged_between(std::size_t index) {
                               hint};
     }
     log_.repair = LogRepair{path(before.base()), before.size(), expected_, 0, reason};
+    inventory_.has_lost_end |= before.is_cut();
+    before.set_damage({});
+    PABAL_TRY(log_.remove_list());
     log_.begin_truncation();
-    return drop_segments_after(index - 1);
-}
-
-// Returns the first position with a whole batch of a later offset, or -1.
-IoResult<std::int64_t> Recovery::valid_batch_after(const io::File& file, std::int64_t position,
-                                                   std::int64_t end) const {
-    std::vector<std::uint8_t> window(static_cast<std::size_t>(
-        std::min<std::int64_t>(end - position, BatchScanner::recovery_window)));
-    while (end - position >= static_cast<std::int64_t>(record::legacy_header_size)) {
-        const auto wanted = static_cast<std::size_t>(
-            std::min<std::int64_t>(end - position, static_cast<std::int64_t>(window.size())));
-        PABAL_TRY_ASSIGN(const std::size_t read,
-                         file.read(static_cast<std::uint64_t>(position), {window.data(), wanted}));
-        if (read < record::legacy_header_size) break;
-        const std::size_t last = read - record::legacy_header_size;
-        for (std::size_t i = 0; i <= last; ++i) {
-            const std::uint8_t* at = window.data() + i;
-            if (at[record::magic_position] > record::magic_v2) continue;
-            const Offset base(get_big_endian<std::int64_t>(at));
-            if (base <= expected_ || base - expected_ > INT32_MAX) continue;
-            BatchScanner candidate(file, position + static_cast<std::int64_t>(i), end);
-            PABAL_TRY_ASSIGN(const bool found, candidate.next());
-            if (!found) continue;
-            PABAL_TRY_ASSIGN(const bool right, candidate.crc_is_right());
-            if (right) return candidate.position();
-        }
-        position += static_cast<std::int64_t>(last) + 1;
-    }
-    return std::int64_t{-1};
+    PABAL_TRY(drop_segments_after(index - 1));
+    return false;
 }
 
 // Removes all segments after `index`, as part of a truncation that `run` syncs.
@@ -565,7 +705,7 @@ IoStatus Recovery::recover_producers() {
         return saw_producers_ ? log_.replay_producers(scan_start_, scan_start_) : IoStatus();
     }
     // If the snapshot was lost, the batches are read instead.
-    const bool lost = standing_holds_ && checkpoint_.standing->has_producers;
+    const bool lost = standing_holds_ ? checkpoint_.standing->has_producers : log_.lists_snapshot;
     if (clean_ && log_.snapshots.empty() && !lost) return {};
     const bool nothing_before =
         log_.snapshots.empty() && scan_start_ <= log_.segments.front()->base();

@@ -14,6 +14,7 @@ void PartitionLog::State::schedule_removal(std::vector<std::string> paths, WallT
 }
 
 IoStatus PartitionLog::State::delete_segments(std::size_t count, WallTime now) {
+    PABAL_TRY(write_list(count));
     for (; count > 0; --count) {
         std::vector<std::string> paths;
         auto renamed = segments.front()->add_suffix(deleted_suffix, paths);

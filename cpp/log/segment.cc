@@ -22,7 +22,8 @@ BatchPlace place_of(const BatchScanner& scanner) {
 }  // namespace
 
 Segment::Segment(io::Disk& disk, const std::string& directory, Offset base, SegmentFiles files,
-                 std::int32_t index_interval_bytes, WallTime created)
+                 std::int32_t index_interval_bytes, WallTime created,
+                 const std::function<void()>& suspicion)
     : disk_(disk),
       directory_(directory),
       base_(base),
@@ -30,17 +31,14 @@ Segment::Segment(io::Disk& disk, const std::string& directory, Offset base, Segm
       files_(files),
       index_interval_bytes_(index_interval_bytes),
       file_exists_(files.log >= 0),
-      created_(created) {}
+      created_(created),
+      suspicion_(suspicion),
+      appended_from_(size_) {}
 
 Segment::~Segment() = default;
 
 std::string Segment::path(std::string_view suffix) const {
     return file_path(directory_, base_, suffix);
-}
-
-IoError Segment::no_batch(std::int64_t position, const std::string& reason) const {
-    return IoError{0, path(log_suffix) + " holds no record batch at position " +
-                          std::to_string(position) + ": " + reason};
 }
 
 IoResult<std::shared_ptr<io::File>> Segment::file() const {
@@ -186,8 +184,9 @@ IoStatus Segment::load_indexes() const {
     PABAL_TRY(offset_index_->load());
     PABAL_TRY(time_index_->load());
     PABAL_TRY(offset_index_->truncate_to_position(size_));
-    PABAL_TRY_ASSIGN(const bool right, last_entry_is_right());
-    if (!right) PABAL_TRY(rebuild_indexes());
+    const auto right = last_entry_is_right();
+    if (!right.ok() && right.error().errno_value != 0) return right.error();
+    if (!right.ok() || !*right) PABAL_TRY(rebuild_indexes());
     indexes_loaded_ = true;
     return {};
 }
@@ -217,7 +216,8 @@ IoStatus Segment::rebuild_indexes() const {
         since_entry += batch.size;
     }
     if (scanner.stop() != BatchScanner::Stop::end) {
-        return no_batch(scanner.position(), scanner.reason());
+        suspect();  // The entries up to the damage are of use until the check replaces them.
+        return {};
     }
     bytes_since_index_entry_ = since_entry;
     max_timestamp_ = largest;
@@ -228,9 +228,14 @@ IoStatus Segment::rebuild_indexes() const {
 
 IoResult<std::optional<BatchPlace>> Segment::find_from(std::int64_t position, Offset offset) const {
     PABAL_TRY_ASSIGN(const auto log, file());
-    BatchScanner scanner(*log, position, size_);
+    const Extent intact = extent_around(offset);
+    BatchScanner scanner(*log, std::max(position, intact.position), intact.end_position);
+    const bool is_indexed = position > intact.position;
     while (true) {
         PABAL_TRY_ASSIGN(const bool found, scanner.next());
+        if (is_indexed && scanner.position() == position &&
+            (!found || (scanner.batch().base_offset() > offset && !scanner.batch().is_legacy())))
+            return no_batch(position, "the index names this position for an earlier offset");
         if (!found) break;
         if (scanner.batch().last_offset() >= offset) return std::optional(place_of(scanner));
     }
@@ -339,6 +344,7 @@ IoResult<std::int64_t> Segment::position_before_timestamp(std::int64_t timestamp
 
 IoStatus Segment::truncate(std::int64_t position, Offset offset) {
     PABAL_TRY(forget_indexes_from(position, offset));
+    cut_ = false;
     if (file_exists_) {
         PABAL_TRY_ASSIGN(const auto log, file());
         if (auto cut = log->truncate(static_cast<std::uint64_t>(position)); !cut.ok()) {
@@ -353,6 +359,9 @@ IoStatus Segment::truncate(std::int64_t position, Offset offset) {
 IoStatus Segment::forget_indexes_from(std::int64_t position, Offset offset) {
     only_grew_ = false;
     size_ = position;
+    forget_recent();
+    std::erase_if(damage_,
+                  [&](const Damage& damage) { return damage.extent.position >= position; });
     while (!recent_.empty() && recent_.back().position >= position) recent_.pop_back();
     max_timestamp_.reset();
     bytes_since_index_entry_ = 0;
@@ -376,6 +385,7 @@ IoStatus Segment::write_indexes() {
 }
 
 IoStatus Segment::close_for_appends() {
+    forget_recent();
     if (size_ > 0) {
         PABAL_TRY_ASSIGN(const auto largest, max_timestamp());
         PABAL_TRY(load_indexes());

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -13,6 +14,7 @@
 #include "base/ids.h"
 #include "base/result.h"
 #include "base/time.h"
+#include "log/damage.h"
 #include "log/offset_index.h"
 #include "log/time_index.h"
 #include "log/transaction_index.h"
@@ -25,6 +27,7 @@ class File;
 
 namespace pabal::log {
 
+class LeaderEpochHistory;
 struct LogConfig;
 
 // File sizes as listed by the directory.
@@ -44,18 +47,25 @@ struct BatchPlace {
     std::int64_t size = 0;
 };
 
+// The entries of a segment's offset index and time index.
+struct SegmentIndexes {
+    std::vector<OffsetPosition> offsets;
+    std::vector<TimestampOffset> times;
+    TimestampOffset largest;
+};
+
 class Segment {
 public:
-    // `directory` must outlive the segment. It changes when the directory is renamed.
+    // `directory` must outlive the segment. It changes when the directory is renamed. So must
+    // `suspicion`, which is called if it is set when the segment comes under suspicion.
     Segment(io::Disk& disk, const std::string& directory, Offset base, SegmentFiles files,
-            std::int32_t index_interval_bytes, WallTime created);
+            std::int32_t index_interval_bytes, WallTime created,
+            const std::function<void()>& suspicion);
     ~Segment();
 
     Offset base() const { return base_; }
     std::int64_t size() const { return size_; }
     IoResult<std::shared_ptr<io::File>> file() const;
-    // Returns the `.log` if it is in use, else null. Opens nothing.
-    const std::shared_ptr<io::File>& open_file() const { return file_; }
 
     // Returns whether a batch of `bytes` that ends at `last_offset` needs a new segment. The age is
     // measured by timestamps, not by the clock (KIP-32).
@@ -108,8 +118,8 @@ public:
     IoStatus write_indexes();
     // Removes index entries from `position` on. Recovery adds them again through `appended`.
     IoStatus forget_indexes_from(std::int64_t position, Offset offset);
-    // Sets the size that recovery found to be valid. The file may be longer until it is truncated.
-    void set_size(std::int64_t size) { size_ = size; }
+    // Extends the segment by bytes that recovery has not indexed, because they are damaged.
+    void set_size(std::int64_t size);
 
     // Returns the timestamp of the first batch, from which the segment's age is measured, if any.
     IoResult<std::optional<std::int64_t>> first_timestamp() const;
@@ -137,6 +147,35 @@ public:
 
     const std::optional<TimestampOffset>& known_max_timestamp() const { return max_timestamp_; }
 
+    // --- damage (segment_damage.cc)
+    // Asks for a SegmentCheck, whose verdict `set_damage` takes.
+    void suspect() const;
+    bool is_suspected() const { return suspected_; }
+    void set_damage(std::vector<Damage> damage);
+    const std::vector<Damage>& damage() const { return damage_; }
+    // The file had more bytes, so offsets after its last batch are lost, not compacted.
+    void mark_cut();
+    bool is_cut() const { return cut_; }
+    // Returns the error for bytes that should be a batch, and suspects the segment.
+    IoError no_batch(std::int64_t position, const std::string& reason) const;
+    // Returns the part between two known damages that has `offset`. `end` is that of the segment.
+    Extent extent_around(Offset offset, Offset end = Offset(INT64_MAX)) const;
+    // Returns the position of a batch that ends below `offset`, or else the start of that part.
+    IoResult<std::int64_t> indexed_position_below(Offset offset) const;
+    // Checks the batches from the start of `extent` up to `until`. They then count as recent.
+    IoStatus verify(const Extent& extent, std::int64_t until,
+                    const LeaderEpochHistory& epochs) const;
+    // Whether these bytes were appended or verified since the last `forget_recent`.
+    bool is_recent(std::int64_t position, std::int64_t end) const;
+    void forget_recent();
+    // Returns how much of the index files is written.
+    SegmentFiles written_indexes();
+    // `indexes` are those of the first `covered_bytes`.
+    IoStatus replace_indexes(const SegmentIndexes& indexes, std::int64_t covered_bytes);
+    // Makes `new_path` the `.log`. The segment then has no damage and no offset or time index.
+    IoStatus replace_file(const std::string& new_path, std::int64_t size);
+    IoStatus remove_transactions();
+
 private:
     std::string path(std::string_view suffix) const;
     // Loads the offset and time index, or rebuilds them from the batches if they are missing or
@@ -146,7 +185,7 @@ private:
     IoResult<bool> last_entry_is_right() const;
     void create_indexes() const;
     IoResult<std::optional<BatchPlace>> find_from(std::int64_t position, Offset offset) const;
-    IoError no_batch(std::int64_t position, const std::string& reason) const;
+    IoStatus remove_indexes();
 
     io::Disk& disk_;
     const std::string& directory_;
@@ -168,6 +207,13 @@ private:
     mutable std::unique_ptr<TimeIndex> time_index_;
     mutable std::unique_ptr<TransactionIndex> transactions_;
     std::vector<BatchPlace> recent_;  // The newest batches, contiguous up to the end.
+    const std::function<void()>& suspicion_;
+    std::vector<Damage> damage_;  // In ascending order.
+    mutable bool suspected_ = false;
+    bool cut_ = false;
+    std::int64_t appended_from_;  // These three are positions; see `is_recent`.
+    mutable std::int64_t verified_from_ = 0;
+    mutable std::int64_t verified_end_ = 0;
 };
 
 }  // namespace pabal::log

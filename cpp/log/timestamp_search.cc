@@ -106,6 +106,12 @@ Status search_largest(const Segment& segment, Search& search, Found& best) {
     return no_batch(**file, scanner);
 }
 
+// The record that a search is for may be among the damaged ones.
+Status check_undamaged(const PartitionLog::State& log, const Segment& segment) {
+    if (segment.damage().empty() || segment.damage().back().extent.end <= log.log_start) return {};
+    return log.damage_error(segment.damage().back());
+}
+
 }  // namespace
 
 Result<std::optional<TimestampAndOffset>> PartitionLog::find_timestamp(WallTime timestamp,
@@ -115,6 +121,7 @@ Result<std::optional<TimestampAndOffset>> PartitionLog::find_timestamp(WallTime 
     for (std::size_t i = log.segment_of(log.log_start); i < log.segments.size(); ++i) {
         const Segment& segment = *log.segments[i];
         if (segment.base() >= search.bound) break;
+        PABAL_TRY(check_undamaged(log, segment));
         const auto largest = segment.max_timestamp();
         if (!largest.ok()) return log.storage_error(largest.error());
         if (largest->timestamp < search.timestamp) continue;
@@ -133,6 +140,7 @@ Result<std::optional<TimestampAndOffset>> PartitionLog::find_max_timestamp(Offse
     for (std::size_t i = log.segment_of(log.log_start); i < log.segments.size(); ++i) {
         const Segment& segment = *log.segments[i];
         if (segment.base() >= bound) break;
+        PABAL_TRY(check_undamaged(log, segment));
         const auto largest = segment.max_timestamp();
         if (!largest.ok()) return log.storage_error(largest.error());
         if (largest->timestamp <= (best ? best->timestamp.milliseconds : -1)) continue;

@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "base/crc32c.h"
 #include "io/disk.h"
 #include "log/big_endian.h"
 
@@ -31,18 +32,25 @@ IoStatus TransactionIndex::append(const AbortedTransactionEntry& entry) {
     put_big_endian(bytes.data() + 26, entry.last_stable_offset.value());
     const ByteView piece = bytes;
     PABAL_TRY(file_->write(size_, {&piece, 1}));
+    if (digest_.bytes == size_)
+        digest_ = {static_cast<std::uint32_t>(size_ + entry_size), crc32c(digest_.checksum, piece)};
     size_ += entry_size;
     return {};
 }
 
 IoResult<std::vector<AbortedTransactionEntry>> TransactionIndex::read_all() const {
     std::vector<AbortedTransactionEntry> entries;
-    if (empty()) return entries;
+    if (empty() && digest_.bytes == 0) return entries;
     PABAL_TRY(open());
     Buffer content(size_);
     if (!file_->read_exactly(0, content.view())) {
         return IoError{0, "cannot read the " + std::to_string(size_) + " bytes of " + path_};
     }
+    const ByteView bytes = content.view();
+    if (digest_.bytes > size_ || crc32c(bytes.first(digest_.bytes)) != digest_.checksum)
+        return IoError{0, path_ + " is damaged: its checksum is wrong"};
+    digest_ = {static_cast<std::uint32_t>(size_),
+               crc32c(digest_.checksum, bytes.subspan(digest_.bytes))};
     entries.reserve(size_ / entry_size);
     for (std::size_t position = 0; position < size_; position += entry_size) {
         const std::uint8_t* at = content.data() + position;
@@ -69,6 +77,8 @@ IoStatus TransactionIndex::truncate_to_offset(Offset offset) {
     if (kept == size_) return {};
     PABAL_TRY(file_->truncate(kept));
     size_ = kept;
+    digest_ = {};
+    PABAL_TRY(read_all());
     return {};
 }
 

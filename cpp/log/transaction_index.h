@@ -32,6 +32,16 @@ public:
 
     TransactionIndex(io::Disk& disk, std::string path, std::uint64_t on_disk_bytes);
 
+    // The checksum of the file's first bytes. Kafka's format has none, so the log keeps it.
+    struct Digest {
+        std::uint32_t bytes = 0;
+        std::uint32_t checksum = 0;
+    };
+    // Covers the whole file once that has been read, or if this object has written all of it.
+    const Digest& digest() const { return digest_; }
+    // Makes `read_all` fail unless the file has this digest.
+    void expect(const Digest& digest) { digest_ = digest; }
+
     IoStatus append(const AbortedTransactionEntry& entry);
     IoResult<std::vector<AbortedTransactionEntry>> read_all() const;
     // Removes transactions that ended at or above `offset`.
@@ -49,6 +59,7 @@ private:
     std::string path_;
     mutable std::shared_ptr<io::File> file_;
     std::uint64_t size_;
+    mutable Digest digest_;
 };
 
 }  // namespace pabal::log

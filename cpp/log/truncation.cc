@@ -3,9 +3,42 @@
 #include <algorithm>
 
 #include "io/disk.h"
+#include "log/intact_batches.h"
 #include "log/partition_log_state.h"
 
 namespace pabal::log {
+namespace {
+
+// Returns what stays of a segment that is truncated to `offset`.
+IoResult<Extent> part_below(const PartitionLog::State& log, const Segment& segment, Offset offset) {
+    if (segment.has_transactions() && !segment.transactions().read_all().ok()) {
+        segment.suspect();
+        return IoError{0, "a transaction index has to be rebuilt first"};
+    }
+    Extent kept = segment.extent_around(segment.base() - 1);
+    if (offset >= kept.end) return kept;
+    PABAL_TRY_ASSIGN(const auto found, segment.find(offset));
+    kept.end = offset;
+    if (!found) return kept;
+    PABAL_TRY_ASSIGN(const Offset first, segment.first_offset_at(found->position));
+    kept = {kept.first, std::min(offset, first), 0, found->position};
+    if (log.copies != Copies::several || log.config.linked) return kept;
+
+    // A gap before that batch may stem from a damaged base offset, so it is fetched again.
+    Offset filled = segment.base();
+    if (found->position > 0) {
+        PABAL_TRY_ASSIGN(const auto previous, segment.boundary_at_or_below(found->position - 1));
+        PABAL_TRY_ASSIGN(const auto file, segment.file());
+        IntactBatches batches(*file, {kept.first, kept.end, previous, found->position}, nullptr);
+        PABAL_TRY_ASSIGN(const bool is_intact, batches.next());
+        if (!is_intact) return segment.no_batch(previous, batches.fault());
+        filled = batches.rest().first;
+    }
+    kept.end = std::min(kept.end, std::max(filled, log.log_start));
+    return kept;
+}
+
+}  // namespace
 
 bool PartitionLog::State::begin_truncation() {
     truncation_unsynced = true;
@@ -48,25 +81,26 @@ IoStatus PartitionLog::truncate_to(Offset offset) {
     if (!usable()) return IoError{0, log.offline_reason};
     if (offset >= log.log_end) return {};
     if (offset < log.segments.front()->base()) return truncate_fully_and_start_at(offset);
+    // The segment becomes the active one, which has no damage.
+    const Segment& last = *log.segments[log.segment_of(offset)];
+    if (!last.damage().empty()) offset = std::min(offset, last.damage().front().extent.first);
+    PABAL_TRY_ASSIGN(const Extent kept, part_below(log, last, offset));
+    PABAL_TRY(log.remove_list());
     ++log.truncations;
     const bool marked = log.begin_truncation();
 
     // Removes the last segment first, so that a crash leaves no gap.
-    while (log.segments.size() > 1 && log.active().base() > offset) {
+    while (log.segments.size() > 1 && log.active().base() > last.base()) {
         PABAL_TRY(log.active().remove_files());
         log.segments.pop_back();
         log.new_names = true;
     }
     Segment& active = log.active();
-    PABAL_TRY_ASSIGN(const auto found, active.find(offset));
-    Offset end = offset;
-    if (found) {
-        PABAL_TRY_ASSIGN(const Offset first, active.first_offset_at(found->position));
-        end = std::min(offset, first);
+    const Offset end = kept.end;
+    if (auto cut = active.truncate(kept.end_position, end); !cut.ok()) {
+        log.offline_reason = cut.error().message;
+        return cut;
     }
-    auto cut = active.truncate(found ? found->position : active.size(), end);
-    if (!active.usable()) log.offline_reason = cut.error().message;
-    if (!cut.ok()) return cut;
 
     log.log_end = end;
     log.log_start = std::min(log.log_start, end);
@@ -76,6 +110,7 @@ IoStatus PartitionLog::truncate_to(Offset offset) {
     // Without the marker, the next process would not know that the sync is still due.
     if (!marked) PABAL_TRY(log.sync_truncation());
     if (log.epochs.truncate_from_end(end)) PABAL_TRY(log.write_epochs());
+    PABAL_TRY(log.write_list());
     if (!log.producers && !log.config.linked) return log.remove_snapshots_above(end);
     log.producers_dirty = true;
     return log.reload_producers(end);
@@ -84,6 +119,7 @@ IoStatus PartitionLog::truncate_to(Offset offset) {
 IoStatus PartitionLog::truncate_fully_and_start_at(Offset offset) {
     State& log = *state_;
     if (!usable()) return IoError{0, log.offline_reason};
+    PABAL_TRY(log.remove_list());
     ++log.truncations;
     while (!log.segments.empty()) {
         if (auto removed = log.active().remove_files(); !removed.ok()) {
@@ -101,6 +137,7 @@ IoStatus PartitionLog::truncate_fully_and_start_at(Offset offset) {
     log.producers.reset();
     log.producers_dirty = false;
     log.epochs.clear();
+    log.stale_from.reset();
     PABAL_TRY(log.active().create_file());
     PABAL_TRY(log.remove_snapshots_above(Offset(-1)));
     // A loss of power must not bring back unsynced segments below the new recovery point.

@@ -79,6 +79,37 @@ std::optional<NamedFile> hold_on_shard(OpenFiles& files, const std::string& path
     return std::make_optional<NamedFile>(files, path, O_RDONLY);
 }
 
+#ifdef O_DIRECT
+constexpr int direct_flag = O_DIRECT;
+#else
+constexpr int direct_flag = 0;
+#endif
+
+// Like pread, for a descriptor with O_DIRECT, which demands whole blocks.
+ssize_t read_direct(int descriptor, void* into, std::size_t size, off_t position) {
+    struct alignas(4096) Block {
+        char bytes[4096];
+    };
+    const std::size_t skipped = static_cast<std::size_t>(position) % sizeof(Block);
+    const std::size_t block_count = (skipped + size + sizeof(Block) - 1) / sizeof(Block);
+    const std::unique_ptr<Block[]> blocks(new Block[block_count]);
+    const ssize_t count = pread(descriptor, blocks.get(), block_count * sizeof(Block),
+                                position - static_cast<off_t>(skipped));
+    if (count <= static_cast<ssize_t>(skipped)) return std::min<ssize_t>(count, 0);
+    size = std::min(size, static_cast<std::size_t>(count) - skipped);
+    std::memcpy(into, reinterpret_cast<const char*>(blocks.get()) + skipped, size);
+    return static_cast<ssize_t>(size);
+}
+
+bool can_read_direct(OpenFiles& files, const std::string& path) {
+    const int descriptor = files.open_descriptor(path, O_RDONLY | direct_flag);
+    if (descriptor < 0) return false;
+    char byte = 0;
+    const bool works = read_direct(descriptor, &byte, 1, 0) >= 0;
+    ::close(descriptor);
+    return works;
+}
+
 }  // namespace
 
 File::File(std::shared_ptr<Machine> machine, std::shared_ptr<const Power> power, std::string path,
@@ -134,9 +165,10 @@ IoStatus File::write(std::uint64_t position, std::span<const ByteView> pieces) {
 IoResult<std::size_t> File::read(std::uint64_t position, MutableByteView into) const {
     PABAL_TRY_ASSIGN(const auto pin, file_.pin());
     std::size_t total = 0;
+    const auto read_at = (file_.open_flags() & direct_flag) != 0 ? read_direct : pread;
     while (total < into.size()) {
-        const ssize_t count = pread(pin.descriptor(), into.data() + total, into.size() - total,
-                                    static_cast<off_t>(position + total));
+        const ssize_t count = read_at(pin.descriptor(), into.data() + total, into.size() - total,
+                                      static_cast<off_t>(position + total));
         if (count == 0) break;
         if (count < 0) {
             if (errno == EINTR) continue;
@@ -224,8 +256,11 @@ IoResult<std::shared_ptr<io::File>> Disk::open(std::string path, io::OpenMode mo
         if (::stat(path.c_str(), &status) != 0) return system_error(errno, "cannot open " + path);
         if (S_ISDIR(status.st_mode)) return system_error(EISDIR, "cannot open " + path);
     }
-    return std::shared_ptr<io::File>(std::make_shared<File>(
-        machine_, power_, std::move(path), mode == io::OpenMode::read_only ? O_RDONLY : O_RDWR));
+    int flags = creates || mode == io::OpenMode::read_write ? O_RDWR : O_RDONLY;
+    if (mode == io::OpenMode::uncached && can_read_direct(machine_->open_files, path))
+        flags |= direct_flag;
+    return std::shared_ptr<io::File>(
+        std::make_shared<File>(machine_, power_, std::move(path), flags));
 }
 
 IoResult<bool> Disk::exists(const std::string& path) {

@@ -202,7 +202,7 @@ IoResult<std::shared_ptr<io::File>> DiskPort::open(std::string path, io::OpenMod
     if (inode && inode->is_directory) return failed(EISDIR, "open", path);
     if (inode && mode == io::OpenMode::create_new) return failed(EEXIST, "create", path);
     if (!inode) {
-        if (mode == io::OpenMode::read_only || mode == io::OpenMode::read_write) {
+        if (mode != io::OpenMode::create && mode != io::OpenMode::create_new) {
             return failed(ENOENT, "open", path);
         }
         const auto place = disk_.place_of(path);

@@ -1,0 +1,106 @@
+#include "log/intact_batches.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "io/disk.h"
+#include "log/big_endian.h"
+#include "log/leader_epoch_history.h"
+
+namespace pabal::log {
+
+IntactBatches::IntactBatches(const io::File& file, const Extent& extent,
+                             const LeaderEpochHistory* epochs, std::size_t window)
+    : file_(file),
+      epochs_(epochs),
+      window_(window),
+      rest_(extent),
+      scanner_(std::in_place, file, extent.position, extent.end_position, window) {}
+
+IoResult<std::string> IntactBatches::judge_next(BatchScanner& scanner) const {
+    PABAL_TRY_ASSIGN(const bool found, scanner.next());
+    if (!found) return scanner.reason();
+    const auto checksum_is_right = scanner.crc_is_right();
+    if (!checksum_is_right.ok()) {
+        if (checksum_is_right.error().errno_value != 0) return checksum_is_right.error();
+        return std::string("the file ends within a batch");
+    }
+    if (!*checksum_is_right) return std::string("the batch checksum is wrong");
+
+    const record::RecordBatchView& batch = scanner.batch();
+    const Offset base = batch.base_offset();
+    bool fits = base >= rest_.first && base < rest_.end && batch.last_offset_delta() >= 0 &&
+                batch.last_offset() < rest_.end;
+    if (fits && base > rest_.first) {
+        // Compaction leaves gaps, but only a base offset that is too high also leaves an overlap.
+        PABAL_TRY_ASSIGN(const auto following, scanner.following());
+        fits = !following || following->base_offset > batch.last_offset();
+    }
+    if (!fits) return "a batch has the wrong base offset " + std::to_string(base.value());
+
+    const LeaderEpoch epoch = batch.leader_epoch();
+    if (epochs_ && !epochs_->allows(base, epoch))
+        return "a batch has the wrong leader epoch " + std::to_string(epoch.value());
+    return std::string();
+}
+
+IoResult<bool> IntactBatches::next() {
+    if (rest_.position >= rest_.end_position || !fault_.empty()) return false;
+    PABAL_TRY_ASSIGN(fault_, judge_next(*scanner_));
+    if (!fault_.empty()) return false;
+    rest_.first = scanner_->batch().next_offset();
+    rest_.position = scanner_->next_position();
+    return true;
+}
+
+IoResult<Extent> IntactBatches::skip_damage() {
+    const Extent before = rest_;
+    fault_.clear();
+    // The length comes first, because a search could find a batch within a record's value.
+    BatchScanner damaged(file_, rest_.position, rest_.end_position, record::header_size);
+    PABAL_TRY_ASSIGN(bool resumed, damaged.next());
+    if (resumed) {
+        PABAL_TRY_ASSIGN(resumed, resume_at(damaged.next_position()));
+    }
+    if (!resumed) {
+        PABAL_TRY_ASSIGN(resumed, search());
+    }
+    if (!resumed) rest_ = {rest_.end, rest_.end, rest_.end_position, rest_.end_position};
+    return Extent{before.first, rest_.first, before.position, rest_.position};
+}
+
+IoResult<bool> IntactBatches::resume_at(std::int64_t position) {
+    if (position >= rest_.end_position) return false;
+    BatchScanner candidate(file_, position, rest_.end_position);
+    PABAL_TRY_ASSIGN(const std::string fault, judge_next(candidate));
+    if (!fault.empty()) return false;
+    PABAL_TRY_ASSIGN(const Offset first, candidate.first_offset());
+    rest_.first = std::max(rest_.first, first);
+    rest_.position = position;
+    scanner_.emplace(file_, position, rest_.end_position, window_);
+    return true;
+}
+
+IoResult<bool> IntactBatches::search() {
+    std::vector<std::uint8_t> bytes;
+    for (std::int64_t position = rest_.position + 1; position < rest_.end_position;) {
+        bytes.resize(std::min(static_cast<std::size_t>(rest_.end_position - position),
+                              BatchScanner::recovery_window));
+        PABAL_TRY_ASSIGN(const std::size_t read, file_.read(static_cast<std::uint64_t>(position),
+                                                            {bytes.data(), bytes.size()}));
+        if (read < record::legacy_header_size) break;
+        for (std::size_t i = 0; i + record::legacy_header_size <= read; ++i, ++position) {
+            const Offset base(get_big_endian<std::int64_t>(&bytes[i]));
+            const auto length =
+                get_big_endian<std::int32_t>(&bytes[i + record::batch_length_position]);
+            if (bytes[i + record::magic_position] > record::magic_v2 || length <= 0 ||
+                base < rest_.first || base >= rest_.end)
+                continue;
+            PABAL_TRY_ASSIGN(const bool resumed, resume_at(position));
+            if (resumed) return true;
+        }
+    }
+    return false;
+}
+
+}  // namespace pabal::log

@@ -1,0 +1,127 @@
+#include "log/inventory.h"
+
+#include "base/probe.h"
+#include "io/disk.h"
+#include "log/batch_scanner.h"
+#include "log/file_name.h"
+
+namespace pabal::log {
+namespace {
+
+constexpr std::uint64_t max_list_bytes = 256 << 20;
+
+Segment* segment_at(PartitionLog::State& log, Offset base) {
+    if (log.segments.empty()) return nullptr;
+    Segment* segment = log.segments[log.segment_of(base)].get();
+    return segment->base() == base ? segment : nullptr;
+}
+
+Segment* add_missing_segment(PartitionLog::State& log, Offset base) {
+    REACHED("segment-is-missing");
+    const bool is_first = log.segments.empty() || base < log.segments.front()->base();
+    const auto index = static_cast<std::ptrdiff_t>(is_first ? 0 : log.segment_of(base) + 1);
+    return log.segments
+        .insert(log.segments.begin() + index, log.make_segment(base, {}, log.opened))
+        ->get();
+}
+
+// Returns false if the transaction index is known to be wrong. With `may_wait`, its first use tests
+// its checksum.
+bool transactions_match(Segment& segment, const TransactionIndex::Digest& listed, bool may_wait) {
+    if (!segment.has_transactions()) return listed.bytes == 0;
+    TransactionIndex& index = segment.transactions();
+    index.expect(listed);
+    return (may_wait && index.size_bytes() == listed.bytes) || index.read_all().ok();
+}
+
+struct Headers {
+    Offset end;
+    bool show_compaction = false;
+};
+
+IoResult<Headers> read_headers(const Segment& segment, std::int64_t position) {
+    Headers headers{segment.base()};
+    if (segment.size() == 0) return headers;
+    PABAL_TRY_ASSIGN(const auto file, segment.file());
+    BatchScanner scanner(*file, position, segment.size());
+    while (true) {
+        PABAL_TRY_ASSIGN(const bool found, scanner.next());
+        if (!found) return headers;
+        const record::RecordBatchView& batch = scanner.batch();
+        headers.show_compaction |= batch.is_legacy() || batch.base_offset() > headers.end ||
+                                   batch.record_count() <= batch.last_offset_delta();
+        headers.end = batch.next_offset();
+    }
+}
+
+}  // namespace
+
+IoResult<Inventory> take_inventory(PartitionLog::State& log, const LogCheckpoint& checkpoint,
+                                   bool has_list) {
+    Inventory inventory;
+    if (!has_list || SABOTAGED("segments-are-not-listed")) return inventory;
+    PABAL_TRY_ASSIGN(const std::string content,
+                     io::read_file(log.disk, log.path_of(segment_list_file), max_list_bytes));
+    auto list = SegmentList::decode(content);
+    if (!list) return inventory;
+    log.stale_from = list->stale_from;
+    inventory.matches = !checkpoint.is_foreign && list->segments.size() == log.segments.size();
+    const bool kept_writes = checkpoint.clean_shutdown || checkpoint.writes_survived;
+
+    for (std::size_t i = 0; i < list->segments.size(); ++i) {
+        const ListedSegment& listed = list->segments[i];
+        const bool is_last = i + 1 == list->segments.size();
+        const Offset end = is_last ? Offset(INT64_MAX) : list->segments[i + 1].base;
+        if (end <= checkpoint.log_start_offset) continue;
+        Segment* segment = segment_at(log, listed.base);
+        if (segment && listed.is_damaged) segment->suspect();
+        if (segment && listed.is_cut) segment->mark_cut();
+        // The other program may have deleted or compacted any segment.
+        if (checkpoint.is_foreign) continue;
+
+        // Only the first segment of a new log has no file while it is empty.
+        const bool is_missing =
+            !segment && (!is_last || listed.size > 0 || listed.base > Offset(0));
+        if (!segment) {
+            segment = add_missing_segment(log, listed.base);
+            PABAL_TRY(segment->create_file());
+        }
+        const bool is_synced = end <= checkpoint.recovery_point;
+        const bool differs =
+            is_last ? segment->size() < listed.size : segment->size() != listed.size;
+        if (is_missing || (differs && (kept_writes || is_synced))) {
+            if (is_last) inventory.has_lost_end = true;
+            if (!is_last) segment->mark_cut();
+        }
+        if (!transactions_match(*segment, listed.transactions, is_synced)) {
+            PABAL_TRY(segment->remove_transactions());
+            log.mark_stale_from(listed.base);
+            if ((kept_writes || is_synced) && !is_missing)
+                log.rebuilt.push_back(
+                    file_path(log.directory, listed.base, transaction_index_suffix));
+        }
+        inventory.matches &= !is_missing && !differs;
+    }
+    if (!checkpoint.is_foreign) inventory.list = std::move(list);
+    return inventory;
+}
+
+IoStatus check_joins(PartitionLog::State& log, Offset end) {
+    std::vector<Segment*> short_segments;
+    for (std::size_t i = log.segment_of(log.log_start); i < log.segment_of(end); ++i) {
+        Segment& segment = *log.segments[i];
+        PABAL_TRY_ASSIGN(const std::int64_t position, segment.last_indexed_position());
+        PABAL_TRY_ASSIGN(const Headers headers, read_headers(segment, position));
+        if (headers.end < log.end_of_segment(i)) short_segments.push_back(&segment);
+    }
+    if (short_segments.empty()) return {};
+    // Neither the settings nor a checkpoint need to show that a topic was once compacted.
+    for (const auto& segment : log.segments) {
+        PABAL_TRY_ASSIGN(const Headers headers, read_headers(*segment, 0));
+        if (headers.show_compaction) return {};
+    }
+    for (Segment* segment : short_segments) segment->mark_cut();
+    return {};
+}
+
+}  // namespace pabal::log

@@ -1,0 +1,27 @@
+// Compares the files that recovery has found with the log's list of segments. It reads no batch of
+// a listed segment: one that is missing or has another size is only marked, for the check that ends
+// the recovery. Used as a local variable by recovery.
+#pragma once
+
+#include <optional>
+
+#include "log/partition_log_state.h"
+#include "log/segment_list.h"
+
+namespace pabal::log {
+
+struct Inventory {
+    std::optional<SegmentList> list;  // Nothing if there is none that can be relied on.
+    bool matches = false;             // The list needs no change.
+    bool has_lost_end = false;        // The last listed segment is missing or has shrunk.
+};
+
+// `log.segments` has the segments that exist, and gets an empty one for each that is missing.
+IoResult<Inventory> take_inventory(PartitionLog::State& log, const LogCheckpoint& checkpoint,
+                                   bool has_list);
+
+// For a log without a list: marks the segments below `end` that do not reach their successor,
+// unless the log shows traces of compaction.
+IoStatus check_joins(PartitionLog::State& log, Offset end);
+
+}  // namespace pabal::log
