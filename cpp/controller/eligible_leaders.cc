@@ -21,7 +21,8 @@ Record setting(std::string broker, std::optional<std::string> value) {
 }
 
 bool remembers(const PartitionImage& partition) {
-    return !partition.eligible_leader_replicas.empty() || !partition.last_known_elr.empty();
+    return !partition.eligible_leader_replicas.empty() || !partition.last_known_elr.empty() ||
+           !partition.formerly_eligible.empty();
 }
 
 bool is_leaderless(const PartitionImage& partition) {

@@ -39,21 +39,25 @@ bool has_successor(const Electable& others, const PartitionImage& partition, Bro
 }
 
 ErrorCode elect_one(const Electable& electable, const metadata::BrokerConfig& config,
-                    const TopicImage& topic, PartitionIndex index, bool unclean,
-                    std::vector<Record>& records) {
+                    const TopicImage& topic, PartitionIndex index, bool unclean, BrokerId named,
+                    const LogReports& logs, std::vector<Record>& records) {
     const PartitionImage& partition = *topic.partition(index);
     const bool satisfied =
         unclean ? partition.leader != no_broker : partition.leader == partition.replicas.front();
     if (satisfied) return ErrorCode::election_not_needed;
     PartitionChange change(electable, config, topic, index);
     change.unclean_by_setting = false;
-    if (unclean)
+    if (unclean) {
         change.unclean = true;
-    else
+        change.chosen =
+            named == no_broker ? logs.most_complete({topic.id, index}, electable.image) : named;
+    } else {
         change.election = Election::preferred;
+    }
     auto record = change.record();
     const bool elected = record && record->leader.value() >= 0 &&
-                         (unclean || record->leader == partition.replicas.front());
+                         (unclean ? named == no_broker || record->leader == named
+                                  : record->leader == partition.replicas.front());
     if (!elected)
         return unclean ? ErrorCode::eligible_leaders_not_available
                        : ErrorCode::preferred_leader_not_available;
@@ -143,9 +147,9 @@ void broker_restarted(const ClusterImage& image, const metadata::BrokerConfig& c
                 change.lost_its_end = doubtful;
                 return change.record();
             }
-            // The eligible replicas have all committed records, so the partition waits for them.
-            if (lost_its_end && contains(partition.isr, broker) &&
-                !without(partition.eligible_leader_replicas, broker).empty()) {
+            // The partition waits for an eligible replica, or until the logs are compared.
+            if (lost_its_end && contains(partition.isr, broker) && keeps_eligible_leaders(image) &&
+                !partition.is_only_copy(broker)) {
                 PartitionChange change(electable, config, topic, index);
                 change.isr = without(partition.isr, broker);
                 change.lost_its_end = broker;
@@ -166,6 +170,7 @@ void broker_restarted(const ClusterImage& image, const metadata::BrokerConfig& c
                 record.emplace();
                 record->topic_id = topic.id;
                 record->partition_id = index;
+                record->formerly_eligible = partition.formerly_eligible;
             }
             if (record->leader.value() == -2) record->leader = broker;
             return record;
@@ -234,7 +239,8 @@ void balance_leaders(const ClusterImage& image, const metadata::BrokerConfig& co
 
 Outcome<wire::ElectLeadersResponse> elect_leaders(const wire::ElectLeadersRequest& request,
                                                   const metadata::BrokerConfig& config,
-                                                  const ClusterImage& image) {
+                                                  const ClusterImage& image,
+                                                  const LogReports& logs) {
     Outcome<wire::ElectLeadersResponse> outcome;
     constexpr std::int8_t preferred_type = 0, unclean_type = 1;
     if (request.election_type != preferred_type && request.election_type != unclean_type) {
@@ -257,8 +263,8 @@ Outcome<wire::ElectLeadersResponse> elect_leaders(const wire::ElectLeadersReques
             results.topic = topic->name;
             for (std::size_t i = 0; i < topic->partitions.size(); ++i) {
                 const PartitionIndex index(static_cast<std::int32_t>(i));
-                const ErrorCode code =
-                    elect_one(electable, config, *topic, index, unclean, outcome.records);
+                const ErrorCode code = elect_one(electable, config, *topic, index, unclean,
+                                                 request.replica, logs, outcome.records);
                 if (code == ErrorCode::election_not_needed) continue;
                 answer(results, index, code, election_message(code, topic->name, index));
             }
@@ -281,8 +287,8 @@ Outcome<wire::ElectLeadersResponse> elect_leaders(const wire::ElectLeadersReques
                              : "There is no topic '" + requested.topic + "'.");
                 continue;
             }
-            const ErrorCode code =
-                elect_one(electable, config, *topic, index, unclean, outcome.records);
+            const ErrorCode code = elect_one(electable, config, *topic, index, unclean,
+                                             request.replica, logs, outcome.records);
             answer(results, index, code, election_message(code, requested.topic, index));
         }
     }

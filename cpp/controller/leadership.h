@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "controller/log_reports.h"
 #include "controller/outcome.h"
 #include "metadata/record.h"
 #include "wire/elect_leaders.h"
@@ -37,8 +38,8 @@ void broker_came(const metadata::ClusterImage& image, const metadata::BrokerConf
 
 // Handles a broker whose new process has replaced a dead one: it leaves and joins in one step, so
 // that each partition changes only once. Partitions that it continues to lead start a new leader
-// epoch, because it may have lost the end of its log. It then gives up partitions for which an
-// eligible replica has all committed records.
+// epoch, because it may have lost the end of its log. It then gives up partitions of which other
+// replicas may have more.
 void broker_restarted(const metadata::ClusterImage& image, const metadata::BrokerConfig& config,
                       BrokerId broker, bool lost_its_end, std::vector<metadata::Record>& records);
 
@@ -62,9 +63,10 @@ void balance_leaders(const metadata::ClusterImage& image, const metadata::Broker
                      std::size_t max_count, std::vector<metadata::Record>& records);
 
 // Handles a client's request for an election (KIP-460): of the preferred leader, or an unclean
-// election where there is no leader.
+// election where there is no leader, of the named replica or else of the most complete one.
 Outcome<wire::ElectLeadersResponse> elect_leaders(const wire::ElectLeadersRequest& request,
                                                   const metadata::BrokerConfig& config,
-                                                  const metadata::ClusterImage& image);
+                                                  const metadata::ClusterImage& image,
+                                                  const LogReports& logs = {});
 
 }  // namespace pabal::controller

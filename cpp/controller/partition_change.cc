@@ -94,24 +94,43 @@ PartitionChange::PartitionChange(const Electable& electable, const metadata::Bro
     recovering = partition_.leader_recovering;
     eligible_ = partition_.eligible_leader_replicas;
     last_known_ = partition_.last_known_elr;
+    formerly_eligible_ = partition_.formerly_eligible;
+}
+
+void PartitionChange::distrust(const Replicas& distrusted) {
+    distrusted_ = distrusted;
+    isr = without(isr, distrusted);
+}
+
+bool PartitionChange::can_commit() const {
+    const metadata::ConfigView view(config_, electable_.image);
+    const auto least =
+        static_cast<std::size_t>(view.topic_integer(topic_.name, "min.insync.replicas"));
+    return isr.size() >= std::min(least, replicas.size());
 }
 
 // Updates the eligible replicas. Below min.insync.replicas nothing is committed, so a replica that
 // leaves has all committed records (KIP-966).
 void PartitionChange::remember_eligible() {
-    const metadata::ConfigView view(config_, electable_.image);
-    const auto least =
-        static_cast<std::size_t>(view.topic_integer(topic_.name, "min.insync.replicas"));
-    if (isr.size() >= std::min(least, replicas.size())) {
+    if (can_commit()) {
         if (!SABOTAGED("eligible-are-never-forgotten")) eligible_.clear();
+        formerly_eligible_.clear();
         return;
     }
     for (BrokerId former : partition_.isr)
         if (!contains(eligible_, former)) eligible_.push_back(former);
-    std::erase_if(eligible_, [&](BrokerId replica) {
-        return contains(isr, replica) || replica == lost_its_end || !contains(replicas, replica);
-    });
-    std::sort(eligible_.begin(), eligible_.end());
+    for (BrokerId replica : eligible_) {
+        if ((replica == lost_its_end || contains(distrusted_, replica)) &&
+            !contains(formerly_eligible_, replica))
+            formerly_eligible_.push_back(replica);
+    }
+    eligible_ = without(eligible_, formerly_eligible_);
+    for (Replicas* list : {&eligible_, &formerly_eligible_}) {
+        std::erase_if(*list, [&](BrokerId replica) {
+            return contains(isr, replica) || !contains(replicas, replica);
+        });
+        std::sort(list->begin(), list->end());
+    }
 }
 
 void PartitionChange::remember_last_leader(const wire::PartitionChangeRecord& record) {
@@ -151,6 +170,8 @@ bool PartitionChange::may_be_unclean() const {
 bool PartitionChange::last_leader_may_lead() const {
     if (!isr.empty() || !eligible_.empty() || last_known_.size() != 1) return false;
     const BrokerId last = last_known_.front();
+    // Its disk may have lost what other replicas still have.
+    if (!partition_.is_only_copy(last) && !SABOTAGED("last-leader-is-trusted")) return false;
     return contains(replicas, last) && electable_(partition_, last);
 }
 
@@ -171,6 +192,10 @@ void PartitionChange::elect(wire::PartitionChangeRecord& record) {
             leader = last_known_.front();
             is_unclean = true;
         }
+        if (leader == no_broker && contains(replicas, chosen) && electable_(partition_, chosen)) {
+            leader = chosen;
+            is_unclean = unclean;
+        }
         if (leader == no_broker && may_be_unclean()) {
             leader = first([&](BrokerId replica) { return electable_(partition_, replica); });
             is_unclean = leader != no_broker;
@@ -182,9 +207,13 @@ void PartitionChange::elect(wire::PartitionChangeRecord& record) {
         isr = {leader};
         recovering = true;
         eligible_.clear();
+        formerly_eligible_.clear();
+        record.leader_recovery_state = 1;  // Tells the followers that they may drop records.
     } else if (leader != no_broker && !contains(isr, leader)) {
         isr = {leader};
         eligible_ = without(eligible_, leader);
+        formerly_eligible_ = without(formerly_eligible_, leader);
+        if (can_commit()) remember_eligible();
     }
 }
 
@@ -193,6 +222,8 @@ Change PartitionChange::build(Prng* random) {
     record.topic_id = topic_.id;
     record.partition_id = index_;
     complete_reassignment();
+    // Without the feature, only a replica that is known to lack records leaves as the last one.
+    keeps_eligible_ |= isr.empty() && !distrusted_.empty();
     if (keeps_eligible_) remember_eligible();
     elect(record);
     // A broker that loses its replica needs a new leader epoch, because it stops following the
@@ -209,8 +240,11 @@ Change PartitionChange::build(Prng* random) {
         remember_last_leader(record);
     } else if (!isr.empty()) {
         eligible_.clear();
+        formerly_eligible_.clear();
         last_known_.clear();
     }
+    record.formerly_eligible = formerly_eligible_;
+    changes |= formerly_eligible_ != partition_.formerly_eligible;
     // Otherwise the last in-sync replica stays in sync even if its broker is down: only it has all
     // acknowledged records.
     if (!isr.empty() || keeps_eligible_) differ(isr, partition_.isr, record.isr);

@@ -5,7 +5,7 @@
 // The leader is elected from the in-sync replicas. If there are none left, an eligible leader
 // replica is elected (KIP-966): one that left the in-sync replicas while these were fewer than
 // min.insync.replicas. It has all committed records, because nothing was committed without it. If
-// there is none either, the last leader may lead again. Otherwise any live replica can lead if
+// there is none either, the replicas' logs decide (log_reports.h). Any live replica can lead if
 // unclean.leader.election.enable is set: it is then the only in-sync replica and recovering
 // (KIP-704), and records may be lost. Without eligible.leader.replicas.version, the last in-sync
 // replica stays in sync even if its broker is down, and leads again when that returns.
@@ -69,6 +69,11 @@ public:
     bool unclean_by_setting = true;  // Allows one if unclean.leader.election.enable is set.
     // This replica may have lost the end of its log, so it is no longer eligible.
     BrokerId lost_its_end = no_broker;
+    // Leads if no in-sync or eligible replica can. It has every committed record, unless `unclean`.
+    BrokerId chosen = no_broker;
+
+    // These replicas are neither in sync nor eligible any more, even if no other one is.
+    void distrust(const Replicas& distrusted);
 
     // Returns the changes. `random` chooses the directories of added replicas.
     Change record(Prng& random);
@@ -80,6 +85,7 @@ private:
     void remember_eligible();
     void remember_last_leader(const wire::PartitionChangeRecord& record);
     bool last_leader_may_lead() const;
+    bool can_commit() const;
     bool may_lead(BrokerId replica) const;
     bool may_be_unclean() const;
     void elect(wire::PartitionChangeRecord& record);
@@ -92,6 +98,8 @@ private:
     const metadata::PartitionImage& partition_;
     bool keeps_eligible_;
     Replicas eligible_;
+    Replicas formerly_eligible_;
+    Replicas distrusted_;
     Replicas last_known_;  // The last leader, while there is no leader.
 };
 

@@ -96,6 +96,8 @@ struct Replay {
         partition.leader_recovering = record.leader_recovery_state != 0;
         partition.leader_epoch = record.leader_epoch;
         partition.partition_epoch = record.partition_epoch;
+        partition.formerly_eligible = record.formerly_eligible;
+        partition.unclean_epoch = record.unclean_epoch;
         note(record.topic_id, record.partition_id);
         TopicImage* topic = image.edit_topic(record.topic_id);
         if (index == count) {
@@ -137,7 +139,9 @@ struct Replay {
         if (record.leader.value() != -2) {
             partition.leader = record.leader;
             ++partition.leader_epoch;
+            if (record.leader_recovery_state > 0) partition.unclean_epoch = partition.leader_epoch;
         }
+        partition.formerly_eligible = record.formerly_eligible;
         ++partition.partition_epoch;
         return {};
     }
@@ -289,12 +293,14 @@ struct Replay {
             const TopicImage* topic = peek(id);
             for (std::size_t i = 0; i < topic->partitions.size(); ++i) {
                 if (topic->partitions[i].eligible_leader_replicas.empty() &&
-                    topic->partitions[i].last_known_elr.empty())
+                    topic->partitions[i].last_known_elr.empty() &&
+                    topic->partitions[i].formerly_eligible.empty())
                     continue;
                 note(id, PartitionIndex(static_cast<std::int32_t>(i)));
                 TopicImage* edited = image.edit_topic(id);
                 edited->partitions[i].eligible_leader_replicas.clear();
                 edited->partitions[i].last_known_elr.clear();
+                edited->partitions[i].formerly_eligible.clear();
                 topic = edited;
             }
         }
@@ -457,6 +463,12 @@ const security::ScramCredential* ClusterImage::scram_credential(
 std::int16_t ClusterImage::feature(std::string_view name) const {
     auto found = features_.find(name);
     return found == features_.end() ? std::int16_t{0} : found->second;
+}
+
+bool PartitionImage::is_only_copy(BrokerId replica) const {
+    return std::ranges::all_of(replicas, [&](BrokerId other) {
+        return (other == replica) != (std::ranges::count(adding, other) > 0);
+    });
 }
 
 }  // namespace pabal::metadata

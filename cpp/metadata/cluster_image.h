@@ -37,7 +37,12 @@ struct PartitionImage {
     bool leader_recovering = false;  // True after an unclean leader election.
     LeaderEpoch leader_epoch;
     PartitionEpoch partition_epoch;
+    // Replicas that would be eligible if they had not crashed or lost data since.
+    std::vector<BrokerId> formerly_eligible;
+    LeaderEpoch unclean_epoch = no_leader_epoch;  // Began with the last unclean election.
 
+    // Whether no other replica has the partition, apart from those that are still being added.
+    bool is_only_copy(BrokerId replica) const;
     bool operator==(const PartitionImage&) const = default;
 };
 

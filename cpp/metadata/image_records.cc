@@ -115,6 +115,8 @@ Record partition_record(const TopicId& topic, PartitionIndex index,
     record.adding_replicas = partition.adding;
     record.leader = partition.leader;
     record.leader_recovery_state = partition.leader_recovering ? 1 : 0;
+    record.formerly_eligible = partition.formerly_eligible;
+    record.unclean_epoch = partition.unclean_epoch;
     record.leader_epoch = partition.leader_epoch;
     record.partition_epoch = partition.partition_epoch;
     record.directories = partition.directories;

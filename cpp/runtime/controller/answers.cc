@@ -156,6 +156,26 @@ void Controller::elect_uncleanly() {
                               {{"reason", submitted.error().message}});
 }
 
+void Controller::take_logs(const wire::BrokerHeartbeatRequest& request) {
+    const BrokerImage* known = active_ ? state_->head.broker(request.broker_id) : nullptr;
+    if (!known || known->epoch != request.broker_epoch || state_->stopping) return;
+    state_->logs.heard(request, ports_.clock.now());
+    const auto records = controller::correct_by_logs(request, config_, state_->head);
+    // After a failure, the next heartbeat brings the same reports.
+    if (submit_in_parts(records).ok() && !records.empty() && options_.log)
+        options_.log->warning("replicas lack committed records, and may no longer lead",
+                              {{"reported_by", request.broker_id}, {"partitions", records.size()}});
+    elect_by_logs(request.broker_id);
+}
+
+void Controller::elect_by_logs(BrokerId broker) {
+    if (!active_ || state_->stopping) return;
+    const auto records = state_->logs.elect(broker, config_, state_->head, ports_.clock.now());
+    if (submit_in_parts(records).ok() && !records.empty() && options_.log)
+        options_.log->info("elected the replicas with the most complete logs",
+                           {{"partitions", records.size()}});
+}
+
 controller::MutationQuota Controller::mutation_quota(const CallContext& context, bool strict) {
     if (!active_) return {};
     return state_->mutations.of(context.principal.name(), context.client_id, strict,
@@ -272,7 +292,7 @@ io::Task<wire::AlterUserScramCredentialsResponse> Controller::answer(
 io::Task<wire::ElectLeadersResponse> Controller::answer(wire::ElectLeadersRequest request, int,
                                                         CallContext context) {
     auto plan = [&](const ClusterImage& image) {
-        return controller::elect_leaders(request, config_, image);
+        return controller::elect_leaders(request, config_, image, state_->logs);
     };
     auto response = co_await carry_out<wire::ElectLeadersResponse>(plan, context.deadline);
     co_return response;
@@ -415,6 +435,7 @@ io::Task<wire::BrokerRegistrationResponse> Controller::answer(
 io::Task<wire::BrokerHeartbeatResponse> Controller::answer(wire::BrokerHeartbeatRequest request,
                                                            int, CallContext context) {
     const BrokerId id = request.broker_id;
+    take_logs(request);
     const BrokerImage* known = active_ ? state_->head.broker(id) : nullptr;
     const bool was_leaving = known && known->in_controlled_shutdown;
     auto plan = [&](const ClusterImage& image) {
@@ -435,6 +456,7 @@ io::Task<wire::BrokerHeartbeatResponse> Controller::answer(wire::BrokerHeartbeat
             co_return std::move(outcome.response);
     }
     auto response = co_await carry_out<wire::BrokerHeartbeatResponse>(plan, context.deadline);
+    elect_by_logs(id);  // The broker may have been unfenced.
     // The records just committed may have begun the broker's controlled shutdown.
     const BrokerImage* now = active_ ? state_->head.broker(id) : nullptr;
     if (now && now->epoch == request.broker_epoch && now->in_controlled_shutdown && !was_leaving)

@@ -183,6 +183,8 @@ private:
     controller::MutationQuota mutation_quota(const CallContext& context, bool strict);
     void elect_after_change_of_settings(const std::vector<metadata::Record>& records);
     void elect_uncleanly();
+    void take_logs(const wire::BrokerHeartbeatRequest& request);
+    void elect_by_logs(BrokerId broker);
     void fence(BrokerId broker, std::string_view why);
     void probe_soon(BrokerId broker);
     io::Task<void> probe(BrokerId broker, BrokerEpoch epoch);

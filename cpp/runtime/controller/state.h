@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "controller/log_reports.h"
 #include "controller/sessions.h"
 #include "controller/tokens.h"
 #include "controller/topics.h"
@@ -32,6 +33,7 @@ struct Controller::State {
     metadata::ClusterImage head;  // With everything that was proposed. Valid while active.
     controller::Topics topics;
     controller::Sessions sessions;
+    controller::LogReports logs;
     Prng random;
     controller::Tokens tokens;
     controller::MutationQuotas mutations;

@@ -53,7 +53,7 @@ public:
     }
 
     void step() {
-        switch (random_.below(10)) {
+        switch (random_.below(13)) {
             case 0: return apply(fence_broker(any_broker(), config_, image_));
             case 1: return join(any_broker());
             case 2:
@@ -63,9 +63,14 @@ public:
             case 6:
             case 7: return report();
             case 8: return reassign();
+            case 9:
+            case 10:
+            case 11: return report_logs(any_broker());
             default: return elect();
         }
     }
+
+    int compared_count = 0;  // Elections that the logs have decided.
 
 private:
     BrokerId any_broker() {
@@ -117,7 +122,8 @@ private:
             outcome.records.push_back(registration_change(self, -1, 0));
             broker_restarted(image_, config_, id, !orderly, outcome.records);
         }
-        if (!orderly) lose_the_end_of(id);
+        // A killed process keeps its writes.
+        if (!orderly && random_.below(2) == 0) lose_the_end_of(id);
         if (at_once) accept_the_rest_of(id);
         apply(outcome.records);
     }
@@ -155,6 +161,35 @@ private:
         asked.leader_recovery_state = 0;
         for (const auto& state : asked.new_isr_with_epochs) reported_.push_back(state.broker_id);
         apply(alter_partition(request, 3, config_, image_).records);
+        reported_.clear();
+    }
+
+    // A broker reports its logs. It knows whether it may have lost their end, but not how much.
+    void report_logs(BrokerId broker) {
+        wire::BrokerHeartbeatRequest request;
+        request.broker_id = broker;
+        request.broker_epoch = image_.broker(broker)->epoch;
+        request.reports_logs = true;
+        for (const auto& [id, whole] : whole_) {
+            ReportedLog& log = request.logs.emplace_back();
+            log.topic_id = id.topic;
+            log.partition_index = id.partition;
+            log.leader_epoch = image_.partition(id)->leader_epoch;
+            log.log_end_offset = Offset(whole.contains(broker) ? 100 : random_.between(0, 99));
+            log.is_doubtful = doubtful_[id].contains(broker);
+            if (image_.partition(id)->leader != no_broker) request.logs.pop_back();
+        }
+        now_ = now_ + LogReports::grace;
+        logs_.heard(request, now_);
+        const std::vector<Record> elections = logs_.elect(broker, config_, image_, now_);
+        for (const Record& record : elections) {
+            const auto& change = std::get<wire::PartitionChangeRecord>(record.content);
+            auto& whole = whole_[{change.topic_id, change.partition_id}];
+            if (whole.empty()) whole = {change.leader};
+            reported_.push_back(change.leader);
+            ++compared_count;
+        }
+        apply(elections);
         reported_.clear();
     }
 
@@ -244,7 +279,7 @@ private:
                            contains(before->isr, partition.leader) ||
                            contains(reported_, partition.leader) ||
                            contains(before->eligible_leader_replicas, partition.leader) ||
-                           contains(before->last_known_elr, partition.leader);
+                           partition.is_only_copy(partition.leader);
         EXPECT_TRUE(clean || unclean_asked_ || topic.name == "unclean");
     }
 
@@ -275,6 +310,8 @@ private:
         } else if (partition.isr.size() >= least) {
             whole = {partition.isr.begin(), partition.isr.end()};
         }
+        std::erase_if(whole, [&](BrokerId held) { return !contains(partition.replicas, held); });
+        for (BrokerId replica : whole) doubtful_[id].erase(replica);
         if (!keeps_eligible_) return;
         for (BrokerId replica : partition.eligible_leader_replicas)
             EXPECT_TRUE(whole.contains(replica))
@@ -284,17 +321,23 @@ private:
     }
 
     void lose_the_end_of(BrokerId broker) {
-        for (auto& [id, whole] : whole_) whole.erase(broker);
+        for (auto& [id, whole] : whole_) {
+            whole.erase(broker);
+            doubtful_[id].insert(broker);
+        }
     }
 
-    // If no replica has more than the last in-sync one, its remaining log counts as complete.
+    // What is left of an only copy counts as complete.
     void accept_the_rest_of(BrokerId last) {
         for (auto& [id, whole] : whole_)
-            if (whole.empty() && contains(image_.partition(id)->isr, last)) whole = {last};
+            if (whole.empty() && image_.partition(id)->is_only_copy(last)) whole = {last};
     }
 
     const bool keeps_eligible_;
     std::map<TopicPartition, std::set<BrokerId>> whole_;
+    std::map<TopicPartition, std::set<BrokerId>> doubtful_;
+    LogReports logs_;
+    Instant now_;
     metadata::BrokerConfig config_;
     Prng random_;
     Topics topics_;
@@ -305,12 +348,15 @@ private:
 };
 
 TEST(ControllerMachines, keep_the_invariants_of_replication_in_random_histories) {
+    int compared_count = 0;
     for (std::uint64_t seed = 1; seed <= 400; ++seed) {
         SCOPED_TRACE(seed);
         History history(seed, seed % 2 == 0);
         for (int i = 0; i < 200 && !testing::Test::HasFailure(); ++i) history.step();
         if (testing::Test::HasFailure()) break;
+        compared_count += history.compared_count;
     }
+    EXPECT_GT(compared_count, 20);
 }
 
 }  // namespace
