@@ -3,6 +3,7 @@
 #include "broker/producer_ids.h"
 #include "broker/topic_creation.h"
 #include "metadata/broker_config.h"
+#include "node/health.h"
 #include "runtime/membership/controller_link.h"
 #include "runtime/partitions/directory_moves.h"
 
@@ -50,6 +51,7 @@ void BrokerShard::make_parts(runtime::Partitions::Options options, const std::st
         std::make_unique<runtime::Partitions>(&ports, config, store.get(), log, std::move(options));
     fetchers = std::make_unique<runtime::Fetchers>(&ports, config, partitions.get(), log,
                                                    credentials.brokers);
+    healer = std::make_unique<runtime::Healer>(config, partitions.get(), credentials);
     isr_changes = std::make_unique<runtime::IsrChanges>(
         &ports, partitions.get(), config->node_id(), log,
         [this](wire::AlterPartitionRequest request, Instant deadline) {
@@ -180,6 +182,14 @@ void BrokerShard::add_metrics(Metrics* sum) {
     total("pabal_durable_acknowledgements_total", "Acknowledgements that waited for the disk.",
           traffic.durable_acknowledgements);
     total("pabal_log_storage_errors_total", "Failed disk operations.", traffic.storage_errors);
+    total("pabal_log_scrubbed_bytes_total", "Bytes that the background pass has checked.",
+          traffic.bytes_scrubbed);
+    total("pabal_log_repairs_total", "Healed segments, rebuilt files and recovered ends of logs.",
+          traffic.repairs);
+    total("pabal_log_repair_bytes_total", "Bytes fetched to heal damage.", traffic.bytes_repaired);
+    total("pabal_log_set_aside_total", "Times that committed records were set aside.",
+          traffic.set_aside);
+    add_replica_metrics(*partitions, sum);
     gauge("pabal_log_directory_moves", "Replicas that are being moved to another log directory.",
           partitions->directory_moves().count());
     total("pabal_log_directory_failed_moves_total", "Such moves that were given up.",
@@ -209,6 +219,7 @@ io::Task<void> BrokerShard::stop_replication(bool killed) {
     } else {
         co_await fetchers->stop();
     }
+    co_await healer->stop();
     co_await isr_changes->stop();
 }
 
@@ -236,6 +247,7 @@ void BrokerShard::release() {
     groups.reset();
     peers.reset();
     isr_changes.reset();
+    healer.reset();
     fetchers.reset();
     partitions.reset();
     store.reset();

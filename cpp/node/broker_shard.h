@@ -15,6 +15,7 @@
 #include "runtime/partitions/partitions.h"
 #include "runtime/quorum/peers.h"
 #include "runtime/replicas/fetchers.h"
+#include "runtime/replicas/healer.h"
 #include "runtime/shares/shares.h"
 #include "runtime/storage/broker_store.h"
 
@@ -57,6 +58,7 @@ struct BrokerShard {
     std::unique_ptr<runtime::BrokerStore> store;
     std::unique_ptr<runtime::Partitions> partitions;
     std::unique_ptr<runtime::Fetchers> fetchers;
+    std::unique_ptr<runtime::Healer> healer;
     std::unique_ptr<runtime::IsrChanges> isr_changes;
     std::unique_ptr<runtime::Peers> peers;
     std::unique_ptr<runtime::GroupCoordinator> groups;

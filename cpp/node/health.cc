@@ -7,6 +7,7 @@
 #include "controller/partition_change.h"
 #include "metadata/broker_config.h"
 #include "metadata/cluster_image.h"
+#include "runtime/partitions/partitions.h"
 
 namespace pabal::node {
 
@@ -34,6 +35,25 @@ void add_health_metrics(const metadata::BrokerConfig& config, const metadata::Cl
             under_replicated.add(in_sync + partition.adding.size() < partition.replicas.size());
             under_min_isr.add(static_cast<std::int64_t>(in_sync) <
                               settings.topic_integer(topic->name, "min.insync.replicas"));
+        }
+    }
+}
+
+void add_replica_metrics(const runtime::Partitions& partitions, Metrics* metrics) {
+    Gauge& damaged = metrics->gauge("pabal_damaged_replicas", "Replicas with a damaged segment.");
+    Gauge& incomplete = metrics->gauge("pabal_incomplete_replicas",
+                                       "Replicas that have lost the end of their log.");
+    Gauge& contradicting = metrics->gauge("pabal_contradicting_replicas",
+                                          "Replicas with committed records that a leader lacked.");
+    Gauge& unwritable =
+        metrics->gauge("pabal_unwritable_replicas", "Replicas whose disk refuses writes.");
+    for (const runtime::Topic* topic : partitions.topics()) {
+        for (const auto& partition : topic->partitions) {
+            if (!partition || !partition->log()) continue;
+            damaged.add(partition->log()->is_damaged());
+            incomplete.add(partition->is_incomplete());
+            contradicting.add(partition->fitness().contradicts_leader());
+            unwritable.add(partition->fitness().is_unwritable());
         }
     }
 }

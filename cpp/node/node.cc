@@ -261,6 +261,9 @@ io::Task<Status> Node::Parts::start() {
     partition_options.placed = [this](TopicPartition partition, DirectoryId directory) {
         assignments->report(partition, directory);
     };
+    partition_options.report_log = [this](TopicPartition partition, const auto& reported) {
+        lifecycle->report_log(partition, reported);
+    };
     partition_options.all_directories_failed = [this](std::string why) { failed(why); };
     co_await first->siblings.call_each(&BrokerShard::make_parts, partition_options,
                                        directories.cluster_id, credentials, options.faults.get());

@@ -52,20 +52,24 @@ FollowerStep PartitionFollower::answered(const LeaderAnswer& answer, const Follo
         to = ours->end_offset;
     }
     to = std::min(to, log.bounds.end);
+    // Compaction may have removed a whole epoch, so only the leader's end shows what it lacks.
+    const bool lacks =
+        log.high_watermark > std::max({theirs.end_offset, log.bounds.start, answer.log_start});
     // This log and the leader's have nothing in common. A leader knows no epochs below its start,
     // so the logs may diverge earlier, and what stayed could hold a transaction that never ends.
     if (to <= std::max(log.bounds.start, answer.log_start))
-        return {Do::restart, std::max(to, Offset(0))};
-    return {Do::truncate, to};
+        return {Do::restart, std::max(to, Offset(0)), lacks};
+    return {Do::truncate, to, lacks};
 }
 
 FollowerStep PartitionFollower::bounds_told(LogBounds leader, const FollowerLog& log) const {
     if (!is_current(log)) return {};
     // An unclean election may have chosen a leader with a shorter log.
     if (leader.end < log.bounds.end) {
+        const bool lacks = log.high_watermark > std::max(leader.end, log.bounds.start);
         if (leader.end <= std::max(log.bounds.start, leader.start))
-            return {Do::restart, leader.start};
-        return {Do::truncate, leader.end};
+            return {Do::restart, leader.start, lacks};
+        return {Do::truncate, leader.end, lacks};
     }
     if (leader.start > log.bounds.end) return {Do::restart, leader.start};
     return {Do::take};

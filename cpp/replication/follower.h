@@ -39,6 +39,7 @@ struct FollowerLog {
     LogBounds bounds;
     LeaderEpoch leader_epoch;                // The leader epoch that it follows.
     std::optional<EpochEnd> diverging_here;  // Its own end of the epoch in LeaderAnswer::diverging.
+    Offset high_watermark{0};
 };
 
 struct FollowerStep {
@@ -56,6 +57,8 @@ struct FollowerStep {
     };
     Do what = Do::nothing;
     Offset offset{0};
+    // The leader lacks records that this replica knows to be committed.
+    bool removes_committed = false;
 
     bool operator==(const FollowerStep&) const = default;
 };

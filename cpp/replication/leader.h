@@ -38,6 +38,9 @@ struct Leadership {
     std::vector<BrokerId> in_sync;
     // True after an unclean election, until the leader reports that it has recovered.
     bool recovering = false;
+    std::vector<BrokerId> eligible;
+    LeaderEpoch unclean_epoch = no_leader_epoch;  // Began with the last unclean election.
+    bool has_one_copy = false;                    // And this broker has it.
 
     bool operator==(const Leadership&) const = default;
 };

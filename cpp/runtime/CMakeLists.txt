@@ -9,4 +9,6 @@ pabal_folder(runtime NO_EXCEPTIONS NO_UNWINDING
         partitions/partitions_directories.cc quorum/follower.cc quorum/image_store.cc
         quorum/messages.cc quorum/metadata_publisher.cc quorum/quorum.cc quorum/requests.cc
         quorum/stored_image.cc quorum/synced_mark.cc quorum/voters.cc
+        partitions/condition_reports.cc partitions/scrubber.cc replicas/healer.cc
+        replicas/repair_fetch.cc storage/set_aside.cc
         shares/end_offsets.cc shares/share_offsets.cc)

@@ -23,6 +23,7 @@
 #include "io/gate.h"
 #include "runtime/partitions/partitions.h"
 #include "runtime/quorum/quorum.h"
+#include "runtime/replicas/repair_fetch.h"
 #include "wire/fetch.h"
 
 namespace pabal::broker {
@@ -441,6 +442,17 @@ io::Task<void> claim_session(Context* context, std::int32_t id, std::string prin
     }
 }
 
+// Answers a replica that asks for a range that it has lost.
+io::Task<wire::FetchResponse> fetch_for_repair(Context* context,
+                                               wire::FetchRequest::RepairRange range) {
+    const runtime::Partitions& partitions = context->partitions;
+    const auto shard = partitions.shard_of(partitions.topic(range.topic_id), range.partition);
+    return context->siblings.call(shard, [range](Context* owner) {
+        return runtime::answer_repair(
+            owner->partitions.find({range.topic_id, range.partition}).get(), range);
+    });
+}
+
 }  // namespace
 
 io::Task<wire::FetchResponse> handle_fetch(Context* context, RequestContext* request,
@@ -454,6 +466,13 @@ io::Task<wire::FetchResponse> handle_fetch(Context* context, RequestContext* req
     const Access access(context, request);
     const std::string& principal = request->peer->principal.text;
     wire::FetchResponse response;
+    if (message.repair.topic_id != TopicId()) {
+        if (access.check(AclResource::cluster, cluster_resource_name).ok())
+            co_return co_await fetch_for_repair(context, message.repair);
+        response.error_code = ErrorCode::cluster_authorization_failed;
+        request->failed(response.error_code);
+        co_return response;
+    }
     const bool by_id = request->version >= 13;
     const auto now = context->clock.now();
     auto& sessions = context->fetch_sessions;

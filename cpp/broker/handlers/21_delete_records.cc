@@ -1,5 +1,6 @@
 // DeleteRecords (KIP-107): raises the log start offset of partitions; -1 stands for the high
 // watermark. The response is sent when the new log start offset is durable on all live replicas.
+// With pabal's own field, any replica gives up its damaged ranges instead, in the background.
 #include "broker/access.h"
 #include "broker/dispatch.h"
 #include "runtime/partitions/split.h"
@@ -39,6 +40,14 @@ io::Task<void> delete_on_shard(Context* context, std::span<Deletions::Part> part
     }
 }
 
+io::Task<void> give_up_on_shard(std::span<Deletions::Part> parts) {
+    for (auto& part : parts) {
+        part.item.result->error_code = part.partition->unavailable();
+        if (part.partition->log()) part.partition->give_up_damage();
+    }
+    co_return;
+}
+
 }  // namespace
 
 io::Task<wire::DeleteRecordsResponse> handle_delete_records(Context* context,
@@ -64,7 +73,8 @@ io::Task<wire::DeleteRecordsResponse> handle_delete_records(Context* context,
         }
     }
     const Duration timeout = Duration::milliseconds(std::max(message.timeout_ms, 0));
-    const Deletions::Work work = [context, timeout](io::ShardId shard, auto parts) {
+    const Deletions::Work work = [&message, context, timeout](io::ShardId shard, auto parts) {
+        if (message.gives_up_damage) return give_up_on_shard(parts);
         return delete_on_shard(context->siblings[shard], parts, timeout);
     };
     co_await split.run(work);

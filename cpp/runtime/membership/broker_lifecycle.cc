@@ -91,6 +91,16 @@ void BrokerLifecycle::directory_failed(DirectoryId directory) {
     wake();
 }
 
+void BrokerLifecycle::report_log(const TopicPartition& partition,
+                                 const std::optional<ReportedLog>& log) {
+    if (!log) {
+        logs_.erase(partition);
+    } else if (std::exchange(logs_[partition], *log) != *log) {
+        heartbeat_due_ = true;
+        wake();
+    }
+}
+
 void BrokerLifecycle::give_up() {
     want_fence_ = true;
     failures_reported_ = false;
@@ -180,6 +190,8 @@ io::Task<bool> BrokerLifecycle::send_heartbeat() {
     request.want_shut_down = want_shut_down_;
     request.want_fence = want_fence_;
     if (options_.time) options_.time->fill(&request);
+    request.reports_logs = true;
+    for (const auto& [partition, log] : logs_) request.logs.push_back(log);
     request.cordoned_log_dirs = cordon_to_report();
     const std::size_t reported = failed_directories_.size();
     for (DirectoryId directory : failed_directories_) request.offline_log_dirs.push_back(directory);
@@ -213,7 +225,8 @@ io::Task<void> BrokerLifecycle::send_heartbeats() {
             }
         }
         // A single-node cluster skips heartbeats.
-        const bool skips_heartbeats = controller_->active() && is_alone() && serves();
+        const bool skips_heartbeats =
+            controller_->active() && is_alone() && serves() && logs_.empty();
         if (!skips_heartbeats || want_shut_down_ || !failures_reported_ || cordon_to_report()) {
             auto end = co_await send_heartbeat();
             if (end) may_end_ = true;

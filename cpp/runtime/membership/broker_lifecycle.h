@@ -16,8 +16,8 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
-#include <functional>
 #include <optional>
 #include <set>
 #include <string>
@@ -32,6 +32,7 @@
 #include "metadata/broker_config.h"
 #include "metadata/cluster_delta.h"
 #include "runtime/membership/controller_link.h"
+#include "runtime/partitions/condition_reports.h"
 
 namespace pabal {
 class Logger;
@@ -74,6 +75,8 @@ public:
     BrokerEpoch epoch() const { return epoch_; }
     // Reports a failed log directory, so that the controller moves leadership of its partitions.
     void directory_failed(DirectoryId directory);
+    // Replaces what the heartbeats say about the partition's log.
+    void report_log(const TopicPartition& partition, const std::optional<ReportedLog>& log);
     // Asks the controller to fence this broker, which can no longer serve.
     void give_up();
 
@@ -101,6 +104,7 @@ private:
     Duration interval_;
     BrokerEpoch epoch_{-1};
     std::set<DirectoryId> failed_directories_;
+    std::map<TopicPartition, ReportedLog> logs_;
     std::set<BrokerId> leaving_;  // Other brokers in controlled shutdown.
     bool registered_ = false;
     bool want_shut_down_ = false;

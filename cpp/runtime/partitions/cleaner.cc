@@ -195,6 +195,8 @@ io::Task<std::optional<Cleaner::Choice>> Cleaner::choose() {
         const bool keeps_young = partition->log()->config().min_compaction_lag_milliseconds > 0;
         if (keeps_young && !context_->allows_expiry()) continue;
         const auto& id = partition->id();
+        if (uncleanable_.contains(id) && uncleanable_[id] != partition->repair_count())
+            uncleanable_.erase(id);
         if (uncleanable_.count(id) > 0 || passed_over_.count(id) > 0) continue;
         const auto range = partition->log()->cleanable(partition->compacted_end(),
                                                        partition->last_stable_offset(), now);
@@ -221,7 +223,8 @@ void Cleaner::refused(const Partition& partition, const IoError& error) {
     }
     // Damage remains; a full disk may not.
     const bool damaged = error.errno_value == 0;
-    if (damaged) uncleanable_.insert(partition.id());
+    if (damaged) uncleanable_[partition.id()] = partition.repair_count();
+    if (damaged && partition.log()) partition.log()->suspect_all();
     storage_->log->warning(damaged ? "a partition cannot be compacted until the next start"
                                    : "a partition cannot be compacted now",
                            {{"topic", partition.topic_name()},
@@ -236,18 +239,10 @@ io::Task<bool> Cleaner::clean(Choice choice) {
     work.partition = choice.partition;
     auto* partition = work.partition.get();
     work.generation = partition->log_generation();
-    // A restart must not start its scan within segments that are being replaced, so their records
-    // are below the recovery point in the store.
     const auto end = choice.range.end;
     const auto deadline = storage_->ports->clock.now() + longest_flush;
-    const auto error = co_await partition->flushed(end, deadline);
-    if (error != ErrorCode::none || storage_->background.stopping()) co_return false;
-    // Otherwise a start without the store would replay the journal into the new segments.
-    const bool forgotten = co_await partition->leave_journal(deadline);
-    if (!forgotten || storage_->background.stopping()) co_return false;
-    partition->save_checkpoint();
-    const auto saved = co_await storage_->checkpoints.synced();
-    if (!saved.ok() || storage_->background.stopping()) co_return false;
+    const bool is_settled = co_await partition->settle_below(end, deadline);
+    if (!is_settled) co_return false;
     if (!partition->log() || partition->log_generation() != work.generation) co_return false;
     // Records may have been truncated meanwhile; those in their place are not clean.
     const auto now = storage_->ports->clock.wall_now();

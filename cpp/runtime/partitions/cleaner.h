@@ -90,7 +90,8 @@ private:
     Prng random_;
     std::vector<OffsetsByName> written_;  // The checkpoint of each log directory.
     const Partition* cleaning_ = nullptr;
-    std::set<TopicPartition> uncleanable_;  // Damaged logs, until the next start.
+    // Damaged logs, until the next start or until their count of repairs differs from this one.
+    std::map<TopicPartition, std::int32_t> uncleanable_;
     // Truncated since the cleaning in progress began, or earlier.
     std::set<TopicPartition> truncated_;
     std::set<TopicPartition> passed_over_;  // Could not be cleaned in this round.

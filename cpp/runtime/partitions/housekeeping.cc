@@ -6,6 +6,7 @@
 #include "metadata/broker_config.h"
 #include "runtime/partitions/partition_context.h"
 #include "runtime/partitions/topics.h"
+#include "runtime/storage/set_aside.h"
 
 namespace pabal::runtime {
 namespace {
@@ -21,12 +22,14 @@ Housekeeping::Housekeeping(const PartitionContext* context, const metadata::Brok
       config_(config),
       topics_(topics),
       replica_lag_max_(context->replica_lag_max),
-      cleaner_(context, config, topics) {}
+      cleaner_(context, config, topics),
+      scrubber_(storage_, config, topics) {}
 
 void Housekeeping::start() {
     io::detach(apply_retention());
     if (cleaner_.siblings.on_first() && config_->boolean("log.cleaner.enable"))
         io::detach(cleaner_.run());
+    io::detach(scrubber_.run(cleaner_.siblings.count()));
     io::detach(check_followers());
     io::detach(save_high_watermarks());
 }
@@ -52,8 +55,29 @@ io::Task<void> Housekeeping::apply_retention() {
             co_await pass.admitted();
             if (storage_->background.stopping()) break;
             partition->apply_retention();
+            // By now, the disk may have replaced what was in the page cache.
+            if (partition->log()) partition->writable_log()->forget_recent();
         }
+        if (cleaner_.siblings.on_first()) co_await remove_set_aside();
     }
+}
+
+io::Task<void> Housekeeping::remove_set_aside() {
+    io::Disk* disk = &storage_->ports->disk;
+    const WallTime due{storage_->ports->clock.wall_now().milliseconds -
+                       config_->integer("pabal.set.aside.retention.ms")};
+    std::vector<std::string> removed;
+    const std::function<void()> remove = [&] {
+        for (const auto& directory : storage_->directories.all()) {
+            const auto folders = set_aside_before(*disk, directory->path, due);
+            if (!folders.ok()) continue;
+            for (const std::string& folder : *folders)
+                if (disk->remove(folder).ok()) removed.push_back(folder);
+        }
+    };
+    co_await disk->run_in(io::DiskQueue::background, remove);
+    for (const std::string& folder : removed)
+        storage_->log->info("deleted records that were set aside", {{"folder", folder}});
 }
 
 // A follower that has stopped to fetch causes no event: only time shows it.

@@ -1,9 +1,10 @@
-// Keeps the partitions of a shard in order while clients use them: retention, compaction,
+// Keeps the partitions of a shard in order while clients use them: retention, compaction, checks,
 // followers that fell behind, and high watermarks on disk. Owned by Partitions; lives on the shard.
 #pragma once
 
 #include "io/task.h"
 #include "runtime/partitions/cleaner.h"
+#include "runtime/partitions/scrubber.h"
 
 namespace pabal::runtime {
 
@@ -16,9 +17,11 @@ public:
     // Once the first metadata is applied. All work ends when the broker stops.
     void start();
     Cleaner& cleaner() { return cleaner_; }
+    Scrubber& scrubber() { return scrubber_; }
 
 private:
     io::Task<void> apply_retention();
+    io::Task<void> remove_set_aside();
     io::Task<void> check_followers();
     io::Task<void> save_high_watermarks();
 
@@ -27,6 +30,7 @@ private:
     const Topics* topics_;
     Duration replica_lag_max_;
     Cleaner cleaner_;
+    Scrubber scrubber_;
 };
 
 }  // namespace pabal::runtime

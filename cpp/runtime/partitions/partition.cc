@@ -24,7 +24,8 @@ Partition::Partition(PartitionContext* context, std::shared_ptr<const std::strin
       journal_(journal),
       directory_name_(std::make_shared<const std::string>(
           partition_directory_name(*topic_name_, id.partition))),
-      config_(std::move(config)) {}
+      config_(std::move(config)),
+      fitness_(context->broker_id) {}
 
 Partition::~Partition() {
     ASSERT(waiters_.empty(), "all waits end before the partition is destroyed");
@@ -191,6 +192,9 @@ ReadOutcome Partition::read(const replication::ReadPlace& place, replication::Is
     auto readable = leader_->readable(place, isolation, bounds(), stable,
                                       end_of_epoch(place.last_fetched_epoch), reader);
     if (SABOTAGED("reads-past-the-high-watermark")) readable.bound = log_->log_end_offset();
+    // Its index of aborted transactions may be wrong, and the leader has everything.
+    if (!leads() && (log_->is_damaged() || is_incomplete()))
+        readable.error = ErrorCode::not_leader_or_follower;
     return read_up_to(readable, place.offset, isolation, max_bytes, at_least_one);
 }
 
@@ -217,7 +221,11 @@ ReadOutcome Partition::read_as_follower(const replication::ReadPlace& place,
     const bool held_back = throttled && place.offset < readable.bound &&
                            context_->quotas->leader.exceeded(clock.now());
     if (held_back) readable.bound = place.offset;
-    outcome = read_up_to(readable, place.offset, isolation, max_bytes, at_least_one);
+    // A follower may have fallen behind because it refuses a damaged batch.
+    const bool keeps_up = place.offset >= high_watermark() &&
+                          std::ranges::count(leadership_.in_sync, fetch.follower) > 0;
+    outcome = read_up_to(readable, place.offset, isolation, max_bytes, at_least_one,
+                         keeps_up ? log::Checks::unless_recent : log::Checks::all);
     outcome.throttled = throttled;
     outcome.held_back = held_back;
     if (config_->log.compacted || compacted_end_)
@@ -227,7 +235,7 @@ ReadOutcome Partition::read_as_follower(const replication::ReadPlace& place,
 
 ReadOutcome Partition::read_up_to(const replication::Readable& readable, Offset from,
                                   replication::Isolation isolation, std::int32_t max_bytes,
-                                  bool at_least_one) const {
+                                  bool at_least_one, log::Checks checks) const {
     ReadOutcome outcome;
     outcome.error = readable.error;
     if (outcome.error != ErrorCode::none) return outcome;
@@ -238,11 +246,14 @@ ReadOutcome Partition::read_up_to(const replication::Readable& readable, Offset 
     outcome.diverging = readable.diverging;
     if (outcome.diverging || from >= outcome.readable_end) return outcome;
 
-    auto found = log_->read(from, outcome.readable_end, max_bytes, at_least_one);
+    auto found = log_->read(from, outcome.readable_end, max_bytes, at_least_one, checks);
     if (!found.ok()) {
         ReadOutcome failed;
         failed.error = found.error().code;
         if (failed.error == ErrorCode::kafka_storage_error) check_disk();
+        // Clients retry this error, by when another replica leads.
+        if (failed.error == ErrorCode::corrupt_message && !leadership_.has_one_copy)
+            failed.error = ErrorCode::kafka_storage_error;
         return failed;
     }
     outcome.records = std::move(found->records);
@@ -333,6 +344,8 @@ void Partition::opened(std::unique_ptr<log::PartitionLog> log, Offset high_water
     saved_high_watermark_ = leader_->high_watermark();
     names_synced_ = log_->recovery_point() > Offset(0);
     begin_life();
+    watch_log();
+    report_findings({});
     lead(leadership_);
 }
 
@@ -344,8 +357,8 @@ void Partition::lead(const replication::Leadership& leadership) {
     leadership_ = leadership;
     if (!log_) return;
     const bool led = leads();
-    const bool is_new_epoch =
-        leader_->lead(leadership_, bounds(), committable_end(), storage_->ports->clock.now());
+    const bool is_new_epoch = leader_->lead(accepted_leadership(), bounds(), committable_end(),
+                                            storage_->ports->clock.now());
     if (!leads()) copy_.reset();
     if (is_new_epoch) complete_fail_over();
     if (!log_) return;
@@ -353,6 +366,7 @@ void Partition::lead(const replication::Leadership& leadership) {
     wake(led && !leads());
     if (leads() && committable_end() < log_->log_end_offset()) want_flush();
     if (leads()) want_isr_change();
+    context_->condition_changed(*this);
     changed();
 }
 
@@ -383,8 +397,10 @@ void Partition::resign() {
 
 std::unique_ptr<log::PartitionLog> Partition::shut() {
     if (log_) WITNESS(log_released(context_->broker_id, id_));
+    if (log_) log_->on_suspicion(nullptr);
     auto log = std::move(log_);
     resign();
+    context_->condition_changed(*this);
     count_unflushed();
     return log;
 }

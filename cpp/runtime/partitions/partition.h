@@ -16,6 +16,7 @@
 #include "base/bytes.h"
 #include "base/error_code.h"
 #include "base/ids.h"
+#include "base/log.h"
 #include "base/result.h"
 #include "base/rope.h"
 #include "base/time.h"
@@ -25,6 +26,7 @@
 #include "log/partition_log.h"
 #include "record/validation.h"
 #include "replication/copy.h"
+#include "replication/fitness.h"
 #include "replication/follower.h"
 #include "replication/leader.h"
 #include "runtime/partitions/partition_observer.h"
@@ -99,6 +101,7 @@ struct MovingPartition {
     bool names_synced;
     std::unique_ptr<replication::PartitionCopy> copy;
     bool awaits_reset;
+    std::int32_t repair_count;
 };
 
 class Partition : public std::enable_shared_from_this<Partition>, public JournaledLog {
@@ -246,6 +249,9 @@ public:
     // Flushes the log and makes the journal forget its records so far, if it has any. False if that
     // failed or took too long.
     io::Task<bool> leave_journal(Instant deadline);
+    // Makes sure that no start scans the segments below `end` or replays the journal into them, so
+    // that they can be replaced. False if that failed or took too long.
+    io::Task<bool> settle_below(Offset end, Instant deadline);
     // Whether the next fetch may acknowledge the whole log. After a truncation, and with
     // flush.messages=1, that is false until the log is synced, which this call requests.
     bool may_claim_end();
@@ -265,6 +271,33 @@ public:
     WallTime last_written() const;
     // The topic has failed over, but the disk refused the records that complete this.
     bool awaits_reset() const { return awaits_reset_; }
+
+    // --- what a disk has lost or damaged (partition_condition.cc)
+    // Names the partition in each line.
+    Logger logger() const;
+    const replication::Leadership& leadership() const { return leadership_; }
+    const replication::Fitness& fitness() const { return fitness_; }
+    bool is_incomplete() const;
+    // How often the replica was healed, rebuilt a file or caught up after a loss.
+    std::int32_t repair_count() const { return repair_count_; }
+    // All of the following need the log.
+    bool withdraws() const;
+    void write_failed();
+    void check_room();
+    // These three need a pass of `writers`.
+    IoStatus checked(const log::SegmentCheck& check);
+    IoStatus rewritten(const log::SegmentRewrite& rewrite);
+    IoStatus finish_healing();
+    // An operator agrees to lose what no replica has of the damage that is known now.
+    void give_up_damage();
+    // Returns the end of such a range, if one has `offset`.
+    std::optional<Offset> gives_up(Offset offset) const;
+    // Whether every leader has this log's records below `end`.
+    bool has_committed(Offset end) const;
+    // Whether a follower may take the step now. It removes committed records only after an unclean
+    // election, and once they are set aside, which this call begins.
+    bool may_truncate(const replication::FollowerStep& step);
+    io::Task<IoStatus> set_aside(Offset first, Offset end);
 
     // --- the in-sync replicas
     // The change to request from the controller, if any. It is pending from then on.
@@ -369,7 +402,8 @@ private:
     bool is_eligible(const replication::Follower& follower) const;
     ReadOutcome read_up_to(const replication::Readable& readable, Offset from,
                            replication::Isolation isolation, std::int32_t max_bytes,
-                           bool at_least_one) const;
+                           bool at_least_one,
+                           log::Checks checks = log::Checks::unless_recent) const;
     io::Task<ErrorCode> wait_for(Waiter waiter, std::uint32_t reign, Instant deadline);
     ErrorCode note_follower(const replication::FollowerFetch& fetch);
     void advance();
@@ -383,6 +417,12 @@ private:
     // Returns the first offset that fetched batches skip, because compaction has removed it.
     std::optional<Offset> first_gap(const Bytes& batches) const;
     bool may_have_missed_tombstones(const Bytes& batches, const replication::LeaderAnswer& answer);
+    replication::Leadership accepted_leadership();
+    void watch_log();
+    void report_findings(const std::vector<log::Damage>& known);
+    IoStatus change_log(const std::function<IoStatus()>& change);
+    bool predates_unclean_election() const;
+    io::Task<void> set_tail_aside(Offset first);
     bool lacks_reset() const;
     void complete_fail_over();
 
@@ -434,6 +474,12 @@ private:
     bool reset_pending_ = false;  // The journal may have truncated records, and has to forget them.
     Offset saved_high_watermark_{0};  // In the last checkpoint.
     std::uint32_t reign_ = 0;         // Counts how often this broker stopped leading the partition.
+    replication::Fitness fitness_;
+    std::vector<log::Damage> given_up_;
+    // From which offset on the log was set aside, and for the leader of which epoch.
+    std::optional<std::pair<Offset, LeaderEpoch>> set_aside_;
+    bool sets_aside_ = false;
+    std::int32_t repair_count_ = 0;
     RecentMarkers markers_;
     RefusedBatches refused_;
     replication::Tombstones tombstones_;

@@ -60,6 +60,10 @@ struct PartitionContext {
     // The partition may have a change of its in-sync replicas for the controller.
     std::function<void(std::shared_ptr<Partition>)> isr_change_due;
     std::function<void(Partition&)> log_truncated;
+    // Its metadata, its log's damage or its fitness has changed.
+    std::function<void(Partition&)> condition_changed;
+    // A segment has to be checked. Called in the midst of a read.
+    std::function<void(Partition&)> suspected;
     std::function<bool()> allows_expiry;
     // The partition's log refused a write. Called in the midst of it.
     std::function<void(Partition&, const IoError&)> write_failed;

@@ -103,6 +103,17 @@ io::Task<bool> Partition::leave_journal(Instant deadline) {
     co_return !reset_pending_;
 }
 
+io::Task<bool> Partition::settle_below(Offset end, Instant deadline) {
+    const auto error = co_await flushed(end, deadline);
+    if (error != ErrorCode::none || storage_->background.stopping()) co_return false;
+    // Otherwise a start without the store would replay the journal into the new segments.
+    const bool forgotten = co_await leave_journal(deadline);
+    if (!forgotten || storage_->background.stopping()) co_return false;
+    save_checkpoint();
+    const auto saved = co_await storage_->checkpoints.synced();
+    co_return saved.ok() && !storage_->background.stopping();
+}
+
 io::Task<ErrorCode> Partition::durable(Offset end, Instant deadline) {
     const auto self = shared_from_this();
     if (!log_) co_return unavailable();

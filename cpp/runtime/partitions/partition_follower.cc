@@ -22,7 +22,7 @@ replication::FollowerPlace Partition::ask(replication::PartitionFollower* follow
 replication::FollowerStep Partition::answered(const replication::PartitionFollower& follower,
                                               const replication::LeaderAnswer& answer,
                                               LeaderEpoch epoch) const {
-    replication::FollowerLog log{bounds(), epoch, std::nullopt};
+    replication::FollowerLog log{bounds(), epoch, std::nullopt, high_watermark()};
     const auto end = answer.diverging ? log_->end_of_epoch(answer.diverging->epoch) : std::nullopt;
     if (end) log.diverging_here = replication::EpochEnd{end->epoch, end->end_offset};
     return follower.answered(answer, log);
@@ -31,7 +31,7 @@ replication::FollowerStep Partition::answered(const replication::PartitionFollow
 replication::FollowerStep Partition::bounds_told(const replication::PartitionFollower& follower,
                                                  replication::LogBounds leader,
                                                  LeaderEpoch epoch) const {
-    return follower.bounds_told(leader, {bounds(), epoch, std::nullopt});
+    return follower.bounds_told(leader, {bounds(), epoch, std::nullopt, high_watermark()});
 }
 
 std::optional<Offset> Partition::first_gap(const Bytes& batches) const {

@@ -19,9 +19,13 @@ std::unique_ptr<MovingPartition> Partition::hand_over() {
     if (!log_ || !log_->usable() || flushing_ || journaled_ || !waiters_.empty() ||
         !writers_.is_free() || leader_->awaits_controller() || observers_.pin())
         return nullptr;
-    auto moving = std::make_unique<MovingPartition>(
-        MovingPartition{nullptr, *leader_, leadership_, flush_target_, durable_end_, compacted_end_,
-                        refused_, tombstones_, names_synced_, std::move(copy_), awaits_reset_});
+    // What the controller was told about the replica is kept by this shard.
+    if (log_->is_damaged() || is_incomplete() || leader() == no_broker ||
+        fitness_.is_unwritable() || fitness_.contradicts_leader())
+        return nullptr;
+    auto moving = std::make_unique<MovingPartition>(MovingPartition{
+        nullptr, *leader_, leadership_, flush_target_, durable_end_, compacted_end_, refused_,
+        tombstones_, names_synced_, std::move(copy_), awaits_reset_, repair_count_});
     deleted_ = moved_away_ = true;
     moving->log = shut();
     return moving;
@@ -43,6 +47,8 @@ void Partition::take_over(MovingPartition moving) {
     names_synced_ = moving.names_synced;
     copy_ = std::move(moving.copy);
     awaits_reset_ = moving.awaits_reset;
+    repair_count_ = moving.repair_count;
+    watch_log();
     // Resumes what the other shard had only planned.
     save_checkpoint();
     count_unflushed();

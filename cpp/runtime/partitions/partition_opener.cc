@@ -13,6 +13,15 @@ namespace {
 constexpr Duration write_warning_interval = Duration::seconds(10);
 constexpr Duration reopen_interval = Duration::seconds(1);
 
+// Topic ids are random, so one that is mostly equal to another is a damaged copy of it.
+bool resembles(const TopicId& stored, const TopicId& expected) {
+    const auto& bytes = expected.value().bytes;
+    std::size_t equal_count = 0;
+    for (std::size_t i = 0; i < bytes.size(); ++i)
+        equal_count += bytes[i] != 0 && bytes[i] == stored.value().bytes[i];
+    return stored == expected || equal_count > bytes.size() / 2;
+}
+
 }  // namespace
 
 io::Task<void> PartitionOpener::open(std::vector<PartitionOpening>* openings) {
@@ -33,8 +42,12 @@ void PartitionOpener::open_log(PartitionOpening* opening) const {
         bool marked = false;
         if (opening->on_disk) {
             PABAL_TRY_ASSIGN(const auto topic, read_partition_metadata(disk, opening->path));
-            marked = topic.has_value();
-            if (topic && *topic != id.topic) {
+            marked = topic == id.topic;
+            log::LogCheckpoint& checkpoint = opening->checkpoint;
+            if (!checkpoint.clean_shutdown && !checkpoint.writes_survived &&
+                opening->config->log.flush_messages != 1)
+                checkpoint.tail = log::LogTail::State::doubtful;
+            if (topic && !resembles(*topic, id.topic)) {
                 // The directory of an earlier topic with the same name.
                 const auto slash = opening->path.rfind('/');
                 opening->set_aside =
@@ -42,8 +55,7 @@ void PartitionOpener::open_log(PartitionOpening* opening) const {
                 PABAL_TRY(disk.rename(opening->path,
                                       opening->path.substr(0, slash + 1) + opening->set_aside));
                 opening->on_disk = false;
-                opening->checkpoint = log::LogCheckpoint();
-                marked = false;
+                checkpoint = {.copies = checkpoint.copies, .tail = log::LogTail::State::doubtful};
             }
         }
         auto log = log::PartitionLog::open(disk, opening->path, opening->config->log,
@@ -82,7 +94,21 @@ void PartitionOpener::finish(PartitionOpening* opening) {
                                     {"dropped_bytes", repair->dropped_bytes},
                                     {"why", repair->reason}});
         }
-        partition.opened(std::move(log), opening->checkpoint.high_watermark);
+        const log::LogCheckpoint& checkpoint = opening->checkpoint;
+        const Offset end = log->log_end_offset();
+        if (log->tail().state == log::LogTail::State::lost) {
+            partition.logger().warning(
+                "a replica has lost records, and cannot lead until it has "
+                "caught up",
+                {{"directory", opening->path}, {"end_offset", end}});
+        } else if (checkpoint.tail == log::LogTail::State::lost) {
+            partition.logger().error(
+                "the disk with the only replica is gone; its records are lost");
+        }
+        partition.opened(std::move(log), checkpoint.high_watermark);
+        // Other records will take these offsets.
+        if (std::max(checkpoint.high_watermark, checkpoint.recovery_point) > end)
+            partition.save_checkpoint();
         return;
     }
     partition.directory()->all_opened = false;
@@ -139,6 +165,7 @@ io::Task<void> PartitionOpener::reopen(std::shared_ptr<Partition> partition,
         opening.path = partition->log()->directory();
         opening.checkpoint = partition->log()->checkpoint();
         opening.checkpoint.writes_survived = true;
+        opening.checkpoint.high_watermark = partition->high_watermark();
         const auto old = partition->shut();
     } else {
         opening.path = partition->directory()->path + '/' +

@@ -18,12 +18,10 @@ Partitions::Partitions(io::Ports* ports, const metadata::BrokerConfig* config, B
       last_run_(&storage_),
       placer_(&storage_.directories, config->node_id()),
       opener_(&storage_,
-              [this](const TopicPartition& damaged) {
-                  siblings_.notify(io::first_shard, [damaged](Partitions* first) {
-                      if (first->options_.placed) first->options_.placed(damaged, lost_directory());
-                  });
-              }),
-      housekeeping_(&context_, config, &topics_) {
+              [this](const TopicPartition& id) { assign_directory(id, lost_directory()); }),
+      housekeeping_(&context_, config, &topics_),
+      reports_(&context_, {std::bind_front(&Partitions::assign_directory, this),
+                           std::bind_front(&Partitions::report_log, this)}) {
     storage_.directories.on_failure([this](LogDirectory* directory, const std::string& why) {
         siblings_.notify_each([index = directory->index, why](Partitions* each) {
             each->directory_failed(index, why);
@@ -31,6 +29,14 @@ Partitions::Partitions(io::Ports* ports, const metadata::BrokerConfig* config, B
     });
     context_.write_failed = [this](Partition& partition, const IoError& error) {
         opener_.write_failed(partition, error);
+        partition.write_failed();
+    };
+    context_.condition_changed = [this](Partition& partition) {
+        reports_.review(partition);
+        if (damaged_ && partition.log() && partition.log()->is_damaged()) damaged_(partition);
+    };
+    context_.suspected = [this](Partition& partition) {
+        housekeeping_.scrubber().check_suspects_soon(partition);
     };
     context_.allows_expiry = options_.allows_expiry;
     context_.log_truncated = [this](Partition& partition) {
@@ -78,6 +84,18 @@ std::shared_ptr<Partition> Partitions::make_partition(Topic* topic, PartitionInd
     return topic->partitions[static_cast<std::size_t>(index.value())] = std::make_shared<Partition>(
                &context_, topic->shared_name, TopicPartition{topic->id(), index},
                log_directories()[directory].get(), journal, topic->config);
+}
+
+void Partitions::assign_directory(TopicPartition id, DirectoryId directory) {
+    siblings_.notify(io::first_shard, [id, directory](Partitions* first) {
+        if (first->options_.placed) first->options_.placed(id, directory);
+    });
+}
+
+void Partitions::report_log(TopicPartition id, const std::optional<ReportedLog>& log) {
+    siblings_.notify(io::first_shard, [id, log](Partitions* first) {
+        if (first->options_.report_log) first->options_.report_log(id, log);
+    });
 }
 
 void Partitions::directory_failed(std::size_t index, const std::string& why) {
@@ -174,6 +192,8 @@ io::Task<void> Partitions::stop(BrokerEpoch broker_epoch) {
     co_await storage_.background.ended();
     std::vector<ClosedLogs> closed(siblings_.count());
     co_await siblings_.call_each(&Partitions::close, &closed);
+    // If no log was opened, nothing is known about them, and the last run's checkpoints still hold.
+    if (first_delta_) co_return co_await last_run_.restore_markers(broker_epoch);
     co_await mark_clean_shutdown(&storage_, std::move(closed), broker_epoch);
 }
 

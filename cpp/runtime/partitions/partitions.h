@@ -22,6 +22,7 @@
 #include "metadata/cluster_image.h"
 #include "runtime/partitions/balance.h"
 #include "runtime/partitions/clean_shutdown.h"
+#include "runtime/partitions/condition_reports.h"
 #include "runtime/partitions/housekeeping.h"
 #include "runtime/partitions/partition_context.h"
 #include "runtime/partitions/partition_opener.h"
@@ -51,6 +52,8 @@ public:
         // Called when a partition lies in another directory than the metadata says (KIP-858). The
         // lost directory stands for one that cannot be opened, so that another replica leads it.
         std::function<void(TopicPartition partition, DirectoryId directory)> placed;
+        // Called with what the heartbeats have to say about a partition's log from now on.
+        std::function<void(TopicPartition, const std::optional<ReportedLog>&)> report_log;
         // Called when the last log directory has failed: the node has to stop.
         std::function<void(std::string why)> all_directories_failed;
     };
@@ -125,6 +128,8 @@ public:
     void on_move(std::function<void(const TopicPartition&, bool owned)> action) {
         moved_ = std::move(action);
     }
+    // Called, possibly again and again, for a partition that has to be healed.
+    void on_damage(std::function<void(Partition&)> action) { damaged_ = std::move(action); }
     TurnLength& turn() { return context_.turn; }
     ReplicationQuota& leader_quota() { return context_.quotas->leader; }
     ReplicationQuota& follower_quota() { return context_.quotas->follower; }
@@ -138,6 +143,7 @@ public:
 
     const Traffic& traffic() const { return storage_.traffic; }
     void count_out(std::uint64_t bytes) { storage_.traffic.bytes_out += bytes; }
+    void count_repaired(std::uint64_t bytes) { storage_.traffic.bytes_repaired += bytes; }
     io::Clock& clock() const { return storage_.ports->clock; }
     io::Ports& ports() const { return *storage_.ports; }
     BrokerStore& store() const { return *storage_.store; }
@@ -152,6 +158,8 @@ private:
 
     Route* route(const TopicPartition& partition) const;
     std::shared_ptr<Partition> make_partition(Topic* topic, PartitionIndex index);
+    void assign_directory(TopicPartition id, DirectoryId directory);
+    void report_log(TopicPartition id, const std::optional<ReportedLog>& log);
     void directory_failed(std::size_t index, const std::string& why);
     void prepare_directories(const std::vector<std::string>& failures);
     io::Task<void> finish_first_delta();
@@ -164,6 +172,9 @@ private:
 
     // --- partitions_metadata.cc
     void place(Update* update);
+    log::LogCheckpoint checkpoint_of(const TopicPartition& id, const NamedPartition& name,
+                                     const metadata::PartitionImage& image,
+                                     const LogDirectory* found) const;
     io::Task<void> follow(const Update* update);
     io::Task<void> open_added(const Update* update);
     std::shared_ptr<const TopicConfig> config_of(const metadata::ClusterImage& image,
@@ -204,6 +215,8 @@ private:
     PartitionOpener opener_;
     Topics topics_;
     Housekeeping housekeeping_;
+    ConditionReports reports_;
+    std::function<void(Partition&)> damaged_;
     std::unique_ptr<DirectoryMoves> directory_moves_;
 
     io::Turnstile changes_;  // Metadata, moves and the shutdown come one at a time.

@@ -9,11 +9,7 @@ namespace pabal::runtime {
 
 void Partitions::make_directory_moves() {
     DirectoryMoves::Owner owner;
-    owner.assign = [this](const TopicPartition& id, DirectoryId directory) {
-        siblings_.notify(io::first_shard, [id, directory](Partitions* first) {
-            if (first->options_.placed) first->options_.placed(id, directory);
-        });
-    };
+    owner.assign = std::bind_front(&Partitions::assign_directory, this);
     // Through the first shard, so that it reaches the others before that shard's later changes.
     owner.moved = [this](const Partition& partition) {
         siblings_.notify(io::first_shard, [id = partition.id(), to = partition.directory()->index](

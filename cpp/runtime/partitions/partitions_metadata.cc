@@ -91,13 +91,40 @@ void Partitions::place(Update* update) {
             if (directory.online() && placement.misplaced && options_.placed)
                 options_.placed(id, directory.id);
             if (found || !directory.online()) placement.future = claim_move(name, directory);
-            if (!found) continue;
-            placement.compacted_end = housekeeping_.cleaner().loaded(directory, name);
-            placement.checkpoint = last_run_.checkpoint(id, name);
-            placement.checkpoint->writes_survived = directory.machine_stayed_up;
-            placement.checkpoint->was_compacted = placement.compacted_end.has_value();
+            placement.on_disk = found != nullptr;
+            if (found) placement.compacted_end = housekeeping_.cleaner().loaded(directory, name);
+            placement.checkpoint = checkpoint_of(id, name, *image, found);
+            placement.checkpoint.writes_survived = directory.machine_stayed_up;
+            placement.checkpoint.was_compacted = placement.compacted_end.has_value();
         }
     }
+}
+
+// `found` is the directory that has the partition's folder, or null.
+log::LogCheckpoint Partitions::checkpoint_of(const TopicPartition& id, const NamedPartition& name,
+                                             const metadata::PartitionImage& image,
+                                             const LogDirectory* found) const {
+    using Tail = log::LogTail::State;
+    const BrokerId self = context_.broker_id;
+    auto checkpoint = first_delta_ ? last_run_.checkpoint(id, name) : log::LogCheckpoint();
+    checkpoint.copies = image.is_only_copy(self) ? log::Copies::one : log::Copies::several;
+    if (!first_delta_) return checkpoint;
+    if (!image.is_only_copy(self)) checkpoint.leader_epoch = image.leader_epoch;
+    if (found) {
+        // If the controller knows of a crash and the disk does not, the disk may be an old copy.
+        if (checkpoint.clean_shutdown && std::ranges::count(image.formerly_eligible, self) > 0)
+            checkpoint.tail = Tail::doubtful;
+        return checkpoint;
+    }
+    // Unless its disk is gone, the partition may have been created while the broker was down.
+    const DirectoryId assigned = assigned_directory(image, self).value_or(DirectoryId());
+    const bool is_gone = is_reserved(assigned)
+                             ? assigned == lost_directory()
+                             : std::ranges::none_of(log_directories(), [&](const auto& directory) {
+                                   return directory->id == assigned;
+                               });
+    checkpoint.tail = is_gone ? Tail::lost : Tail::doubtful;
+    return checkpoint;
 }
 
 // --- on each shard
@@ -153,6 +180,9 @@ replication::Leadership Partitions::leadership_in(const metadata::PartitionImage
     leadership.replicas = image.replicas;
     leadership.in_sync = image.isr;
     leadership.recovering = image.leader_recovering;
+    leadership.eligible = image.eligible_leader_replicas;
+    leadership.unclean_epoch = image.unclean_epoch;
+    leadership.has_one_copy = image.is_only_copy(context_.broker_id);
     return leadership;
 }
 
@@ -241,9 +271,9 @@ void Partitions::add(Topic* topic, PartitionIndex index, const Placement& placem
     opening.config = topic->config;
     opening.path =
         partition->directory()->path + '/' + partition_directory_name(topic->name(), index);
-    opening.on_disk = placement.checkpoint.has_value();
+    opening.on_disk = placement.on_disk;
+    opening.checkpoint = placement.checkpoint;
     if (!opening.on_disk) return;
-    opening.checkpoint = *placement.checkpoint;
     opening.unique = Uuid::random(storage_.ports->random);
 }
 

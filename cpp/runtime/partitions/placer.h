@@ -28,8 +28,9 @@ std::optional<DirectoryId> assigned_directory(const metadata::PartitionImage& im
 struct Placement {
     io::ShardId shard = io::first_shard;
     std::size_t directory = 0;
-    bool misplaced = false;                        // The metadata names another directory.
-    std::optional<log::LogCheckpoint> checkpoint;  // Nothing for a new log.
+    bool misplaced = false;  // The metadata names another directory.
+    bool on_disk = false;
+    log::LogCheckpoint checkpoint;
     std::optional<Offset> compacted_end;
     std::optional<FutureFolder> future;  // Of a move to another directory that is to be resumed.
 };

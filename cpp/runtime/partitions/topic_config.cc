@@ -92,6 +92,7 @@ TopicConfig make_topic_config(const metadata::ConfigView& view, std::string_view
         rules.codec_level = codec_level(view, topic, *named);
     }
     config.min_in_sync_replicas = small("min.insync.replicas");
+    config.allows_unclean_election = view.topic_boolean(topic, "unclean.leader.election.enable");
     config.throttled_leaders =
         throttled(view.topic_list(topic, "leader.replication.throttled.replicas"));
     config.throttled_followers =

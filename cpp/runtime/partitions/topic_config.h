@@ -35,6 +35,7 @@ struct TopicConfig {
     log::LogConfig log;
     record::ValidationRules rules;
     std::int32_t min_in_sync_replicas = 1;
+    bool allows_unclean_election = false;
     ThrottledReplicas throttled_leaders;
     ThrottledReplicas throttled_followers;
     metadata::TopicLink link;

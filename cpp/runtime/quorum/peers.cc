@@ -55,8 +55,7 @@ io::Task<Result<std::shared_ptr<Peers::Link>>> Peers::acquire(Key key, io::Addre
     link->busy = true;
     if (!stopped_ && !link->connection) {
         std::string client_id = client_id_;
-        const bool is_broker =
-            key.second == Purpose::participation || key.second == Purpose::markers;
+        const bool is_broker = key.second >= Purpose::participation;
         const auto credentials = is_broker ? credentials_.brokers : credentials_.controllers;
         // A TLS handshake is finished even if that takes longer than this call has left. On a busy
         // machine, handshakes that are abandoned and begun again keep each other from finishing.

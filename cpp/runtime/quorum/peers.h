@@ -24,11 +24,13 @@ enum class Purpose {
     heartbeat,  // Registration and heartbeats of a broker. If it breaks, the broker may be dead.
     control,    // Other requests of the broker to the active controller.
     forward,    // Requests that it forwards for clients.
+    // The rest goes to brokers, with their credentials.
     participation,  // Questions to transaction coordinators: does a partition take part?
     markers,        // Transaction markers, from the coordinator.
     share_state,    // Calls to share coordinators.
     dead_letters,
     end_offsets,  // For the lag of share groups.
+    repair,       // Fetches of damaged ranges.
 };
 
 class Peers {

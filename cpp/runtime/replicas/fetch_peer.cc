@@ -32,6 +32,11 @@ public:
     ReplicationQuota* quota(const Partition& partition) const override {
         return partition.throttled_as_follower() ? &partitions_->follower_quota() : nullptr;
     }
+    replication::FollowerStep restrain(Partition& partition,
+                                       replication::FollowerStep step) override {
+        if (partition.may_truncate(step)) return step;
+        return {replication::FollowerStep::Do::back_off};
+    }
     ReplicateOutcome append(Partition& partition, const Bytes& batches,
                             const replication::LeaderAnswer& answer) override {
         return partition.replicate(batches, answer);

@@ -42,9 +42,7 @@ public:
     // Returns the quota that the partition's bytes count for, or null.
     virtual ReplicationQuota* quota(const Partition& partition) const = 0;
     // Returns the step to take instead of `step`.
-    virtual replication::FollowerStep restrain(Partition&, replication::FollowerStep step) {
-        return step;
-    }
+    virtual replication::FollowerStep restrain(Partition&, replication::FollowerStep step) = 0;
     virtual ReplicateOutcome append(Partition& partition, const Bytes& batches,
                                     const replication::LeaderAnswer& answer) = 0;
     // The peer has answered a fetch in a new leader epoch without naming the partition.

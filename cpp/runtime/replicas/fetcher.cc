@@ -473,6 +473,10 @@ io::Task<void> Fetcher::take(wire::FetchResponse response, InFlight request) {
                 const bool was_behind = answer.high_watermark > partition.log()->log_end_offset();
                 const auto outcome = peer_->append(partition, records ? *records : Bytes(), answer);
                 if (outcome.error != ErrorCode::none) {
+                    if (outcome.error == ErrorCode::corrupt_message &&
+                        followed->back_off == Duration())
+                        partition.logger().warning("the leader has sent a damaged batch",
+                                                   {{"why", outcome.message}});
                     back_off_from(followed, outcome.message);
                     continue;
                 }

@@ -269,7 +269,8 @@ void SharePartition::measure(const Demand& demand, Supply* supply) {
     supply->available_bytes = 0;
     const std::optional<share::Span> next = next_available();
     if (next) {
-        const auto found = partition_->log()->read(next->first, readable_end(), INT32_MAX, true);
+        const auto found = partition_->log()->read(next->first, readable_end(), INT32_MAX, true,
+                                                   log::Checks::none);
         // An error is reported by the attempt to take the records.
         supply->available_bytes =
             found.ok() ? static_cast<std::int64_t>(found->records.size()) : INT32_MAX;

@@ -4,6 +4,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/crc32c.h"
 #include "base/probe.h"
 #include "io/disk.h"
 #include "log/checkpoint_text.h"
@@ -15,6 +16,8 @@ constexpr const char* recovery_point_file = "recovery-point-offset-checkpoint";
 constexpr const char* log_start_file = "log-start-offset-checkpoint";
 constexpr const char* high_watermark_file = "replication-offset-checkpoint";
 constexpr const char* cleaner_file = "cleaner-offset-checkpoint";
+// The marker of the clean shutdown, from a start until that has cleared the three files.
+constexpr const char* used_marker_file = "pabal-starting";
 constexpr std::uint64_t largest_file_bytes = 256u << 20;
 
 // Each line: topic, partition, offset.
@@ -23,7 +26,8 @@ IoStatus read_offsets(io::Disk& disk, const std::string& path, Each each) {
     PABAL_TRY_ASSIGN(const bool exists, disk.exists(path));
     if (!exists) return {};
     PABAL_TRY_ASSIGN(const std::string content, io::read_file(disk, path, largest_file_bytes));
-    if (content.empty()) return {};  // Kafka creates the file empty.
+    // Kafka creates the file empty, and one that pabal has cleared has nothing to lose.
+    if (content.size() <= log::checkpoint_text({}).size()) return {};
     const auto damaged = [&](std::string_view what) {
         return IoError{0, path + ": " + std::string(what) +
                               "; remove the file if the logs beside it are whole"};
@@ -54,17 +58,29 @@ std::string offsets_text(const CheckpointsByName& partitions, Which which) {
     return log::checkpoint_text(lines);
 }
 
-// {"version":0,"brokerEpoch":7}, as Kafka writes it (KIP-966); older markers are empty.
-BrokerEpoch epoch_in(std::string_view marker) {
-    constexpr std::string_view field = "\"brokerEpoch\"";
+// {"version":0,"brokerEpoch":7}, as Kafka writes it (KIP-966); older markers are empty. Kafka
+// ignores the checksum of the offset files, which pabal adds. Returns -1 for a missing field.
+std::int64_t number_in(std::string_view marker, std::string_view field) {
     const auto found = marker.find(field);
-    if (found == std::string_view::npos) return BrokerEpoch(-1);
-    const auto digits = marker.find_first_of("0123456789", found + field.size());
-    if (digits == std::string_view::npos) return BrokerEpoch(-1);
-    std::int64_t epoch = -1;
+    if (found == std::string_view::npos) return -1;
+    const auto digits = marker.find_first_of("-0123456789", found + field.size());
+    if (digits == std::string_view::npos) return -1;
+    std::int64_t number = -1;
     const char* end = marker.data() + marker.size();
-    const auto read = std::from_chars(marker.data() + digits, end, epoch);
-    return BrokerEpoch(read.ec == std::errc() ? epoch : -1);
+    const auto read = std::from_chars(marker.data() + digits, end, number);
+    return read.ec == std::errc() ? number : -1;
+}
+
+IoResult<std::uint32_t> checksum_of_offsets(io::Disk& disk, const std::string& log_directory) {
+    std::uint32_t checksum = 0;
+    for (const char* name : {recovery_point_file, log_start_file, high_watermark_file}) {
+        const std::string path = log_directory + '/' + name;
+        PABAL_TRY_ASSIGN(const bool exists, disk.exists(path));
+        if (!exists) continue;
+        PABAL_TRY_ASSIGN(const std::string content, io::read_file(disk, path, largest_file_bytes));
+        checksum = crc32c(checksum, as_bytes(content));
+    }
+    return checksum;
 }
 
 }  // namespace
@@ -73,9 +89,23 @@ IoResult<CheckpointFiles> read_checkpoint_files(io::Disk& disk, const std::strin
     CheckpointFiles files;
     const std::string marker = log_directory + '/' + clean_shutdown_file;
     PABAL_TRY_ASSIGN(files.clean_shutdown, disk.exists(marker));
-    if (files.clean_shutdown) {
-        PABAL_TRY_ASSIGN(const std::string said, io::read_file(disk, marker, 4096));
-        files.broker_epoch = epoch_in(said);
+    const std::string used_marker = log_directory + '/' + used_marker_file;
+    PABAL_TRY_ASSIGN(const bool was_starting, disk.exists(used_marker));
+    if (files.clean_shutdown || was_starting) {
+        PABAL_TRY_ASSIGN(const std::string said,
+                         io::read_file(disk, files.clean_shutdown ? marker : used_marker, 4096));
+        if (files.clean_shutdown)
+            files.broker_epoch = BrokerEpoch(number_in(said, "\"brokerEpoch\""));
+        const std::int64_t expected = number_in(said, "\"pabalChecksum\"");
+        PABAL_TRY_ASSIGN(const std::uint32_t found, checksum_of_offsets(disk, log_directory));
+        files.are_verified = found == expected;
+        // One wrong digit in a log start offset would delete records on every replica.
+        if (files.clean_shutdown && expected >= 0 && !files.are_verified) {
+            PABAL_TRY(clear_checkpoint_files(disk, log_directory));
+            PABAL_TRY(disk.remove(marker));
+            PABAL_TRY(disk.sync_directory(log_directory));
+            return CheckpointFiles{.were_damaged = true};
+        }
     }
     PABAL_TRY(read_offsets(disk, log_directory + '/' + recovery_point_file,
                            [&](NamedPartition name, Offset offset) {
@@ -89,8 +119,10 @@ IoResult<CheckpointFiles> read_checkpoint_files(io::Disk& disk, const std::strin
                            [&](NamedPartition name, Offset offset) {
                                files.partitions[std::move(name)].high_watermark = offset;
                            }));
-    for (auto& [name, checkpoint] : files.partitions)
+    for (auto& [name, checkpoint] : files.partitions) {
         checkpoint.clean_shutdown = files.clean_shutdown;
+        checkpoint.is_foreign = !files.are_verified;
+    }
     return files;
 }
 
@@ -112,8 +144,18 @@ IoStatus write_clean_shutdown(io::Disk& disk, const std::string& log_directory,
     PABAL_TRY(write(high_watermark_file, offsets_text(partitions, [](const auto& checkpoint) {
                         return std::optional(checkpoint.high_watermark);
                     })));
-    return write(clean_shutdown_file,
-                 "{\"version\":0,\"brokerEpoch\":" + std::to_string(broker_epoch.value()) + "}");
+    return write_clean_shutdown_marker(disk, log_directory, broker_epoch, true);
+}
+
+IoStatus write_clean_shutdown_marker(io::Disk& disk, const std::string& log_directory,
+                                     BrokerEpoch broker_epoch, bool files_are_own) {
+    std::string marker = "{\"version\":0,\"brokerEpoch\":" + std::to_string(broker_epoch.value());
+    if (files_are_own) {
+        PABAL_TRY_ASSIGN(const std::uint32_t checksum, checksum_of_offsets(disk, log_directory));
+        marker += ",\"pabalChecksum\":" + std::to_string(checksum);
+    }
+    PABAL_TRY(disk.remove(log_directory + '/' + used_marker_file));
+    return io::replace_file(disk, log_directory + '/' + clean_shutdown_file, marker + "}");
 }
 
 IoResult<OffsetsByName> read_cleaner_checkpoint(io::Disk& disk, const std::string& log_directory) {
@@ -136,7 +178,8 @@ IoStatus write_cleaner_checkpoint(io::Disk& disk, const std::string& log_directo
 
 IoStatus remove_clean_shutdown_marker(io::Disk& disk, const std::string& log_directory) {
     if (SABOTAGED("clean-shutdown-marker-stays")) return {};
-    PABAL_TRY(disk.remove(log_directory + '/' + clean_shutdown_file));
+    PABAL_TRY(disk.rename(log_directory + '/' + clean_shutdown_file,
+                          log_directory + '/' + used_marker_file));
     return disk.sync_directory(log_directory);
 }
 
@@ -146,7 +189,7 @@ IoStatus clear_checkpoint_files(io::Disk& disk, const std::string& log_directory
         PABAL_TRY_ASSIGN(const bool exists, disk.exists(path));
         if (exists) PABAL_TRY(io::replace_file(disk, path, log::checkpoint_text({})));
     }
-    return {};
+    return disk.remove(log_directory + '/' + used_marker_file);
 }
 
 }  // namespace pabal::runtime

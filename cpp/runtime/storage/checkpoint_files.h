@@ -27,6 +27,8 @@ struct CheckpointFiles {
     bool clean_shutdown = false;   // The directory has the marker.
     BrokerEpoch broker_epoch{-1};  // Of the last run; -1 if the marker does not have it.
     CheckpointsByName partitions;
+    bool are_verified = false;  // The marker has their checksum, which only pabal writes.
+    bool were_damaged = false;  // They are cleared, so the start goes on as after a crash.
 };
 
 // A missing file counts as empty. Errors name the damaged file. Blocks.
@@ -34,6 +36,8 @@ IoResult<CheckpointFiles> read_checkpoint_files(io::Disk& disk, const std::strin
 // Writes all three files, then the marker. Blocks.
 IoStatus write_clean_shutdown(io::Disk& disk, const std::string& log_directory,
                               const CheckpointsByName& partitions, BrokerEpoch broker_epoch);
+IoStatus write_clean_shutdown_marker(io::Disk& disk, const std::string& log_directory,
+                                     BrokerEpoch broker_epoch, bool files_are_own);
 // To be called at the start, so that a later crash is noticed. Blocks.
 IoStatus remove_clean_shutdown_marker(io::Disk& disk, const std::string& log_directory);
 // The offset up to which each compacted log is clean, in a file that is also used while the broker

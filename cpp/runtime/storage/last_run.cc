@@ -127,6 +127,11 @@ Status LastRun::collect(LogDirectory* directory, Contents* contents) {
         }
     }
     auto& files = contents->files;
+    if (files.clean_shutdown) markers_[directory->path] = files.are_verified;
+    if (files.were_damaged) {
+        storage_->log->warning("the checkpoint files are damaged; recovering as after a crash",
+                               {{"directory", directory->path}});
+    }
     if (holds_partitions && !files.clean_shutdown) clean_shutdown_ = false;
     contents->journal_is_void = files.clean_shutdown || !files.partitions.empty();
     for (const auto& [name, future] : futures_) {
@@ -160,8 +165,14 @@ IoStatus LastRun::replay_journal(Contents* contents) const {
             PABAL_TRY(log::remove_journal(disk, directory.path, name));
             continue;
         }
-        PABAL_TRY_ASSIGN(const auto replay,
-                         log::replay_journal(disk, directory.path, name, directory.id, synced));
+        auto replayed = log::replay_journal(disk, directory.path, name, directory.id, synced);
+        // Without a reboot, the logs have everything that a damaged journal had.
+        if (!replayed.ok() && replayed.error().errno_value == 0 && directory.machine_stayed_up) {
+            contents->journal_is_void = true;
+            PABAL_TRY(log::remove_journal(disk, directory.path, name));
+            continue;
+        }
+        PABAL_TRY_ASSIGN(const auto replay, std::move(replayed));
         contents->replay.frames += replay.frames;
         contents->replay.partitions += replay.partitions;
         contents->replay.bytes += replay.bytes;
@@ -249,6 +260,8 @@ std::optional<log::LogCheckpoint> LastRun::saved(const TopicPartition& id,
     if (stored != in_store_.end()) checkpoint = stored->second;
     if (filed != in_files_.end()) {
         const auto& file = filed->second;
+        checkpoint.is_foreign = file.is_foreign;
+        checkpoint.is_by_name = true;
         if (file.recovery_point > checkpoint.recovery_point) {
             checkpoint.recovery_point = file.recovery_point;
             checkpoint.standing.reset();
@@ -321,6 +334,17 @@ io::Task<bool> LastRun::drop_checkpoint_files() {
                                {{"why", status.error().message}});
     }
     co_return status.ok();
+}
+
+io::Task<void> LastRun::restore_markers(BrokerEpoch broker_epoch) {
+    // A registration has told the controller how the last run ended.
+    const BrokerEpoch epoch = std::max(broker_epoch, broker_epoch_);
+    std::function<void()> work = [this, epoch] {
+        // Without its marker, a directory is recovered as after a crash.
+        for (const auto& [path, is_own] : markers_)
+            (void)write_clean_shutdown_marker(storage_->ports->disk, path, epoch, is_own);
+    };
+    co_await storage_->ports->disk.run(work);
 }
 
 io::Task<void> remove_directories(Storage* storage, std::vector<std::string> paths,

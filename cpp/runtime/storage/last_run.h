@@ -53,6 +53,9 @@ public:
     // To be called once all shards have synced their checkpoints. Ends with false if the files
     // could not be cleared.
     io::Task<bool> drop_checkpoint_files();
+    // Puts back the markers of a clean shutdown, for a broker that stops before it has opened a
+    // log.
+    io::Task<void> restore_markers(BrokerEpoch broker_epoch);
 
 private:
     struct Found {
@@ -78,6 +81,7 @@ private:
     std::vector<std::string> deleted_;  // Directories whose removal was pending.
     bool clean_shutdown_ = true;        // Of every directory that holds partitions.
     BrokerEpoch broker_epoch_{-1};
+    std::map<std::string, bool> markers_;  // By log directory: whether it had pabal's checksum.
 };
 
 // Deletes the directories of deleted partitions after a while. Ends early if the broker stops.

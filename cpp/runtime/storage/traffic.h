@@ -19,6 +19,10 @@ struct Traffic {
     std::uint64_t durable_acknowledgements = 0;  // That waited for a flush or the journal.
     std::uint64_t storage_errors = 0;
     std::uint64_t bytes_replicated = 0;  // Fetched from leaders.
+    std::uint64_t bytes_scrubbed = 0;
+    std::uint64_t bytes_repaired = 0;  // Fetched to heal damage.
+    std::uint64_t repairs = 0;
+    std::uint64_t set_aside = 0;  // Folders.
 };
 
 }  // namespace pabal::runtime

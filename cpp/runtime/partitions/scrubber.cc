@@ -1,0 +1,98 @@
+#include "runtime/partitions/scrubber.h"
+
+#include <algorithm>
+
+#include "log/segment_check.h"
+#include "metadata/broker_config.h"
+#include "runtime/partitions/topics.h"
+#include "runtime/storage/storage.h"
+
+namespace pabal::runtime {
+namespace {
+
+constexpr Duration first_pass_delay = Duration::seconds(60);
+constexpr Duration failed_check_pause = Duration::seconds(1);
+constexpr std::int64_t check_step_bytes = 1 << 20;
+// What opening a segment and its indexes costs a disk, expressed in bytes.
+constexpr std::int64_t least_step_bytes = 16 << 10;
+
+}  // namespace
+
+io::Task<void> Scrubber::run(std::size_t shard_count) {
+    const BackgroundWork::Running task(&storage_->background);
+    const std::int64_t total_rate = config_->integer("pabal.scrub.bytes.per.second");
+    if (total_rate == 0) co_return;
+    const auto rate =
+        std::max<std::int64_t>(total_rate / static_cast<std::int64_t>(shard_count), 1);
+    const auto interval = Duration::milliseconds(config_->integer("pabal.scrub.interval.ms"));
+    Prng random = storage_->ports->random.fork("scrubber");
+    for (Duration pause = std::min(interval, first_pass_delay);; pause = interval) {
+        const bool slept = co_await storage_->background.sleep(pause);
+        if (!slept) co_return;
+        std::vector<std::pair<std::shared_ptr<Partition>, Offset>> segments;
+        for (const auto& partition : topics_->partitions()) {
+            if (!partition->log() || partition->log()->size_bytes() == 0) continue;
+            for (const Offset base : partition->log()->segment_bases())
+                segments.emplace_back(partition, base);
+        }
+        // A broker that restarts before a pass has ended must not always miss the same segments.
+        const std::size_t first = random.below(segments.size() + 1);
+        for (std::size_t i = 0; i < segments.size() && !storage_->background.stopping(); ++i) {
+            const auto& segment = segments[(first + i) % segments.size()];
+            co_await check(segment.first, segment.second, rate);
+        }
+    }
+}
+
+void Scrubber::check_suspects_soon(Partition& partition) {
+    if (!storage_->background.stopping() && checking_.insert(&partition).second)
+        io::detach(check_suspects(partition.shared_from_this()));
+}
+
+io::Task<void> Scrubber::check_suspects(std::shared_ptr<Partition> partition) {
+    const BackgroundWork::Running task(&storage_->background);
+    Duration pause = Duration::milliseconds(1);
+    while (true) {
+        const bool slept = co_await storage_->background.sleep(pause);
+        if (!slept || !partition->log()) break;
+        const std::optional<Offset> segment = partition->log()->suspected_segment();
+        if (!segment) break;
+        const bool is_checked = co_await check(partition, *segment, 0);
+        if (!is_checked) pause = failed_check_pause;
+    }
+    checking_.erase(partition.get());
+}
+
+io::Task<bool> Scrubber::check(std::shared_ptr<Partition> partition, Offset segment,
+                               std::int64_t bytes_per_second) {
+    const std::uint32_t generation = partition->log_generation();
+    const auto goes_on = [&] {
+        return !storage_->background.stopping() && partition->log() &&
+               partition->log_generation() == generation && partition->log()->usable();
+    };
+    if (!goes_on()) co_return false;
+    auto plan = partition->writable_log()->plan_check(segment);
+    if (!plan.ok() || plan->extent.first != segment) co_return false;
+    io::Disk* disk = &storage_->ports->disk;
+    if (bytes_per_second > 0 && plan->file) {
+        auto uncached = disk->open(plan->file->path(), io::OpenMode::uncached);
+        if (uncached.ok()) plan->file = std::move(*uncached);
+    }
+    log::SegmentCheck check(std::move(*plan));
+    while (!check.is_finished()) {
+        IoResult<std::int64_t> read = IoError{ECANCELED, {}};
+        const std::function<void()> step = [&] { read = check.step(check_step_bytes); };
+        co_await disk->run_in(io::DiskQueue::background, step);
+        if (!read.ok() || !goes_on()) co_return false;
+        if (bytes_per_second == 0) continue;
+        storage_->traffic.bytes_scrubbed += static_cast<std::uint64_t>(*read);
+        const auto pause = Duration::microseconds(std::max(*read, least_step_bytes) * 1'000'000 /
+                                                  bytes_per_second);
+        co_await storage_->background.sleep(pause);
+    }
+    io::Turnstile::Pass pass(partition->writers(), &storage_->ports->clock);
+    co_await pass.admitted();
+    co_return goes_on() && partition->checked(check).ok();
+}
+
+}  // namespace pabal::runtime

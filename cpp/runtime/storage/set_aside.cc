@@ -1,0 +1,66 @@
+#include "runtime/storage/set_aside.h"
+
+#include <algorithm>
+
+#include "io/disk.h"
+#include "log/checkpoint_text.h"
+#include "log/file_name.h"
+
+namespace pabal::runtime {
+namespace {
+
+constexpr std::string_view removed_suffix = "-removed-stray";
+constexpr std::size_t longest_stem_bytes = 220;  // Leaves room for the time and the suffix.
+constexpr std::int64_t set_aside_step_bytes = 1 << 20;
+
+IoStatus copy_part(io::Disk& disk, const log::SegmentBytes& part, const std::string& folder) {
+    PABAL_TRY_ASSIGN(const auto copy, disk.open(log::file_path(folder, part.base, log::log_suffix),
+                                                io::OpenMode::create));
+    for (std::int64_t at = part.position; at < part.end; at += set_aside_step_bytes) {
+        Buffer buffer(static_cast<std::size_t>(std::min(set_aside_step_bytes, part.end - at)));
+        const auto read = part.file->read(static_cast<std::uint64_t>(at), buffer.view());
+        if (!read.ok()) continue;  // Unreadable bytes may be why the segment is given up.
+        const ByteView bytes = buffer.view().first(*read);
+        PABAL_TRY(copy->write(static_cast<std::uint64_t>(at - part.position), {&bytes, 1}));
+    }
+    return copy->sync();
+}
+
+}  // namespace
+
+IoResult<std::string> set_aside(io::Disk& disk, const std::string& directory,
+                                const std::vector<log::SegmentBytes>& parts, WallTime now) {
+    const std::size_t slash = directory.rfind('/');
+    const std::string parent = directory.substr(0, slash);
+    // The end of the name has the partition's number.
+    const std::size_t stem_bytes = std::min(directory.size() - slash - 1, longest_stem_bytes);
+    std::string folder = parent + '/' + directory.substr(directory.size() - stem_bytes) + '.' +
+                         std::to_string(now.milliseconds) + std::string(removed_suffix);
+    const auto copy = [&]() -> IoStatus {
+        PABAL_TRY(disk.make_directories(folder));
+        for (const log::SegmentBytes& part : parts) PABAL_TRY(copy_part(disk, part, folder));
+        PABAL_TRY(disk.sync_directory(folder));
+        return disk.sync_directory(parent);
+    };
+    const IoStatus copied = copy();
+    if (copied.ok()) return folder;
+    (void)disk.remove(folder);
+    return copied.error();
+}
+
+IoResult<std::vector<std::string>> set_aside_before(io::Disk& disk,
+                                                    const std::string& log_directory,
+                                                    WallTime time) {
+    PABAL_TRY_ASSIGN(const auto entries, disk.list(log_directory));
+    std::vector<std::string> folders;
+    for (const io::DirectoryEntry& entry : entries) {
+        std::string_view name = entry.name;
+        if (!name.ends_with(removed_suffix)) continue;
+        name.remove_suffix(removed_suffix.size());
+        const auto made = log::number_of(name.substr(name.rfind('.') + 1));
+        if (made && *made < time.milliseconds) folders.push_back(log_directory + '/' + entry.name);
+    }
+    return folders;
+}
+
+}  // namespace pabal::runtime

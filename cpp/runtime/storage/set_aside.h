@@ -1,0 +1,23 @@
+// Folders in a log directory with committed records that a replica has removed with an operator's
+// consent: `topic-3.<milliseconds>-removed-stray`, which Kafka ignores too. Their `.log` files can
+// be dumped like any segment. All functions block.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "base/time.h"
+#include "log/partition_log.h"
+
+namespace pabal::runtime {
+
+// Copies what can be read of `parts` of the log in `directory`, durably. Returns the new folder.
+IoResult<std::string> set_aside(io::Disk& disk, const std::string& directory,
+                                const std::vector<log::SegmentBytes>& parts, WallTime now);
+// Returns the paths of the folders that were made before `time`.
+IoResult<std::vector<std::string>> set_aside_before(io::Disk& disk,
+                                                    const std::string& log_directory,
+                                                    WallTime time);
+
+}  // namespace pabal::runtime
