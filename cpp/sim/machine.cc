@@ -67,6 +67,7 @@ void Machine::lose_power() {
 std::unique_ptr<Process> Machine::boot() {
     ASSERT(!in_use_, "a machine runs one process at a time");
     in_use_ = true;
+    if (std::exchange(stores_lost_, false)) stores_.clear();
     ++boots_;
     return std::unique_ptr<Process>(new Process(*this));
 }

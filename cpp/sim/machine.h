@@ -46,6 +46,8 @@ public:
 
     // Must be called while no process runs. Unsynced data may be lost.
     void lose_power();
+    // The next process finds its stores empty.
+    void lose_stores() { stores_lost_ = true; }
     // Starts a process. Only one can be alive at a time.
     std::unique_ptr<Process> boot();
 
@@ -63,6 +65,7 @@ private:
     StoreSabotage store_sabotage_;
     std::uint64_t boots_ = 0;
     bool in_use_ = false;
+    bool stores_lost_ = false;
 };
 
 class Process {

@@ -157,6 +157,8 @@ public:
     virtual void saw(const Sight&) {}
     virtual void read_all(const Content&) {}
     virtual void replica_read(const Replica&) {}
+    // Every broker's disk was read, while all replicas were in sync and any damage was old.
+    virtual void copies_read(const Partition&, const std::vector<std::vector<StoredBatch>>&) {}
     // The replicas of a compacted partition that end at the same offset were read as tables.
     virtual void tables_read(const Partition&, const std::map<BrokerId, Results>&) {}
     // A broker reported it as the leader of a partition, or of the metadata quorum.
@@ -282,6 +284,7 @@ std::unique_ptr<Checker> make_each_input_has_one_effect();
 std::unique_ptr<Checker> make_every_record_is_finished();
 std::unique_ptr<Checker> make_fenced_producer_writes_nothing();
 std::unique_ptr<Checker> make_high_watermark_monotonic(const FlushPolicy& policy);
+std::unique_ptr<Checker> make_intact_copy_survives();
 std::unique_ptr<Checker> make_last_stable_offset_monotonic(const FlushPolicy& policy);
 std::unique_ptr<Checker> make_link_never_jumps();
 std::unique_ptr<Checker> make_messages_in_order();

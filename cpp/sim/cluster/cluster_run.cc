@@ -32,7 +32,8 @@ public:
                  [this] { return release(); },
                  [this] { return restart(); },
                  [this](Broker* broker, bool held) { node_of(broker).held = held; },
-                 [this](Broker* broker) { return stop_one(broker); }} {
+                 [this](Broker* broker) { return stop_one(broker); },
+                 [this] { return settle(); }} {
         for (std::uint32_t number = 0; number < scenario.brokers * load_.cluster_count();
              ++number) {
             nodes_.push_back(std::make_unique<Node>(this, make, number));
@@ -206,6 +207,12 @@ private:
             if (!in_sync.ok()) co_return !failed();
             has_lost_one_ = loses_one;
         }
+        // These faults would make a start fail, or take the last intact copy of a record.
+        if (spec->kind == "disk-damage" || spec->kind == "rot-everywhere" ||
+            spec->kind == "read-errors" || spec->kind == "disk-full") {
+            auto settled = co_await settle();
+            if (!settled) co_return false;
+        }
         stage_.struck.clear();
         const std::uint32_t size = scenario_.brokers;
         const auto first = load_.cluster_count() > 1 ? size * random_.below(2) : 0;
@@ -347,13 +354,18 @@ private:
             node->broker.set_paused(false);
         }
         co_await release();
+        co_await settle();
+    }
+
+    io::Task<bool> settle() {
         const Instant deadline = director_.now() + scenario_.liveness;
         auto up = co_await all_up(deadline);
-        if (!up) co_return;
+        if (!up) co_return false;
         auto in_sync = co_await come_in_sync(scenario_.liveness);
         if (!in_sync.ok()) {
             fail_liveness("after all faults ended, " + in_sync.error().message);
         }
+        co_return !failed();
     }
 
     // Reads everything while the cluster is idle, compares the disks, and reads everything again

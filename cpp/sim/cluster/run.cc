@@ -115,7 +115,8 @@ Duration Run::draw(const DurationRange& range) {
 
 bool Run::may_give_up() const {
     for (const auto& fault : scenario_.faults) {
-        if (fault.kind == "disk-full" || fault.kind == "disk-errors") return true;
+        if (fault.kind == "disk-full" || fault.kind == "disk-errors" || fault.kind == "read-errors")
+            return true;
     }
     return false;
 }

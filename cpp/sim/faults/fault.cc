@@ -4,6 +4,7 @@
 
 #include "io/gate.h"
 #include "sim/faults/clock_jump.h"
+#include "sim/faults/disk_damage.h"
 
 namespace pabal::sim {
 namespace {
@@ -98,6 +99,18 @@ public:
             faults.write_errors_per_million = 1000;
             faults.sync_errors_per_million = 1000;
         }
+        co_await wait(&stage->clock, duration);
+        for (auto* broker : stage->struck) broker->machine().disk().faults = Disk::Faults();
+        co_return true;
+    }
+};
+
+// One in a hundred reads fails.
+class ReadErrors final : public Fault {
+public:
+    io::Task<bool> strike(Stage* stage, Duration duration) override {
+        for (auto* broker : stage->struck)
+            broker->machine().disk().faults.read_errors_per_million = 10'000;
         co_await wait(&stage->clock, duration);
         for (auto* broker : stage->struck) broker->machine().disk().faults = Disk::Faults();
         co_return true;
@@ -306,6 +319,9 @@ std::unique_ptr<Fault> make_fault(const std::string& kind) {
     if (kind == "disk-full") return std::make_unique<DiskFull>();
     if (kind == "disk-errors") return std::make_unique<DiskErrors>();
     if (kind == "directory-breaks") return std::make_unique<DirectoryBreaks>();
+    if (kind == "disk-damage") return make_disk_damage();
+    if (kind == "rot-everywhere") return make_rot_everywhere();
+    if (kind == "read-errors") return std::make_unique<ReadErrors>();
     if (kind == "disk-slow") return std::make_unique<DiskSlow>();
     if (kind == "pause") return std::make_unique<Pause>();
     if (kind == "network-slow") return std::make_unique<NetworkSlow>();

@@ -19,7 +19,7 @@ namespace pabal::sim {
 struct Stage {
     Scheduler& scheduler;
     Network& network;
-    io::Clock& clock;              // The director's clock.
+    Clock& clock;                  // The director's clock.
     std::vector<Broker*> brokers;  // All of them.
     std::vector<Broker*> struck;   // The brokers that this fault affects, drawn anew each time.
     Load& load;
@@ -33,6 +33,8 @@ struct Stage {
     // cleanly.
     std::function<void(Broker*, bool held)> hold;
     std::function<io::Task<bool>(Broker*)> stop;
+    // Waits until all brokers are up and in sync; the run fails if that takes too long.
+    std::function<io::Task<bool>()> settle;
 };
 
 class Fault {
