@@ -18,10 +18,14 @@ Segment* segment_at(PartitionLog::State& log, Offset base) {
 
 Segment* add_missing_segment(PartitionLog::State& log, Offset base) {
     REACHED("segment-is-missing");
+    SegmentFiles files;
+    const auto aborts = io::read_file(
+        log.disk, file_path(log.directory, base, transaction_index_suffix), max_list_bytes);
+    if (aborts.ok()) files.transaction_index = std::ssize(*aborts);
     const bool is_first = log.segments.empty() || base < log.segments.front()->base();
     const auto index = static_cast<std::ptrdiff_t>(is_first ? 0 : log.segment_of(base) + 1);
     return log.segments
-        .insert(log.segments.begin() + index, log.make_segment(base, {}, log.opened))
+        .insert(log.segments.begin() + index, log.make_segment(base, files, log.opened))
         ->get();
 }
 
@@ -54,6 +58,20 @@ IoResult<Headers> read_headers(const Segment& segment, std::int64_t position) {
     }
 }
 
+// Whether compaction has merged a listed segment into its predecessor without a new list, as an
+// older version does that is killed after a rollback.
+IoResult<bool> is_outdated(PartitionLog::State& log, const SegmentList& list) {
+    for (const ListedSegment& listed : list.segments) {
+        if (log.segments.empty()) break;
+        const Segment& before = *log.segments[log.segment_of(listed.base)];
+        if (before.base() >= listed.base) continue;
+        PABAL_TRY_ASSIGN(const std::int64_t position, before.last_indexed_position());
+        PABAL_TRY_ASSIGN(const Headers headers, read_headers(before, position));
+        if (headers.end > listed.base) return true;
+    }
+    return false;
+}
+
 }  // namespace
 
 IoResult<Inventory> take_inventory(PartitionLog::State& log, const LogCheckpoint& checkpoint,
@@ -64,6 +82,8 @@ IoResult<Inventory> take_inventory(PartitionLog::State& log, const LogCheckpoint
                      io::read_file(log.disk, log.path_of(segment_list_file), max_list_bytes));
     auto list = SegmentList::decode(content);
     if (!list) return inventory;
+    PABAL_TRY_ASSIGN(const bool was_merged, is_outdated(log, *list));
+    if (was_merged) return inventory;
     log.stale_from = list->stale_from;
     inventory.matches = !checkpoint.is_foreign && list->segments.size() == log.segments.size();
     const bool kept_writes = checkpoint.clean_shutdown || checkpoint.writes_survived;

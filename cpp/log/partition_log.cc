@@ -476,6 +476,13 @@ Offset PartitionLog::last_stable_offset(Offset high_watermark) const {
 
 Result<std::vector<AbortedTransaction>> PartitionLog::aborted_transactions(Offset from,
                                                                            Offset upper) const {
+    // The damage may hide an abort marker.
+    const auto transacts = [](const ActiveProducer& producer) {
+        return producer.transaction_start || producer.coordinator_epoch >= 0;
+    };
+    if (state_->stale_from && std::ranges::any_of(active_producers(), transacts)) {
+        if (const auto found = damage_after(from)) return state_->damage_error(*found);
+    }
     std::vector<AbortedTransaction> aborted;
     for (std::size_t i = state_->segment_of(from); i < state_->segments.size(); ++i) {
         const Segment& segment = *state_->segments[i];

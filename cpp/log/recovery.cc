@@ -323,16 +323,17 @@ IoStatus Recovery::finish_swap(Offset base) {
 
 IoStatus Recovery::make_segments() {
     for (const auto& [base, files] : files_) {
-        if (files.log < 0) {
-            // Indexes without a `.log` are useless.
-            for (const auto suffix : segment_suffixes) {
-                PABAL_TRY(log_.disk.remove(file_path(log_.directory, base, suffix)));
-            }
-            continue;
-        }
-        log_.segments.push_back(log_.make_segment(base, files, now_));
+        if (files.log >= 0) log_.segments.push_back(log_.make_segment(base, files, now_));
     }
     PABAL_TRY_ASSIGN(inventory_, take_inventory(log_, checkpoint_, has_list_));
+    for (const auto& [base, files] : files_) {
+        if (files.log >= 0) continue;
+        // Indexes without a `.log` are useless, except for the aborts of a segment that is missed.
+        PABAL_TRY(log_.disk.remove(file_path(log_.directory, base, offset_index_suffix)));
+        PABAL_TRY(log_.disk.remove(file_path(log_.directory, base, time_index_suffix)));
+        if (log_.segments.empty() || log_.segments[log_.segment_of(base)]->base() != base)
+            PABAL_TRY(log_.disk.remove(file_path(log_.directory, base, transaction_index_suffix)));
+    }
     log_.lists_snapshot = inventory_.list && inventory_.list->has_snapshot;
     if (log_.segments.empty()) {
         const Offset base = checkpoint_.log_start_offset;

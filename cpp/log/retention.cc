@@ -59,7 +59,13 @@ IoResult<bool> PartitionLog::apply_retention(Offset high_watermark, WallTime now
         bool expired = !is_active && end <= log.log_start;
         if (!expired && by_age && log.config.retention_deletes &&
             log.config.retention_milliseconds >= 0) {
-            PABAL_TRY_ASSIGN(const auto newest, segment.newest_time());
+            auto time = segment.newest_time();
+            // A missing file is damage, which must not take the whole directory offline.
+            if (!time.ok() && time.error().errno_value == ENOENT) {
+                if (segment.damage().empty()) segment.suspect();
+                break;
+            }
+            PABAL_TRY_ASSIGN(const auto newest, std::move(time));
             const std::int64_t from = newest.value_or(log.opened).milliseconds;
             expired = now.milliseconds - from > log.config.retention_milliseconds;
         }

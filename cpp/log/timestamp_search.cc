@@ -56,11 +56,11 @@ Error no_batch(const io::File& file, const BatchScanner& scanner) {
 // Returns the segment's first matching record in the batches from `position` on.
 Result<Found> search_segment(const Segment& segment, std::int64_t position, Search& search) {
     const auto file = segment.file();
-    if (!file.ok()) return search.log.storage_error(file.error());
+    if (!file.ok()) return search.log.read_error(segment, file.error());
     BatchScanner scanner(**file, position, segment.size());
     while (true) {
         const auto found = scanner.next();
-        if (!found.ok()) return search.log.storage_error(found.error());
+        if (!found.ok()) return search.log.read_error(segment, found.error());
         if (!*found) break;
         const auto& batch = scanner.batch();
         if (batch.base_offset() >= search.bound) return Found();
@@ -69,7 +69,7 @@ Result<Found> search_segment(const Segment& segment, std::int64_t position, Sear
             continue;
         }
         const auto whole = scanner.whole();
-        if (!whole.ok()) return search.log.storage_error(whole.error());
+        if (!whole.ok()) return search.log.read_error(segment, whole.error());
         PABAL_TRY_ASSIGN(const auto record, search_batch(*whole, search));
         if (record) return record;
     }
@@ -81,11 +81,11 @@ Result<Found> search_segment(const Segment& segment, std::int64_t position, Sear
 // that is larger. Reads all batch headers, and the records of batches that may contain it.
 Status search_largest(const Segment& segment, Search& search, Found& best) {
     const auto file = segment.file();
-    if (!file.ok()) return search.log.storage_error(file.error());
+    if (!file.ok()) return search.log.read_error(segment, file.error());
     BatchScanner scanner(**file, 0, segment.size());
     while (true) {
         const auto found = scanner.next();
-        if (!found.ok()) return search.log.storage_error(found.error());
+        if (!found.ok()) return search.log.read_error(segment, found.error());
         if (!*found) break;
         const std::int64_t largest = best ? best->timestamp.milliseconds : -1;
         if (scanner.batch().base_offset() >= search.bound) return {};
@@ -94,7 +94,7 @@ Status search_largest(const Segment& segment, Search& search, Found& best) {
             continue;
         }
         const auto whole = scanner.whole();
-        if (!whole.ok()) return search.log.storage_error(whole.error());
+        if (!whole.ok()) return search.log.read_error(segment, whole.error());
         PABAL_TRY(for_each_record(*whole, search, [&](const record::RecordView& record) {
             if (record.timestamp.milliseconds > (best ? best->timestamp.milliseconds : -1)) {
                 best = TimestampAndOffset{record.timestamp, record.offset, whole->leader_epoch()};
@@ -123,10 +123,10 @@ Result<std::optional<TimestampAndOffset>> PartitionLog::find_timestamp(WallTime 
         if (segment.base() >= search.bound) break;
         PABAL_TRY(check_undamaged(log, segment));
         const auto largest = segment.max_timestamp();
-        if (!largest.ok()) return log.storage_error(largest.error());
+        if (!largest.ok()) return log.read_error(segment, largest.error());
         if (largest->timestamp < search.timestamp) continue;
         const auto position = segment.position_before_timestamp(search.timestamp);
-        if (!position.ok()) return log.storage_error(position.error());
+        if (!position.ok()) return log.read_error(segment, position.error());
         PABAL_TRY_ASSIGN(const auto found, search_segment(segment, *position, search));
         if (found) return found;
     }
@@ -142,10 +142,10 @@ Result<std::optional<TimestampAndOffset>> PartitionLog::find_max_timestamp(Offse
         if (segment.base() >= bound) break;
         PABAL_TRY(check_undamaged(log, segment));
         const auto largest = segment.max_timestamp();
-        if (!largest.ok()) return log.storage_error(largest.error());
+        if (!largest.ok()) return log.read_error(segment, largest.error());
         if (largest->timestamp <= (best ? best->timestamp.milliseconds : -1)) continue;
         const auto position = segment.position_before_timestamp(largest->timestamp);
-        if (!position.ok()) return log.storage_error(position.error());
+        if (!position.ok()) return log.read_error(segment, position.error());
         Search search{largest->timestamp, log.log_start, bound, {}, log};
         PABAL_TRY_ASSIGN(const auto found, search_segment(segment, *position, search));
         if (found) {

@@ -83,7 +83,11 @@ IoStatus PartitionLog::truncate_to(Offset offset) {
     if (offset < log.segments.front()->base()) return truncate_fully_and_start_at(offset);
     // The segment becomes the active one, which has no damage.
     const Segment& last = *log.segments[log.segment_of(offset)];
-    if (!last.damage().empty()) offset = std::min(offset, last.damage().front().extent.first);
+    if (!last.damage().empty() && last.damage().front().extent.first < offset) {
+        offset = last.damage().front().extent.first;
+        if (log.copies == Copies::several) log.tail = {LogTail::State::lost};
+        PABAL_TRY(log.write_tail());
+    }
     PABAL_TRY_ASSIGN(const Extent kept, part_below(log, last, offset));
     PABAL_TRY(log.remove_list());
     ++log.truncations;

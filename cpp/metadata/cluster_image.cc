@@ -466,9 +466,7 @@ std::int16_t ClusterImage::feature(std::string_view name) const {
 }
 
 bool PartitionImage::is_only_copy(BrokerId replica) const {
-    return std::ranges::all_of(replicas, [&](BrokerId other) {
-        return (other == replica) != (std::ranges::count(adding, other) > 0);
-    });
+    return replicas.size() == 1 && replicas.front() == replica;
 }
 
 }  // namespace pabal::metadata

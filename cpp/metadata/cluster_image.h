@@ -41,7 +41,7 @@ struct PartitionImage {
     std::vector<BrokerId> formerly_eligible;
     LeaderEpoch unclean_epoch = no_leader_epoch;  // Began with the last unclean election.
 
-    // Whether no other replica has the partition, apart from those that are still being added.
+    // A replica that is still being added counts too, because it may have every record.
     bool is_only_copy(BrokerId replica) const;
     bool operator==(const PartitionImage&) const = default;
 };

@@ -8,7 +8,7 @@
 namespace pabal::runtime {
 namespace {
 
-constexpr Duration room_check_interval = Duration::seconds(1);
+constexpr std::int64_t room_checks_per_second = 500;  // Of all partitions together.
 
 std::optional<ReportedLog> report_of(const Partition& partition) {
     const log::PartitionLog* log = partition.log();
@@ -71,7 +71,9 @@ io::Task<void> ConditionReports::await_room(std::shared_ptr<Partition> partition
     BackgroundWork* background = &context_->storage->background;
     const BackgroundWork::Running task(background);
     while (partition->fitness().is_unwritable()) {
-        const bool slept = co_await background->sleep(room_check_interval);
+        const auto pause =
+            Duration::seconds(1 + (std::ssize(awaiting_room_) / room_checks_per_second));
+        const bool slept = co_await background->sleep(pause);
         if (!slept || !partition->log()) break;
         partition->check_room();
     }

@@ -440,8 +440,12 @@ io::Task<void> DirectoryMoves::assign(Partition* partition, LogDirectory* direct
         return !partition->deleted() && !storage_->background.stopping() &&
                !is_assigned(*partition, *directory);
     };
-    if (waits()) owner_.assign(partition->id(), directory->id);
-    while (waits()) co_await changed_.wait(&storage_->ports->clock);
+    // A replica that withdraws or comes back replaces the report, so it is repeated.
+    while (waits()) {
+        owner_.assign(partition->id(), directory->id);
+        const Instant again = storage_->ports->clock.now() + Duration::seconds(1);
+        co_await changed_.wait(&storage_->ports->clock, again);
+    }
 }
 
 }  // namespace pabal::runtime

@@ -272,7 +272,11 @@ ReadOutcome Partition::read_up_to(const replication::Readable& readable, Offset 
 }
 
 ErrorCode Partition::note_follower(const replication::FollowerFetch& fetch) {
-    const auto fetched = leader_->fetched(fetch, bounds(), storage_->ports->clock.now());
+    // A replica that has withdrawn goes on fetching, but nothing may wait for it.
+    replication::FollowerFetch judged = fetch;
+    if (std::ranges::count(leadership_.in_sync, fetch.follower) == 0)
+        judged.eligible &= context_->has_its_directory(id_, fetch.follower);
+    const auto fetched = leader_->fetched(judged, bounds(), storage_->ports->clock.now());
     if (fetched.error != ErrorCode::none) return fetched.error;
     if (fetched.high_watermark_moved) {
         committed();

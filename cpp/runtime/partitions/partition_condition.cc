@@ -2,6 +2,7 @@
 // leader's.
 
 #include "base/probe.h"
+#include "controller/directories.h"
 #include "log/segment_rewrite.h"
 #include "runtime/partitions/partition.h"
 #include "runtime/partitions/partition_context.h"
@@ -12,6 +13,11 @@ namespace {
 
 // With less room, a replica would come back only to fail again.
 constexpr std::uint64_t comeback_bytes = 1 << 20;
+
+// Otherwise a damaged leader heals in place, while its readers retry.
+bool can_withdraw(const PartitionContext& context) {
+    return context.image->metadata_version() >= controller::first_level_with_directories;
+}
 
 }  // namespace
 
@@ -24,7 +30,8 @@ bool Partition::is_incomplete() const {
 }
 
 bool Partition::withdraws() const {
-    return fitness_.withdraws(leadership_, log_->is_damaged(), config_->min_in_sync_replicas);
+    return can_withdraw(*context_) &&
+           fitness_.withdraws(leadership_, log_->is_damaged(), config_->min_in_sync_replicas);
 }
 
 replication::Leadership Partition::accepted_leadership() {
@@ -38,7 +45,8 @@ replication::Leadership Partition::accepted_leadership() {
     replication::Leadership accepted = leadership_;
     // A leader that finds damage serves the rest of its log until the controller has replaced it.
     if (accepted.leader == context_->broker_id && !leads() &&
-        !fitness_.accepts(leadership_, log_->is_damaged(), is_incomplete()))
+        !fitness_.accepts(leadership_, log_->is_damaged() && can_withdraw(*context_),
+                          is_incomplete()))
         accepted.leader = no_broker;
     return accepted;
 }
@@ -141,8 +149,17 @@ bool Partition::predates_unclean_election() const {
 
 // Invariant: intact-copy-survives.
 bool Partition::may_truncate(const replication::FollowerStep& step) {
+    if (step.what == replication::FollowerStep::Do::truncate && !log_->damage().empty()) {
+        // The cut would begin at the damage, and take intact records with it.
+        const log::Damage last = log_->damage().back();
+        if (last.extent.end < step.offset &&
+            log_->file_of(last.segment) == log_->file_of(step.offset))
+            return false;
+    }
+    if (!step.removes_committed) return true;
     // The leader of a link's copy has asked for consent itself.
-    if (!step.removes_committed || config_->log.linked) return true;
+    if (config_->link.is_copy() || log_->latest_epoch() < config_->link.fail_over_epoch)
+        return true;
     if (config_->allows_unclean_election || predates_unclean_election()) {
         if (set_aside_ && set_aside_->first <= step.offset && set_aside_->second == leader_epoch())
             return true;

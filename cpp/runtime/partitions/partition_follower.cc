@@ -25,7 +25,13 @@ replication::FollowerStep Partition::answered(const replication::PartitionFollow
     replication::FollowerLog log{bounds(), epoch, std::nullopt, high_watermark()};
     const auto end = answer.diverging ? log_->end_of_epoch(answer.diverging->epoch) : std::nullopt;
     if (end) log.diverging_here = replication::EpochEnd{end->epoch, end->end_offset};
-    return follower.answered(answer, log);
+    auto step = follower.answered(answer, log);
+    // Without compaction, an epoch that the leader lacks shows a loss too.
+    if (answer.diverging && step.what != replication::FollowerStep::Do::nothing &&
+        !log_->is_compacted())
+        step.removes_committed |=
+            high_watermark() > std::max({step.offset, log.bounds.start, answer.log_start});
+    return step;
 }
 
 replication::FollowerStep Partition::bounds_told(const replication::PartitionFollower& follower,
@@ -146,6 +152,7 @@ IoStatus Partition::truncate(Offset offset) {
     save_checkpoint();
     count_unflushed();
     context_->log_truncated(*this);
+    if (is_incomplete()) context_->condition_changed(*this);
     if (!cut.ok()) context_->write_failed(*this, cut.error());
     changed();
     return cut;

@@ -65,7 +65,8 @@ const LogDirectory* Placer::choose_directory(const metadata::PartitionImage& ima
     }
     // The partition may lie in a directory that cannot be read now: it must not begin again, empty,
     // in another one. Invariant: acked-never-lost.
-    if (assigned && !is_reserved(*assigned) && offline) return offline;
+    if (assigned && (!is_reserved(*assigned) || *assigned == lost_directory()) && offline)
+        return offline;
     const auto rank = [&](std::size_t index) {
         return std::tuple(cordoned_.contains(index), index != preferred, partition_counts_[index]);
     };
