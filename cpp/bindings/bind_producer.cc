@@ -14,6 +14,7 @@
 #include "bindings/options.h"
 #include "bindings/released.h"
 #include "bindings/send_arguments.h"
+#include "bindings/sends.h"
 #include "bindings/waiting.h"
 #include "embedded/bulk_delivery.h"
 #include "embedded/producer.h"
@@ -112,6 +113,7 @@ public:
         auto appended = appender_.append(arguments->topic(), arguments->partition(), record,
                                          wait ? block_until_change : nullptr);
         if (!appended.ok()) raise(appended.error());
+        note_sent(appended->delivery, appended->index, 1, wait);
         return make_future(std::move(appended->delivery), appended->index,
                            record.timestamp.milliseconds);
     }
@@ -121,12 +123,38 @@ public:
                                      const std::optional<py::list>& timestamps, bool wait,
                                      const py::object& headers) {
         check();
-        return send_lists(appender_, topic, values, keys, partition, timestamps, headers, wait);
+        return noted(
+            send_lists(appender_, topic, values, keys, partition, timestamps, headers, wait), wait);
     }
     embedded::BulkDelivery send_arrow(const std::string& topic, const py::object& data,
                                       const py::object& partition, bool wait) {
         check();
-        return bindings::send_arrow(appender_, topic, data, partition, wait);
+        return noted(bindings::send_arrow(appender_, topic, data, partition, wait), wait);
+    }
+    // Returns the `Sends` of the calling thread with this producer. They end with the thread.
+    py::object thread_sends() {
+        if (!py::hasattr(threads_, "sends")) threads_.attr("sends") = Sends();
+        return threads_.attr("sends");
+    }
+
+    // Lets the native `send` stand in for the method of `owner`, until its class gets another one.
+    void stand_in_for(const py::object& owner) {
+        owner_ = py::weakref(py::handle(owner));
+        owner_class_ = py::type::of(owner);
+        method_ = owner_class_.attr(method_name_);
+    }
+    // Returns that other method, such as a mock, bound to the owner; null if there is none.
+    py::object replacement() const {
+        auto* type = reinterpret_cast<PyTypeObject*>(owner_class_.ptr());
+        PyObject* found = _PyType_Lookup(type, method_name_.ptr());
+        if (found == method_.ptr() || found == nullptr) [[likely]] {
+            return {};
+        }
+        auto method = py::reinterpret_borrow<py::object>(found);
+        const py::object owner = owner_();
+        if (owner.is_none()) return {};
+        if (Py_TYPE(found)->tp_descr_get == nullptr) return method;
+        return method.attr("__get__")(owner, owner_class_);
     }
 
     void follow(std::shared_ptr<os::PolicyTime> time) { appender_.follow(std::move(time)); }
@@ -172,6 +200,22 @@ public:
     std::size_t outstanding() {
         auto lock = records_->lock();
         return records_->outstanding_records(lock);
+    }
+    py::dict counts() {
+        auto lock = records_->lock();
+        const RecordAccumulator::Totals totals = records_->totals(lock);
+        const std::size_t record_count = records_->outstanding_records(lock);
+        const std::size_t used_bytes = records_->used_bytes(lock);
+        lock.unlock();
+        py::dict out;
+        out["records_total"] = totals.record_count;
+        out["bytes_total"] = totals.size_bytes;
+        out["batches_total"] = totals.batch_count;
+        out["retries_total"] = totals.retry_count;
+        out["failed_records_total"] = totals.failed_count;
+        out["buffered_records"] = record_count;
+        out["buffered_bytes"] = used_bytes;
+        return out;
     }
     std::vector<std::string> topics() {
         const auto lock = records_->lock();
@@ -246,6 +290,26 @@ private:
         return std::make_unique<embedded::Producer>(std::move(sending), collecting);
     }
 
+    // The commit of a transaction answers for its records. A caller that cannot wait is an event
+    // loop, whose thread does not tell its tasks apart.
+    void note_sent(const std::shared_ptr<client::Delivery>& delivery, std::uint32_t first,
+                   std::uint32_t count, bool can_wait) {
+        if (transactional_) return;
+        if (Sends* sends = current_sends()) sends->add(delivery, first, count);
+        if (!can_wait) return;
+        const std::uint64_t thread = PyThreadState_Get()->id;
+        if (thread != last_thread_) [[unlikely]] {
+            last_thread_object_ = thread_sends();
+            last_thread_sends_ = last_thread_object_.cast<Sends*>();
+            last_thread_ = thread;
+        }
+        last_thread_sends_->add(delivery, first, count);
+    }
+    embedded::BulkDelivery noted(embedded::BulkDelivery sent, bool can_wait) {
+        for (const auto& run : sent.runs()) note_sent(run.delivery, run.first, run.count, can_wait);
+        return sent;
+    }
+
     // Takes over the undelivered records of a producer that was garbage-collected.
     struct Rest {};
     Producer(Rest, Producer* left)
@@ -287,17 +351,34 @@ private:
     std::unique_ptr<embedded::Producer> producer_;
     std::shared_ptr<RecordAccumulator> records_;
     embedded::RecordAppender appender_;
+
+    py::object threads_ = py::module_::import("_thread").attr("_local")();
+    // The thread that sent last, and its `thread_sends`. Python never reuses these ids.
+    std::uint64_t last_thread_ = UINT64_MAX;
+    py::object last_thread_object_;
+    Sends* last_thread_sends_ = nullptr;
+
+    py::object method_name_ = py::reinterpret_steal<py::object>(PyUnicode_InternFromString("send"));
+    py::object owner_;  // A weak reference.
+    py::object owner_class_;
+    py::object method_;
 };
 
 constexpr const char* capsule_name = "pabal.producer";
 
 PyObject* send_with(PyObject* capsule, PyObject* const* args, Py_ssize_t count, PyObject* names,
-                    bool wait) {
+                    bool wait, bool stands_in = false) {
     try {
-        SendArguments arguments(args, count, names);
         auto* producer =
             static_cast<std::shared_ptr<Producer>*>(PyCapsule_GetPointer(capsule, capsule_name));
         if (producer == nullptr) return nullptr;
+        if (const py::object other = stands_in ? (*producer)->replacement() : py::object()) {
+            return unless_interpreter_ends([&] {
+                return PyObject_Vectorcall(other.ptr(), args, static_cast<std::size_t>(count),
+                                           names);
+            });
+        }
+        SendArguments arguments(args, count, names);
         return (*producer)->send(&arguments, wait);
     } catch (py::error_already_set& error) {
         error.restore();
@@ -314,6 +395,9 @@ PyObject* send_with(PyObject* capsule, PyObject* const* args, Py_ssize_t count, 
 PyObject* send_waiting(PyObject* self, PyObject* const* args, Py_ssize_t count, PyObject* names) {
     return send_with(self, args, count, names, true);
 }
+PyObject* send_for_owner(PyObject* self, PyObject* const* args, Py_ssize_t count, PyObject* names) {
+    return send_with(self, args, count, names, true, true);
+}
 PyObject* send_at_once(PyObject* self, PyObject* const* args, Py_ssize_t count, PyObject* names) {
     return send_with(self, args, count, names, false);
 }
@@ -322,6 +406,8 @@ PyMethodDef send_definition = {
     "send", erased(send_waiting), METH_FASTCALL | METH_KEYWORDS,
     "send(topic, value=None, *, key=None, partition=None, timestamp=None, headers=None)\n--\n\n"
     "Send one record; returns its DeliveryFuture."};
+PyMethodDef stand_in_definition = {"send", erased(send_for_owner), METH_FASTCALL | METH_KEYWORDS,
+                                   send_definition.ml_doc};
 PyMethodDef send_at_once_definition = {
     "send_at_once", erased(send_at_once), METH_FASTCALL | METH_KEYWORDS,
     "send_at_once(topic, value=None, *, key=None, partition=None, timestamp=None, headers=None)\n"
@@ -345,6 +431,7 @@ void bind_producer(py::module_& module) {
     SendArguments::intern_names();
     bind_delivery_future(module);
     bind_bulk_delivery(module);
+    bind_sends(module);
     py::class_<DeliveryLog, std::shared_ptr<DeliveryLog>>(module, "DeliveryLog")
         .def(py::init<>())
         .def("take", &take_entries);
@@ -358,6 +445,13 @@ void bind_producer(py::module_& module) {
                                [](const std::shared_ptr<Producer>& self) {
                                    return bound(self, &send_at_once_definition);
                                })
+        .def("stand_in_for_send",
+             [](const std::shared_ptr<Producer>& self, const py::object& owner) {
+                 self->stand_in_for(owner);
+                 return bound(self, &stand_in_definition);
+             })
+        .def("thread_sends", &Producer::thread_sends)
+        .def("counts", &Producer::counts)
         .def("send_many", &Producer::send_many, py::arg("topic"), py::arg("values"),
              py::arg("keys"), py::arg("partition"), py::arg("timestamps"), py::arg("wait") = true,
              py::arg("headers") = py::none())

@@ -71,8 +71,9 @@ std::size_t result(const BulkDelivery& delivery, const py::object& timeout) {
         raise_timeout(delivery.outages(), "not all records were acknowledged in time");
     }
     const Status outcome = delivery.outcome();
-    if (!outcome.ok()) raise(outcome.error());
-    return delivery.size();
+    if (outcome.ok()) return delivery.size();
+    for (const auto& run : delivery.runs()) run.delivery->note_raised(run.first, run.count);
+    raise(outcome.error());
 }
 
 std::string bulk_delivery_repr(const BulkDelivery& delivery) {

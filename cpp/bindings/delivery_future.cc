@@ -129,7 +129,10 @@ PyObject* guarded(Body body) {
 PyObject* future_result(PyObject* self, PyObject* const* args, Py_ssize_t count, PyObject* names) {
     return guarded([&] {
         await(as_future(self), timeout_argument(args, count, names, "result"));
-        if (const auto& error = error_of(*as_future(self))) raise(*error);
+        if (const auto& error = error_of(*as_future(self))) {
+            as_future(self)->delivery->note_raised(as_future(self)->index, 1);
+            raise(*error);
+        }
         return metadata_of(*as_future(self)).release().ptr();
     });
 }
@@ -150,6 +153,11 @@ PyObject* future_exception(PyObject* self, PyObject* const* args, Py_ssize_t cou
 
 PyObject* future_done(PyObject* self, PyObject*) {
     return PyBool_FromLong(as_future(self)->delivery->done.load(std::memory_order_acquire));
+}
+
+PyObject* future_hurry(PyObject* self, PyObject*) {
+    embedded::hurry(*as_future(self)->delivery);
+    Py_RETURN_NONE;
 }
 
 PyObject* future_add_done_callback(PyObject* self, PyObject* action) {
@@ -287,6 +295,9 @@ void bind_delivery_future(py::module_& module) {
          "None."},
         {"done", future_done, METH_NOARGS,
          "done($self)\n--\n\nWhether the delivery has succeeded or failed."},
+        {"hurry", future_hurry, METH_NOARGS,
+         "hurry($self)\n--\n\nSend the record's batch now instead of after linger_ms, without "
+         "waiting for it."},
         {"add_done_callback", future_add_done_callback, METH_O,
          "add_done_callback($self, action, /)\n--\n\nCall action(future) when the delivery has "
          "succeeded or failed; at once if it already has."},

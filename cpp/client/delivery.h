@@ -10,6 +10,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "base/ids.h"
 #include "base/result.h"
@@ -58,6 +59,14 @@ struct Delivery {
     // Guarded by the accumulator's lock.
     int batches = 1;       // Batches with these records that have not ended.
     bool watched = false;  // `RecordAccumulator::take_ended` returns it when it has ended.
+
+    // The records whose error a caller has got. The callers keep each other out.
+    std::vector<bool> raised;
+    bool was_raised(std::uint32_t index) const { return index < raised.size() && raised[index]; }
+    void note_raised(std::uint32_t first, std::uint32_t count) {
+        if (raised.size() < first + count) raised.resize(first + count);
+        std::fill_n(raised.begin() + first, count, true);
+    }
 };
 
 }  // namespace pabal::client

@@ -406,7 +406,16 @@ void RecordAccumulator::end(std::unique_ptr<Batch> batch, bool failed) {
         }
         return !log;
     });
-    outstanding_records_ -= static_cast<std::size_t>(batch->record_count);
+    const auto count = static_cast<std::size_t>(batch->record_count);
+    if (failed) {
+        totals_.failed_count += count;
+    } else {
+        totals_.record_count += count;
+        totals_.size_bytes += batch->size_bytes;
+        ++totals_.batch_count;
+    }
+    if (batch->attempts > 1) totals_.retry_count += static_cast<std::uint64_t>(batch->attempts - 1);
+    outstanding_records_ -= count;
     used_bytes_ -= batch->size_bytes;
     if (--batch->delivery->batches == 0) {
         outstanding_.erase(batch->id);

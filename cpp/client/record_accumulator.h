@@ -91,6 +91,7 @@ struct Lane {
     std::int32_t next_sequence = 0;
     // The producer id under which the partition last acknowledged a batch.
     ProducerId acknowledged_id = no_producer_id;
+    std::uint64_t cluster_changes = 0;  // The producer's count when it got that id.
     Instant not_before;
 };
 
@@ -182,6 +183,16 @@ public:
     // Makes the delivery's batch due at once.
     void hurry(const Lock& lock, const Delivery* delivery);
     std::size_t outstanding_records(const Lock&) const { return outstanding_records_; }
+    std::size_t used_bytes(const Lock&) const { return used_bytes_; }
+    // Sums over the batches that have ended.
+    struct Totals {
+        std::uint64_t record_count = 0;  // Delivered, like the next two.
+        std::uint64_t batch_count = 0;
+        std::uint64_t size_bytes = 0;    // Before compression.
+        std::uint64_t failed_count = 0;  // Records.
+        std::uint64_t retry_count = 0;   // Attempts after the first one of a batch.
+    };
+    Totals totals(const Lock&) const { return totals_; }
     // All topics that were requested with `topic`, sorted.
     std::vector<std::string> topic_names(const Lock& lock) const;
     // Returns the watched deliveries that have ended since the last call.
@@ -255,6 +266,7 @@ private:
     std::set<std::uint64_t> outstanding_;
     std::size_t outstanding_records_ = 0;
     std::size_t used_bytes_ = 0;
+    Totals totals_;
     std::vector<std::shared_ptr<Delivery>> ended_deliveries_;
     std::vector<Failure> failures_;
     std::vector<std::weak_ptr<DeliveryLog>> delivery_logs_;

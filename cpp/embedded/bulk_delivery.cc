@@ -7,17 +7,18 @@
 
 namespace pabal::embedded {
 
-void BulkDelivery::add(const std::shared_ptr<client::Delivery>& delivery, std::uint32_t index) {
+void BulkDelivery::add(const std::shared_ptr<client::Delivery>& delivery, std::uint32_t index,
+                       std::uint32_t count) {
     const auto partition = static_cast<std::size_t>(delivery->partition.value());
     if (partition >= latest_.size()) latest_.resize(partition + 1, 0);
     std::size_t& latest = latest_[partition];
     Run* run = latest == 0 ? nullptr : &runs_[latest - 1];
     if (run == nullptr || run->delivery != delivery || run->first + run->count != index) {
-        run = &runs_.emplace_back(Run{delivery, index});
+        run = &runs_.emplace_back(Run{delivery, index, 0, size_});
         latest = runs_.size();
     }
-    ++run->count;
-    ++size_;
+    run->count += count;
+    size_ += count;
 }
 
 BulkDelivery BulkDelivery::joined(const BulkDelivery& other) const {
@@ -48,7 +49,7 @@ const client::Outages& BulkDelivery::outages() const {
 Status BulkDelivery::outcome() const {
     std::size_t failed = 0;
     const Error* why = nullptr;
-    for (const auto& [delivery, first, count] : runs_) {
+    for (const auto& [delivery, first, count, position] : runs_) {
         if (!delivery->has_failures()) continue;
         for (std::uint32_t index = first; index < first + count; ++index) {
             const auto& error = delivery->outcome(index).error;

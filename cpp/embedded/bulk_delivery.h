@@ -18,8 +18,23 @@ namespace pabal::embedded {
 
 class PABAL_EXPORTED BulkDelivery {
 public:
-    // Adds the record with this index in `delivery`.
-    void add(const std::shared_ptr<client::Delivery>& delivery, std::uint32_t index);
+    struct Run {
+        std::shared_ptr<client::Delivery> delivery;
+        std::uint32_t first = 0;
+        std::uint32_t count = 0;
+        std::size_t position = 0;  // How many records were added before its first one.
+    };
+
+    // Adds `count` records, from this index in `delivery` on.
+    void add(const std::shared_ptr<client::Delivery>& delivery, std::uint32_t index,
+             std::uint32_t count = 1);
+    const std::vector<Run>& runs() const { return runs_; }
+    // Removes runs. Their records still count in `size`.
+    template <class Predicate>
+    void forget_if(Predicate predicate) {
+        std::erase_if(runs_, predicate);
+        latest_.clear();
+    }
     // Returns both as one delivery.
     BulkDelivery joined(const BulkDelivery& other) const;
 
@@ -34,11 +49,6 @@ public:
     const client::Outages& outages() const;
 
 private:
-    struct Run {
-        std::shared_ptr<client::Delivery> delivery;
-        std::uint32_t first = 0;
-        std::uint32_t count = 0;
-    };
     std::vector<Run> runs_;
     std::vector<std::size_t> latest_;  // By partition: the position of its last run plus one.
     std::size_t size_ = 0;

@@ -20,6 +20,11 @@ Waited wait_until(RecordAccumulator& records, RecordAccumulator::Lock& lock, Ins
     return Waited::ready;
 }
 
+void hurry(const client::Delivery& delivery) {
+    const auto lock = delivery.accumulator->lock();
+    delivery.accumulator->hurry(lock, &delivery);
+}
+
 Waited wait_for(const client::Delivery& delivery, Instant deadline, BlockUntilChange block) {
     const auto has_ended = [&] { return delivery.done.load(std::memory_order_acquire); };
     if (has_ended()) return Waited::ready;

@@ -31,5 +31,7 @@ PABAL_EXPORTED Waited wait_for(const client::Delivery& delivery, Instant deadlin
 // Sends all existing batches without lingering, and waits until they have ended.
 PABAL_EXPORTED Waited flush(client::RecordAccumulator& records, Instant deadline,
                             BlockUntilChange block);
+// Makes the delivery's batch due at once.
+PABAL_EXPORTED void hurry(const client::Delivery& delivery);
 
 }  // namespace pabal::embedded

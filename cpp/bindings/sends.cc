@@ -1,0 +1,101 @@
+#include "bindings/sends.h"
+
+#include <pybind11/stl.h>
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "base/plural.h"
+#include "bindings/waiting.h"
+#include "embedded/producer.h"
+#include "embedded/producer_wait.h"
+
+namespace py = pybind11;
+
+namespace pabal::bindings {
+namespace {
+
+// Never freed, because threads may send while the interpreter ends.
+PyObject* sends_variable = nullptr;
+// The variable's last value and its native part, because a cast costs a fifth of a send.
+PyObject* last_sends_object = nullptr;
+Sends* last_sends = nullptr;
+
+}  // namespace
+
+bool Sends::wait(Instant deadline, std::size_t count) const {
+    // A copy, because other threads may add records during the wait.
+    std::vector<std::shared_ptr<client::Delivery>> pending;
+    for (const auto& run : records_.runs()) {
+        if (run.position >= count || run.delivery->done.load(std::memory_order_acquire)) continue;
+        embedded::hurry(*run.delivery);
+        pending.push_back(run.delivery);
+    }
+    return std::ranges::all_of(pending, [&](const auto& delivery) {
+        return in_time(embedded::wait_for(*delivery, deadline, block_until_change));
+    });
+}
+
+std::optional<Error> Sends::take_error() {
+    sweep(0);
+    if (failed_count_ == 0) return std::nullopt;
+    return Error{first_error_.code,
+                 counted(std::exchange(failed_count_, 0), "record was", "records were") +
+                     " not delivered: " + first_error_.message};
+}
+
+void Sends::sweep(std::size_t kept_count) {
+    records_.forget_if([&](const embedded::BulkDelivery::Run& run) {
+        const client::Delivery& delivery = *run.delivery;
+        if (!delivery.done.load(std::memory_order_acquire)) return false;
+        if (!delivery.has_failures()) return true;
+        if (kept_count > 0) {
+            --kept_count;
+            return false;
+        }
+        for (std::uint32_t index = run.first; index < run.first + run.count; ++index) {
+            const auto& error = delivery.outcome(index).error;
+            if (!error || delivery.was_raised(index)) continue;
+            if (failed_count_++ == 0) first_error_ = *error;
+        }
+        return true;
+    });
+    next_sweep_ = std::max(first_sweep, 2 * records_.runs().size());
+}
+
+Sends* current_sends() {
+    PyObject* found = nullptr;
+    if (PyContextVar_Get(sends_variable, Py_None, &found) != 0) throw py::error_already_set();
+    auto value = py::reinterpret_steal<py::object>(found);
+    if (value.is_none()) return nullptr;
+    if (found != last_sends_object) {
+        last_sends = value.cast<Sends*>();
+        Py_XDECREF(std::exchange(last_sends_object, value.release().ptr()));
+    }
+    return last_sends;
+}
+
+void bind_sends(py::module_& module) {
+    sends_variable = PyContextVar_New("pabal.current_sends", Py_None);
+    if (sends_variable == nullptr) throw py::error_already_set();
+    module.attr("current_sends") = py::handle(sends_variable);
+    py::class_<Sends>(module, "Sends")
+        .def(py::init<>())
+        .def("__len__", &Sends::size)
+        .def(
+            "wait",
+            [](const Sends& self, double timeout, std::optional<std::size_t> mark) {
+                return self.wait(embedded::Producer::now() + duration(timeout),
+                                 mark.value_or(self.size()));
+            },
+            py::arg("timeout"), py::arg("mark") = py::none())
+        .def("take_error", [](Sends& self) -> py::object {
+            const auto error = self.take_error();
+            if (!error) return py::none();
+            return py::module_::import("pabal.errors")
+                .attr("error_class")(static_cast<int>(error->code))(error->message);
+        });
+}
+
+}  // namespace pabal::bindings
