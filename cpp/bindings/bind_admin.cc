@@ -38,12 +38,12 @@ py::list partitions_of(wire::MetadataResponse::MetadataResponseTopic* topic) {
 class Admin {
 public:
     Admin(const std::string& bootstrap_servers, std::string client_id, double request_timeout,
-          std::shared_ptr<rpc::Credentials> credentials)
+          std::shared_ptr<rpc::Credentials> credentials, double max_idle)
         : pid_(getpid()),
           admin_(std::make_unique<embedded::Admin>(
               parse_bootstrap(bootstrap_servers),
               client::Admin::Options{std::move(client_id), duration(request_timeout),
-                                     std::move(credentials), outages_})) {}
+                                     std::move(credentials), outages_, duration(max_idle)})) {}
     ~Admin() { close(); }
 
     py::tuple metadata(std::optional<std::vector<std::string>> names, bool with_partitions,
@@ -128,7 +128,8 @@ void bind_admin(py::module_& module) {
     module.def("matches_topic_pattern", &embedded::matches_topic_pattern, py::arg("expression"),
                py::arg("topic"));
     py::class_<Admin>(module, "Admin")
-        .def(py::init<const std::string&, std::string, double, std::shared_ptr<rpc::Credentials>>())
+        .def(py::init<const std::string&, std::string, double, std::shared_ptr<rpc::Credentials>,
+                      double>())
         .def("metadata", &Admin::metadata)
         .def("exchange", &Admin::exchange)
         .def("close", &Admin::close);

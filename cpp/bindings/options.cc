@@ -42,6 +42,7 @@ client::Brokers::Options brokers_options(const std::string& bootstrap, const py:
     out.retry_backoff = milliseconds_option(options, "retry_backoff_ms");
     out.retry_backoff_max = milliseconds_option(options, "retry_backoff_max_ms");
     out.metadata_max_age = milliseconds_option(options, "metadata_max_age_ms");
+    out.max_idle = milliseconds_option(options, "connections_max_idle_ms");
     return out;
 }
 

@@ -135,6 +135,7 @@ void Admin::learn(BrokerId broker, std::string host, std::int32_t port) {
 
 template <class Response, class Request>
 io::Task<Result<Response>> Admin::call(const Request* request, Instant deadline) {
+    if (clock_->now() - used_at_ > options_.max_idle) connection_.reset();
     for (;;) {
         const bool fresh = !connection_;
         if (fresh) {
@@ -143,12 +144,13 @@ io::Task<Result<Response>> Admin::call(const Request* request, Instant deadline)
         }
         const Instant limit = attempt_deadline(deadline);
         auto response = co_await call_on(connection_.get(), request, limit);
+        used_at_ = clock_->now();
         if (response.ok() || response.error().code == ErrorCode::unsupported_version) {
             co_return response;
         }
         connection_.reset();
         const ErrorCode code = response.error().code;
-        if (code == ErrorCode::request_timed_out) ++first_to_try_;
+        if (fresh || code == ErrorCode::request_timed_out) ++first_to_try_;
         if (!should_repeat(code, fresh, clock_->now(), deadline)) co_return response;
     }
 }
@@ -161,6 +163,7 @@ io::Task<Result<EncodedResponse>> Admin::call_at(const EncodedRequest* request, 
                         "broker " + std::to_string(broker.value()) + " is not alive"};
     }
     Node* node = &found->second;
+    if (clock_->now() - node->used_at > options_.max_idle) node->connection.reset();
     for (;;) {
         const bool fresh = !node->connection;
         if (fresh) {
@@ -169,6 +172,7 @@ io::Task<Result<EncodedResponse>> Admin::call_at(const EncodedRequest* request, 
         }
         const Instant limit = attempt_deadline(deadline);
         auto response = co_await call_on(node->connection.get(), request, limit);
+        node->used_at = clock_->now();
         if (response.ok()) co_return response;
         node->connection.reset();
         if (should_repeat(response.error().code, fresh, clock_->now(), deadline)) continue;

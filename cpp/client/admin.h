@@ -48,6 +48,7 @@ public:
         Duration request_timeout = Duration::seconds(30);
         std::shared_ptr<rpc::Credentials> credentials;  // Null for PLAINTEXT.
         std::shared_ptr<Outages> outages = std::make_shared<Outages>();
+        Duration max_idle = Duration::seconds(540);  // Of a connection that is used again.
     };
 
     // Tries the addresses in `bootstrap` in turn, then the brokers from the last metadata. `ports`
@@ -69,6 +70,7 @@ private:
     struct Node {
         io::Address address;
         std::unique_ptr<rpc::Connection> connection;
+        Instant used_at{};
     };
 
     // Sends `request` to any broker. Tries again on a new connection if the old one was lost or the
@@ -93,6 +95,7 @@ private:
     // Index in `bootstrap_`. Moves on when a broker does not answer.
     std::size_t first_to_try_ = 0;
     std::unique_ptr<rpc::Connection> connection_;
+    Instant used_at_;  // Of `connection_`.
     std::map<BrokerId, Node> nodes_;
 };
 

@@ -162,7 +162,7 @@ io::Task<Result<std::shared_ptr<Channel>>> Brokers::channel(BrokerId broker, Pur
         co_return error;
     }
     const auto found = channels_.find(key);
-    if (found != channels_.end() && found->second->is_open() &&
+    if (found != channels_.end() && found->second->keep_unless_idle(options_.max_idle) &&
         found->second->address() == address->second) {
         co_return found->second;
     }
@@ -177,7 +177,7 @@ io::Task<Result<std::shared_ptr<Channel>>> Brokers::channel(BrokerId broker, Pur
 }
 
 io::Task<Result<std::shared_ptr<Channel>>> Brokers::any_channel(Instant deadline) {
-    if (any_ && any_->is_open()) co_return any_;
+    if (any_ && any_->keep_unless_idle(options_.max_idle)) co_return any_;
     // Known brokers in random order, then the bootstrap servers, because all brokers may have new
     // addresses (KIP-899).
     std::vector<io::Address> candidates;

@@ -62,6 +62,7 @@ public:
         Duration retry_backoff = Duration::milliseconds(100);
         Duration retry_backoff_max = Duration::seconds(1);
         Duration metadata_max_age = Duration::seconds(300);
+        Duration max_idle = Duration::seconds(540);  // Of a connection that is used again.
         // Lets brokers create unknown topics if auto.create.topics.enable is true.
         bool create_topics = true;
         std::shared_ptr<rpc::Credentials> credentials;

@@ -21,6 +21,7 @@ Channel::Channel(io::Clock* clock, rpc::Connection&& connection, std::string cli
       address_(connection.address()),
       client_id_(std::move(client_id)),
       tasks_(clock),
+      used_at_(clock->now()),
       served_(connection.served()),
       session_(connection.session()),
       input_(input_size) {}
@@ -91,6 +92,7 @@ void Channel::submit(Rope frame, PendingCall* pending) {
 }
 
 void Channel::start_writing() {
+    used_at_ = clock_.now();
     if (writing_) return;
     writing_ = true;
     tasks_.start(write_all(shared_from_this()));
@@ -103,6 +105,14 @@ void Channel::time_out(PendingCall* pending) {
     fail(Error{ErrorCode::network_exception,
                "the connection to " + io::text(address_) +
                    " was closed because an earlier request got no response in time"});
+}
+
+bool Channel::keep_unless_idle(Duration limit) {
+    if (pending_.empty() && !writing_ && clock_.now() - used_at_ > limit) {
+        fail(Error{ErrorCode::network_exception,
+                   "the connection was idle for connections.max.idle.ms"});
+    }
+    return is_open();
 }
 
 void Channel::fail(Error why) {
@@ -229,6 +239,7 @@ Status Channel::receive(Bytes frame) {
                                                      std::to_string(pending->correlation_id)};
     }
     pending_.pop_front();
+    used_at_ = clock_.now();
     pending->response_body = frame.slice(reader.position());
     pending->answered.open();
     return {};

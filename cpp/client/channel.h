@@ -86,6 +86,9 @@ public:
     const io::Address& address() const { return address_; }
     // Returns the number of bytes that wait to be written.
     std::size_t unsent_bytes() const { return outgoing_.size() + held_back_.size(); }
+    // Closes the connection if it has been idle for `limit`, because a load balancer may have
+    // forgotten it without a reset. Returns whether it is still open.
+    bool keep_unless_idle(Duration limit);
     // Closes the connection. Pending calls end with `why`.
     void fail(Error why);
     // Does the same and waits until all tasks of this connection have ended.
@@ -131,6 +134,7 @@ private:
     io::Address address_;
     std::string client_id_;
     TaskGroup tasks_;
+    Instant used_at_;  // The time of the last request or response.
     std::int32_t last_correlation_id_ = 0;
     rpc::ServedVersions served_;
     rpc::Session session_;

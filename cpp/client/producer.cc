@@ -170,7 +170,10 @@ bool Producer::add(Lane* lane, std::map<BrokerId, Draft>* drafts) {
     if (options_.idempotent && lane->in_flight > 0 && lane->acknowledged_id != producer_id_)
         return false;
     Link* link = link_to(metadata->leader);
-    if (!link->channel || !link->channel->is_open()) {
+    // A connection that this pass has chosen already must stay.
+    const bool is_chosen = drafts->contains(metadata->leader);
+    if (!is_chosen &&
+        (!link->channel || !link->channel->keep_unless_idle(options_.brokers.max_idle))) {
         link->channel.reset();
         if (link->connecting) return false;
         if (link->not_before > now) {

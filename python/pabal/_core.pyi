@@ -140,6 +140,7 @@ class Admin:
         client_id: str,
         request_timeout: float,
         credentials: Credentials | None,
+        max_idle: float,
         /,
     ) -> None: ...
     def metadata(

@@ -253,6 +253,9 @@ class ClientSettings(SecuritySettings, total=False):
         The longest such pause.
     metadata_max_age_ms : 300_000
         How often to refresh topics, partitions and leaders.
+    connections_max_idle_ms : 540_000
+        A connection that was idle for this long is replaced before its next request. Keep it below
+        the idle limit of a load balancer or firewall, which is four minutes on Azure.
     """
 
     client_id: Annotated[str, Setting("str", "pabal")]
@@ -266,6 +269,8 @@ class ClientSettings(SecuritySettings, total=False):
     retry_backoff_max: Milliseconds | str
     metadata_max_age_ms: Annotated[Milliseconds, Setting("ms", 300_000, 0, _LONG)]
     metadata_max_age: Milliseconds | str
+    connections_max_idle_ms: Annotated[Milliseconds, Setting("ms", 540_000, 100, _LONG)]
+    connections_max_idle: Milliseconds | str
 
 
 class ProducerSettings(ClientSettings, total=False):
@@ -531,6 +536,8 @@ class AdminSettings(SecuritySettings, total=False):
         The time limit of calls without a ``timeout``.
     request_timeout_ms : 30_000
         How long one attempt of a call may take.
+    connections_max_idle_ms : 540_000
+        A connection that was idle for this long is replaced before its next request.
     """
 
     client_id: Annotated[str, Setting("str", "pabal-admin")]
@@ -538,3 +545,5 @@ class AdminSettings(SecuritySettings, total=False):
     default_api_timeout: Milliseconds | str
     request_timeout_ms: Annotated[Milliseconds, Setting("ms", 30_000, 1)]
     request_timeout: Milliseconds | str
+    connections_max_idle_ms: Annotated[Milliseconds, Setting("ms", 540_000, 100, _LONG)]
+    connections_max_idle: Milliseconds | str

@@ -42,8 +42,9 @@ class Client:
         credentials: _core.Credentials | None = None,
         timeout: float = 30.0,
         request_timeout: float = 30.0,
+        max_idle: float = 540.0,
     ) -> None:
-        self.connections = _core.Admin(servers, client_id, request_timeout, credentials)
+        self.connections = _core.Admin(servers, client_id, request_timeout, credentials, max_idle)
         self.servers = servers
         self.timeout = timeout
         self.versions: dict[tuple[int, str], int] = {}
@@ -68,6 +69,7 @@ class Client:
             credentials=security.credentials,
             timeout=options["default_api_timeout_ms"] / 1000,
             request_timeout=options["request_timeout_ms"] / 1000,
+            max_idle=options["connections_max_idle_ms"] / 1000,
         )
         client._security = security
         return client
