@@ -297,6 +297,10 @@ io::Task<Status> Brokers::refresh_some(bool all, std::vector<std::string> topics
 }
 
 void Brokers::apply(wire::MetadataResponse& response, bool all) {
+    if (const std::string id = response.cluster_id.value_or(""); !id.empty()) {
+        if (!cluster_id_.empty() && id != cluster_id_) ++cluster_changes_;
+        cluster_id_ = id;
+    }
     if (!response.brokers.empty()) {
         std::map<BrokerId, io::Address> addresses;
         for (auto& broker : response.brokers) {

@@ -90,6 +90,8 @@ public:
     bool is_gone(const std::string& name, TopicId id) const;
     // Returns how often responses have changed the metadata of a topic.
     std::uint64_t changes() const { return changes_; }
+    // Returns how often the metadata has come from another cluster than before.
+    std::uint64_t cluster_changes() const { return cluster_changes_; }
 
     // Updates a leader that a response named (KIP-951). Ignores it if its leader epoch is not
     // newer. Returns true if the leader was updated.
@@ -175,6 +177,8 @@ private:
     bool closed_ = false;
     io::Condition closing_;
     std::uint64_t changes_ = 0;
+    std::string cluster_id_;  // Empty until it is known.
+    std::uint64_t cluster_changes_ = 0;
     std::map<BrokerId, io::Address> addresses_;
     std::map<std::string, Topic> topics_;
     std::shared_ptr<Channel> any_;

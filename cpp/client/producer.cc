@@ -87,6 +87,7 @@ void Producer::pump() {
 
 // Sends one request to each leader that can take one. Returns false if nothing was sent.
 bool Producer::pump_once() {
+    follow_cluster();
     auto work = accumulator_->survey();
     if (work.metadata_requested) metadata_.request();
     if (work.metadata_missing) metadata_.retry();
@@ -138,6 +139,12 @@ bool Producer::add(Lane* lane, std::map<BrokerId, Draft>* drafts) {
         fail_lane(lane, {transaction_failed_->code, "not sent because the transaction failed: " +
                                                         transaction_failed_->message});
         return false;
+    }
+    if (lane->cluster_changes != cluster_changes_) {
+        if (lane->in_flight > 0) return false;
+        lane->cluster_changes = cluster_changes_;
+        lane->producer_id = lane->acknowledged_id = no_producer_id;
+        lane->restart_sequence = options_.idempotent;
     }
     if (lane->in_flight > 0 && lane->recovering) return false;
     if (lane->in_flight == 0) {
@@ -232,6 +239,19 @@ bool Producer::ready_for_idempotence() {
     requesting_producer_id_ = true;
     tasks_.start(init_producer_id());
     return false;
+}
+
+// Gives the producer id up when another cluster has taken the addresses. That cluster assigns the
+// same id to another producer, and would take these batches for its duplicates.
+void Producer::follow_cluster() {
+    if (cluster_changes_ == brokers_.cluster_changes()) return;
+    cluster_changes_ = brokers_.cluster_changes();
+    if (is_transactional() && producer_id_ != no_producer_id) {
+        transaction_failed_ = Error{ErrorCode::producer_fenced,
+                                    "another cluster has replaced the one that this producer "
+                                    "began with; create a new producer"};
+    }
+    producer_id_ = no_producer_id;
 }
 
 // Moves the partition to a producer epoch whose sequence numbers start at zero (KIP-360). This is
@@ -587,7 +607,8 @@ void Producer::give_transaction_up() {
 }
 
 io::Task<Status> Producer::end_transaction(bool commit, Duration timeout) {
-    if (commit && transaction_failed_) co_return *transaction_failed_;
+    if (transaction_failed_ && ((commit && !commit_unanswered_) || producer_id_ == no_producer_id))
+        co_return *transaction_failed_;
     if (transaction_begun_) {
         const Instant deadline = clock_.now() + timeout;
         const ProducerIdentity self{producer_id_, producer_epoch_};
@@ -599,13 +620,16 @@ io::Task<Status> Producer::end_transaction(bool commit, Duration timeout) {
         }
         auto next = co_await transactions_->end(self, commit, deadline);
         if (!next.ok()) {
-            if (commit) fail_transaction(next.error());
+            if (commit) {
+                fail_transaction(next.error());
+                commit_unanswered_ = may_succeed_later(next.error().code);
+            }
             co_return next.error();
         }
         producer_id_ = next->id;
         producer_epoch_ = next->epoch;
     }
-    transaction_begun_ = false;
+    transaction_begun_ = commit_unanswered_ = false;
     transaction_failed_.reset();
     co_return Status();
 }

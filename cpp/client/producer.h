@@ -82,6 +82,7 @@ public:
     void give_transaction_up();
     // Called when all sent records have been acknowledged or have failed. A commit fails with the
     // first error of the transaction, if there was one; then the transaction can only be aborted.
+    // A commit whose error may pass has an unknown outcome, and can be repeated.
     io::Task<Status> end_transaction(bool commit, Duration timeout);
 
 private:
@@ -108,6 +109,7 @@ private:
     void send(Draft draft);
     Rope seal(Batch* batch);
     bool ready_for_idempotence();
+    void follow_cluster();
     void restart_sequences(Lane* lane);
 
     io::Task<void> connect(Link* link);
@@ -147,6 +149,7 @@ private:
 
     ProducerId producer_id_ = no_producer_id;
     ProducerEpoch producer_epoch_ = no_producer_epoch;
+    std::uint64_t cluster_changes_ = 0;  // The count of `brokers_` that the id belongs to.
     bool requesting_producer_id_ = false;
     Instant producer_id_not_before_;
     int producer_id_failures_ = 0;
@@ -156,6 +159,7 @@ private:
     io::Condition partitions_added_;
     bool transaction_begun_ = false;           // Records or offsets of it were sent.
     std::optional<Error> transaction_failed_;  // If set, the transaction can only be aborted.
+    bool commit_unanswered_ = false;           // If set, it can also be committed again.
 
     WakeTimer timer_;
 };
