@@ -43,7 +43,7 @@ public:
           admin_(std::make_unique<embedded::Admin>(
               parse_bootstrap(bootstrap_servers),
               client::Admin::Options{std::move(client_id), duration(request_timeout),
-                                     std::move(credentials), outages_, duration(max_idle)})) {}
+                                     std::move(credentials), outages_, idle_limit(max_idle)})) {}
     ~Admin() { close(); }
 
     py::tuple metadata(std::optional<std::vector<std::string>> names, bool with_partitions,

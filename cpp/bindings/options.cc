@@ -1,6 +1,9 @@
 #include "bindings/options.h"
 
 #include <algorithm>
+#include <cmath>
+
+#include "bindings/waiting.h"
 
 namespace py = pybind11;
 
@@ -32,6 +35,12 @@ std::vector<io::Address> parse_bootstrap(const std::string& servers) {
     return addresses;
 }
 
+Duration idle_limit(double seconds) {
+    // A new connection has to last until its first request.
+    constexpr double shortest = 0.1;
+    return duration(seconds > 0 ? std::max(seconds, shortest) : HUGE_VAL);
+}
+
 client::Brokers::Options brokers_options(const std::string& bootstrap, const py::dict& options) {
     client::Brokers::Options out;
     out.bootstrap = parse_bootstrap(bootstrap);
@@ -42,7 +51,7 @@ client::Brokers::Options brokers_options(const std::string& bootstrap, const py:
     out.retry_backoff = milliseconds_option(options, "retry_backoff_ms");
     out.retry_backoff_max = milliseconds_option(options, "retry_backoff_max_ms");
     out.metadata_max_age = milliseconds_option(options, "metadata_max_age_ms");
-    out.max_idle = milliseconds_option(options, "connections_max_idle_ms");
+    out.max_idle = idle_limit(option<double>(options, "connections_max_idle_ms") / 1000);
     return out;
 }
 

@@ -33,4 +33,7 @@ inline Duration milliseconds_option(const pybind11::dict& options, const char* n
     return Duration::microseconds(static_cast<std::int64_t>(milliseconds * 1000));
 }
 
+// Converts connections.max.idle.ms, of which 0 (librdkafka) and -1 (Java) mean no limit.
+Duration idle_limit(double seconds);
+
 }  // namespace pabal::bindings

@@ -255,7 +255,8 @@ class ClientSettings(SecuritySettings, total=False):
         How often to refresh topics, partitions and leaders.
     connections_max_idle_ms : 540_000
         A connection that was idle for this long is replaced before its next request. Keep it below
-        the idle limit of a load balancer or firewall, which is four minutes on Azure.
+        the idle limit of a load balancer or firewall, which is four minutes on Azure. 0 and -1 mean
+        no limit.
     """
 
     client_id: Annotated[str, Setting("str", "pabal")]
@@ -269,7 +270,7 @@ class ClientSettings(SecuritySettings, total=False):
     retry_backoff_max: Milliseconds | str
     metadata_max_age_ms: Annotated[Milliseconds, Setting("ms", 300_000, 0, _LONG)]
     metadata_max_age: Milliseconds | str
-    connections_max_idle_ms: Annotated[Milliseconds, Setting("ms", 540_000, 100, _LONG)]
+    connections_max_idle_ms: Annotated[Milliseconds, Setting("ms", 540_000, -1, _LONG)]
     connections_max_idle: Milliseconds | str
 
 
@@ -545,5 +546,5 @@ class AdminSettings(SecuritySettings, total=False):
     default_api_timeout: Milliseconds | str
     request_timeout_ms: Annotated[Milliseconds, Setting("ms", 30_000, 1)]
     request_timeout: Milliseconds | str
-    connections_max_idle_ms: Annotated[Milliseconds, Setting("ms", 540_000, 100, _LONG)]
+    connections_max_idle_ms: Annotated[Milliseconds, Setting("ms", 540_000, -1, _LONG)]
     connections_max_idle: Milliseconds | str

@@ -315,7 +315,7 @@ def test_kafkas_consoles_read_the_properties_files_of_kafka(
 
 
 def test_a_misspelt_setting_is_reported(capsys: pytest.CaptureFixture[str]) -> None:
-    settings = settings_of(PRODUCER, None, ["linger.m=5", "connections.max.idle.ms=5", "acks=1"])
+    settings = settings_of(PRODUCER, None, ["linger.m=5", "reconnect.backoff.ms=5", "acks=1"])
     assert settings == {"acks": 1}
     warning = "WARNING: unknown setting linger.m is ignored; did you mean linger.ms?\n"
     assert capsys.readouterr() == ("", warning)

@@ -46,7 +46,7 @@ _REST_TUNING = ("rest.advertised.", "rest.host.name", "rest.port")
 _SHARED_TLS = ("ssl.*store.*", "ssl.cipher.*", "ssl.client.*", "ssl.enabled.*", "ssl.key.password")
 # A login with Kerberos is refused by its sasl.mechanism.
 _CLIENT_TUNING = (
-    *("client.dns.lookup", "connections.max.idle.ms", "reconnect.backoff.*", "sasl.kerberos.*"),
+    *("client.dns.lookup", "reconnect.backoff.*", "sasl.kerberos.*"),
     *("sasl.login.*.ms", "sasl.login.refresh.*", "ssl.*manager.algorithm", "ssl.client.auth"),
     *("ssl.protocol", "ssl.provider", "ssl.secure.random.implementation"),
 )
