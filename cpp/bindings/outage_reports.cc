@@ -11,10 +11,16 @@ namespace py = pybind11;
 namespace pabal::bindings {
 
 void warn_of(client::Outages* outages) {
-    const auto warning = outages->take_warning(embedded::Producer::now());
-    if (!warning || is_interpreter_ending()) return;
-    const py::object log = py::module_::import("logging").attr("getLogger")("pabal");
-    log.attr("warning")("retrying: %s", *warning);
+    const Instant now = embedded::Producer::now();
+    const auto warning = outages->take_warning(now);
+    if (warning && !is_interpreter_ending()) outages->events().warn("retrying: " + *warning);
+    if (is_left_behind()) return;
+    for (const auto& [is_warning, message] : outages->events().take(now)) {
+        const py::object log = py::module_::import("logging").attr("getLogger")("pabal");
+        // A broker's message need not be valid UTF-8.
+        const py::object line = py::bytes(message).attr("decode")("utf-8", "replace");
+        log.attr(is_warning ? "warning" : "info")("%s", line);
+    }
 }
 
 void raise_timeout(const client::Outages& outages, std::string message) {
@@ -27,6 +33,14 @@ void bind_outages(py::module_& module) {
     using client::Outages;
     py::class_<Outages, std::shared_ptr<Outages>>(module, "Outages")
         .def("warn", &warn_of)
+        .def("report",
+             [](Outages& self, std::string failure) {
+                 self.events().warn(std::move(failure));
+                 warn_of(&self);
+             })
+        .def_property_readonly("error_count",
+                               [](Outages& self) { return self.events().error_count(); })
+        .def_property_readonly("reconnection_count", &Outages::reconnection_count)
         .def("explain",
              [](const Outages& self, std::string message) {
                  return self.explain(std::move(message), embedded::Producer::now());

@@ -8,7 +8,7 @@
 
 namespace pabal::bindings {
 
-// Logs a warning if a failure lasts. Callers do this while they wait.
+// Logs the client's events, and a warning if a failure lasts. Callers do this while they wait.
 void warn_of(client::Outages* outages);
 // Raises TimeoutError with `message` and its cause.
 [[noreturn]] void raise_timeout(const client::Outages& outages, std::string message);

@@ -47,8 +47,14 @@ void Outages::connected(BrokerId broker, const io::Address& address) {
     const std::lock_guard lock(mutex_);
     has_connected_ = true;
     if (is_doubtful(address)) trusted_.push_back(address);
-    outages_.erase(subject_of(broker));
-    outages_.erase(subject_of(no_broker));
+    bool had_failed = false;
+    for (const BrokerId reached : {broker, no_broker}) {
+        const auto ended = outages_.extract(subject_of(reached));
+        had_failed = had_failed || (ended && ended.mapped().failed_at);
+    }
+    if (!had_failed) return;
+    ++reconnection_count_;
+    events_.info("reconnected to " + io::text(address));
 }
 
 Error Outages::unreachable(BrokerId broker, const io::Address& address, Error error, Instant now) {
@@ -111,6 +117,7 @@ Outages::Outage* Outages::outage_of(const std::string& subject, Instant now) {
 void Outages::fail(const std::string& subject, const Error& error, bool has_never_worked,
                    Instant now) {
     Outage* outage = outage_of(subject, now);
+    if (!outage->failed_at) events_.info("will retry: " + error.message);
     outage->error = error;
     outage->failed_at = now;
     outage->forgotten_at = now + memory_;

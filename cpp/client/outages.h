@@ -13,12 +13,16 @@
 #include "base/ids.h"
 #include "base/result.h"
 #include "base/time.h"
+#include "client/events.h"
 #include "io/network.h"
 
 namespace pabal::client {
 
 class PABAL_EXPORTED Outages {
 public:
+    // The client's log. The beginning and the end of each outage are added to it.
+    Events& events() { return events_; }
+
     // For the shards. `no_broker` stands for a connection to whichever broker answers.
 
     // `longest_pause` is the client's longest pause between two attempts.
@@ -44,6 +48,8 @@ public:
     std::optional<Error> misconfiguration(Duration limit, Instant now) const;
     // Returns a failure that lasts longer than a fail-over would, at most once a minute.
     std::optional<std::string> take_warning(Instant now);
+    // Returns how often a connection has ended an outage.
+    std::uint64_t reconnection_count() const { return reconnection_count_; }
 
 private:
     struct Outage {
@@ -64,6 +70,8 @@ private:
     Error with_broker(BrokerId broker, const io::Address& address, Error error) const;
     const Outage* worst(Instant now) const;
 
+    Events events_;
+    std::atomic<std::uint64_t> reconnection_count_ = 0;
     mutable std::mutex mutex_;
     std::map<std::string, Outage> outages_;  // By subject.
     std::vector<io::Address> trusted_;       // Bootstrap servers, and addresses that have worked.
