@@ -107,7 +107,7 @@ public:
     }
 
     PyObject* send(SendArguments* arguments, bool wait) {
-        check();
+        prepare_send();
         arguments->convert(appender_);
         const embedded::NewRecord& record = arguments->record();
         auto appended = appender_.append(arguments->topic(), arguments->partition(), record,
@@ -122,13 +122,13 @@ public:
                                      const py::object& partition,
                                      const std::optional<py::list>& timestamps, bool wait,
                                      const py::object& headers) {
-        check();
+        prepare_send();
         return noted(
             send_lists(appender_, topic, values, keys, partition, timestamps, headers, wait), wait);
     }
     embedded::BulkDelivery send_arrow(const std::string& topic, const py::object& data,
                                       const py::object& partition, bool wait) {
-        check();
+        prepare_send();
         return noted(bindings::send_arrow(appender_, topic, data, partition, wait), wait);
     }
     // Returns the `Sends` of the calling thread with this producer. They end with the thread.
@@ -208,11 +208,11 @@ public:
         const std::size_t used_bytes = records_->used_bytes(lock);
         lock.unlock();
         py::dict out;
-        out["records_total"] = totals.record_count;
-        out["bytes_total"] = totals.size_bytes;
-        out["batches_total"] = totals.batch_count;
-        out["retries_total"] = totals.retry_count;
-        out["failed_records_total"] = totals.failed_count;
+        out["records"] = totals.record_count;
+        out["bytes"] = totals.size_bytes;
+        out["batches"] = totals.batch_count;
+        out["retries"] = totals.retry_count;
+        out["failed_records"] = totals.failed_count;
         out["buffered_records"] = record_count;
         out["buffered_bytes"] = used_bytes;
         return out;
@@ -290,6 +290,14 @@ private:
         return std::make_unique<embedded::Producer>(std::move(sending), collecting);
     }
 
+    // A program that only sends never waits, so its failures are logged here.
+    void prepare_send() const {
+        check();
+        client::Outages* outages = records_->options().outages.get();
+        if (outages->events().has_pending()) [[unlikely]] {
+            warn_of(outages);
+        }
+    }
     // The commit of a transaction answers for its records. A caller that cannot wait is an event
     // loop, whose thread does not tell its tasks apart.
     void note_sent(const std::shared_ptr<client::Delivery>& delivery, std::uint32_t first,

@@ -73,11 +73,14 @@ public:
             if (left <= between_signals || !goes_on().cast<bool>()) return py::list();
         }
     }
-    void decide(const client::Receipt& receipt, std::int8_t type,
-                std::optional<std::int32_t> delay_ms) {
+    // Returns the number of the wish, and how many decisions had been refused before it.
+    std::pair<std::uint64_t, std::uint64_t> decide(const client::Receipt& receipt, std::int8_t type,
+                                                   std::optional<std::int32_t> delay_ms) {
+        const std::uint64_t refused = refused_count();
         own_records().decide({receipt,
                               static_cast<client::Acknowledgement>(type),
                               {.delay_ms = delay_ms.value_or(-1)}});
+        return {last_wish(), refused};
     }
     void give_back(const client::Receipt& receipt) {
         own_records().decide({receipt, client::Acknowledgement::release, {.is_unstarted = true}});

@@ -246,6 +246,8 @@ bool Producer::ready_for_idempotence() {
 void Producer::follow_cluster() {
     if (cluster_changes_ == brokers_.cluster_changes()) return;
     cluster_changes_ = brokers_.cluster_changes();
+    options_.brokers.outages->events().warn(
+        "another cluster has replaced the one that this producer has sent its records to");
     if (is_transactional() && producer_id_ != no_producer_id) {
         transaction_failed_ = Error{ErrorCode::producer_fenced,
                                     "another cluster has replaced the one that this producer "
@@ -547,6 +549,10 @@ void Producer::give_up(std::unique_ptr<Batch> batch, Error error) {
         error.message =
             partition_name(*batch) + ": " +
             (error.message.empty() ? std::string(error_message(error.code)) : error.message);
+    }
+    // The commit of a transaction raises its failures, and `close` those that it causes.
+    if (!is_transactional() && !stopping_) {
+        options_.brokers.outages->events().warn("records were not delivered: " + error.message);
     }
     accumulator_->fail(std::move(batch), std::move(error));
 }
