@@ -9,8 +9,6 @@
 
 from __future__ import annotations
 
-import atexit
-import weakref
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 from types import TracebackType
@@ -155,7 +153,7 @@ class Admin:
         self._bootstrap = bootstrap_text(servers)
         self._given = {**given, "bootstrap_servers": servers}
         self._closed = False
-        _open_admins.add(self)
+        ending.register(self, ending.Stage.ADMINS, lambda admin, _: admin.close())
 
     def create_topic(
         self,
@@ -1302,7 +1300,7 @@ class Admin:
     def close(self) -> None:
         """Close the client. Closing it again has no effect."""
         self._closed = True
-        _open_admins.discard(self)
+        ending.unregister(self)
         self._client.close()
 
     def __enter__(self) -> Self:
@@ -1365,13 +1363,3 @@ def _timestamp(at: object) -> int:
 
 def _replicas(replicas: Sequence[Sequence[int]] | None) -> list[list[int]]:
     return [] if replicas is None else [broker_ids(one) for one in items(replicas, "replicas")]
-
-
-_open_admins: weakref.WeakSet[Admin] = weakref.WeakSet()
-
-
-@atexit.register
-def _close_open_admins() -> None:
-    ending.begin()
-    for admin in list(_open_admins):
-        admin.close()

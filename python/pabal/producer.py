@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import _thread
-import atexit
 import warnings
 import weakref
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from datetime import datetime
 from types import TracebackType
 from typing import TYPE_CHECKING, Literal, Protocol
@@ -42,10 +42,6 @@ if TYPE_CHECKING:
 __all__ = ["BulkDelivery", "DeliveryFuture", "Producer", "RecordMetadata", "Transaction"]
 
 Headers = Mapping[str, "bytes | str | None"] | Iterable[tuple[str, "bytes | str | None"]]
-# How long closing waits for the abort of an open transaction.
-_LONGEST_ABORT = 5.0
-# How long to wait for deliveries after a time-out, and when the interpreter exits.
-_LONGEST_END = 5.0
 # How often the callbacks of a producer run that was garbage collected before it was closed.
 _SLICE_SECONDS = 0.05
 
@@ -167,6 +163,8 @@ class Producer(Connected):
         self._callbacks = CallbackThread(self._core)
         self._core.set_hook(self._callbacks.start)
         _open_producers.add(self)
+        ending.register(self, ending.Stage.FLUSH, Producer._flush_at_exit)
+        ending.register(self, ending.Stage.PRODUCERS, Producer._close_at_exit)
         self._follower = ProducerFollower(self._core)
         followers[self._follower] = self._bootstrap
         for watch in _watches:
@@ -580,13 +578,17 @@ class Producer(Connected):
             self._settle(timeout)
         except TimeoutError as late:
             raise TimeoutError(f"{late}; dropped, because the producer is closed") from None
+        except (KeyboardInterrupt, SystemExit) as error:  # A signal has ended the wait.
+            with ending.noted_in(error, "closing the producer"):
+                self._settle(ending.LONGEST if isinstance(error, SystemExit) else 0.0)
+            raise
         finally:
             self._end()
 
     def _settle(self, timeout: Duration | None) -> None:
         limit = None if timeout is None else seconds(timeout, "timeout")
         if self._transaction in ("open", "broken"):
-            self._abort_at_end(_LONGEST_ABORT if limit is None else min(limit, _LONGEST_ABORT))
+            self._abort_at_end(ending.LONGEST if limit is None else min(limit, ending.LONGEST))
             limit = 0.0  # Records of an aborted transaction are not worth waiting for.
         self.flush(limit)
 
@@ -600,6 +602,7 @@ class Producer(Connected):
     def _end(self) -> None:
         self._closed = True
         _open_producers.discard(self)
+        ending.unregister(self)
         self._security.close()
         self._core.stop()
         self._callbacks.join()
@@ -621,9 +624,22 @@ class Producer(Connected):
 
     def _limit_after(self, error: BaseException | None) -> float | None:
         """How long the clean-up of a ``with`` block may take after this error."""
-        if isinstance(error, TimeoutError):
-            return 0.0 if self._is_overdue else _LONGEST_END
-        return None if error is None or isinstance(error, Exception) else 0.0
+        if isinstance(error, TimeoutError) and self._is_overdue:
+            return 0.0
+        return None if error is None else ending.limit_after(error)
+
+    def _flush_at_exit(self, _error: BaseException | None) -> None:
+        if self._transactional_id is None:
+            with suppress(TimeoutError):  # Closing reports these records.
+                self.flush(ending.time_left())
+
+    def _close_at_exit(self, _error: BaseException | None) -> None:
+        try:
+            self._settle(0.0 if self._is_overdue else ending.time_left())
+        except (TimeoutError, KeyboardInterrupt, SystemExit):
+            raise _lost_at_exit(self._core) from None
+        finally:
+            self._end()
 
     def __repr__(self) -> str:
         state = "closed" if self._closed else f"{counted(self.outstanding, 'record')} outstanding"
@@ -700,8 +716,8 @@ class Transaction(Connected):
     def _abort(self, reason: BaseException | None) -> None:
         if self._producer._transaction not in ("open", "broken"):
             return
-        is_urgent = self._producer._limit_after(reason) is not None
-        limit = min(self._timeout, _LONGEST_ABORT) if is_urgent else self._timeout
+        is_urgent = isinstance(reason, TimeoutError) or not isinstance(reason, Exception)
+        limit = min(self._timeout, ending.limit_after(reason)) if is_urgent else self._timeout
         with ending.noted_in(reason, "aborting the transaction"):
             self._producer.abort_transaction(limit)
 
@@ -756,6 +772,7 @@ def _deliver_the_rest(core: _core.Producer) -> None:
     """
     under_way = _records(core)
     _unclosed.add(core)
+    ending.register(core, ending.Stage.PRODUCERS, _deliver_at_exit)
     try:
         # Garbage collection may run while this thread holds a lock of `threading`.
         _thread.start_new_thread(_deliver, (core,))
@@ -789,33 +806,16 @@ def _records(core: _core.Producer) -> str:
     return f"{counted(count, 'record')} to {where}"
 
 
-@atexit.register
-def _close_open_producers() -> None:
-    ending.begin()
-    deadline = monotonic() + (0.0 if ending.was_interrupted() else _LONGEST_END)
-    lost: list[str] = []
-    for producer in list(_open_producers):
+def _deliver_at_exit(core: _core.Producer, _error: BaseException | None) -> None:
+    with suppress(RuntimeError):  # Its thread has stopped it already.
         try:
-            producer._settle(time_until(deadline))
-        except TimeoutError:
-            lost.append(producer._core.outages.explain(_records(producer._core)))
-        except KeyboardInterrupt:
-            deadline = 0.0
-            lost.append(_records(producer._core))
-        except RuntimeError:
-            pass  # The producer belongs to the parent of a fork.
-        except Exception as error:  # noqa: BLE001 - reported below
-            lost.append(str(error))
+            if (failures := core.flush(ending.time_left())) is None:
+                raise _lost_at_exit(core)
+            raise_failures(failures)
         finally:
-            producer._end()
-    for core in list(_unclosed):
-        try:
-            if core.flush(time_until(deadline)) is None:
-                lost.append(core.outages.explain(_records(core)))
             core.stop()
-        except RuntimeError:
-            pass  # Its thread stopped it already.
-    for what in lost:
-        warnings.warn_explicit(
-            f"not delivered before the interpreter exited: {what}", RuntimeWarning, "pabal", 1
-        )
+
+
+def _lost_at_exit(core: _core.Producer) -> TimeoutError:
+    lost = core.outages.explain(_records(core))
+    return TimeoutError(f"not delivered before the interpreter exited: {lost}")

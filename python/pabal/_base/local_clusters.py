@@ -50,12 +50,11 @@ class LocalCluster(Protocol):
 
 
 class OpenQueue(Protocol):
-    """What the clock of a cluster and the end of the interpreter need of a `pabal.Queue`."""
+    """What the clock of a cluster needs of a `pabal.Queue`."""
 
     bootstrap: str
 
     def settle(self, timeout: float, renews: bool = False) -> bool: ...
-    def close(self, timeout: float) -> None: ...
 
 
 open_queues: weakref.WeakSet[OpenQueue] = weakref.WeakSet()

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import atexit
 import os
 import warnings
 from collections.abc import Callable, Container, Iterable, Mapping
@@ -159,6 +158,7 @@ class Parts:
             self._abandon()
             raise
         open_clusters.add(self)
+        ending.register(self, ending.Stage.CLUSTERS, _close_at_exit)
         for watch in start_watchers:
             watch(self)
 
@@ -354,6 +354,7 @@ class Parts:
         self.end_faults()
         self.is_closed = True
         open_clusters.discard(self)
+        ending.unregister(self)
         self.clock._release_producers()
         self._close_admin()
         try:
@@ -386,8 +387,5 @@ class Parts:
         self._directory.remove()
 
 
-@atexit.register
-def _close_open_clusters() -> None:
-    ending.begin()
-    for cluster in list(open_clusters):
-        cluster.close(is_interrupted=ending.was_interrupted())
+def _close_at_exit(parts: Parts, error: BaseException | None) -> None:
+    parts.close(is_interrupted=isinstance(error, KeyboardInterrupt))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import atexit
 import contextlib
 import dataclasses
 import logging
@@ -17,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 from pabal import errors
 from pabal._base.duration import Duration
-from pabal._base.ending import interrupted_by_sigterm
+from pabal._base.ending import Stage, interrupted_by_sigterm, register, unregister
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address
 from pabal.connect.api import ConfigError, Connector, Sink
@@ -119,7 +118,7 @@ class Worker(Connectors):
             raise
         host = Host(self.id, self._storage, self._define, threading.Event())
         self._supervisor = Supervisor(host, in_group=group is not None)
-        atexit.register(self.close)
+        register(self, Stage.SERVICES, lambda worker, _: worker.close())
 
     def create(
         self,
@@ -235,7 +234,7 @@ class Worker(Connectors):
         if self._closed or self._pid != os.getpid():
             return
         self._closed = True
-        atexit.unregister(self.close)
+        unregister(self)
         try:
             for server in self._servers:
                 server.close()

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import atexit
 import os
 from collections.abc import Iterable
 from contextlib import closing
@@ -96,6 +95,7 @@ class Console(Connected):
             self._site.close()
             raise
         _open_consoles.add(self)
+        ending.register(self, ending.Stage.CONSOLES, lambda console, _: console.close())
 
     @property
     def url(self) -> str:
@@ -145,6 +145,7 @@ class Console(Connected):
         """Stop serving, and close the connections. Closing again has no effect."""
         reruns.forget(self)
         _open_consoles.discard(self)
+        ending.unregister(self)
         with closing(self._server), closing(self._site):
             self._views.close()
 
@@ -173,10 +174,3 @@ class Console(Connected):
 
 
 _open_consoles: set[Console] = set()
-
-
-@atexit.register
-def _close_open_consoles() -> None:
-    ending.begin()
-    for console in list(_open_consoles):
-        console.close()

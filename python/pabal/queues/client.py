@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import atexit
 import logging
 import math
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import closing, suppress
+from contextlib import closing
 from functools import partial
 from itertools import count
 from typing import Any
@@ -37,9 +36,8 @@ from pabal.serializers import (
 )
 from pabal.settings import QueueArguments, QueueSettings, Setting
 
-# How long closing may take; briefly after Ctrl-C.
-LONGEST_END = 5.0
-BRIEF_END = 0.5
+LONGEST_END = ending.LONGEST
+BRIEF_END = 0.5  # Seconds that leaving the group gets in any case.
 
 _SHORTEST_POLL = 0.005  # Seconds. Nothing is fetched ahead, so a poll needs time for a request.
 _SLICE_SECONDS = 0.05  # Between two checks for Ctrl-C.
@@ -122,6 +120,9 @@ class QueueClient:
         self._quiet_until = 0.0
         self._starting = threading.Lock()
         open_queues.add(self)
+        ending.register(
+            self, ending.Stage.CONSUMERS, lambda queue, _: queue.close(ending.time_left())
+        )
 
     def start(self) -> None:
         """Set the group up, unless that is done."""
@@ -279,6 +280,7 @@ class QueueClient:
             return
         self._closed = self.is_stopped = True
         open_queues.discard(self)
+        ending.unregister(self)
         deadline = monotonic() + limit
         try:
             self._log_warnings()  # Raises in the child of a fork, before any lock is taken.
@@ -292,12 +294,3 @@ class QueueClient:
         """Return the ``repr`` of a queue of this class."""
         state = " closed" if self._closed else ""
         return f"<{name} {self.bootstrap} {', '.join(self.topics)} group={self.group!r}{state}>"
-
-
-@atexit.register
-def _close_open_queues() -> None:
-    ending.begin()
-    limit = BRIEF_END if ending.was_interrupted() else LONGEST_END
-    for queue in list(open_queues):
-        with suppress(Exception, SystemExit):  # The interpreter is ending.
-            queue.close(limit)

@@ -225,7 +225,7 @@ class Queue(Connected):
             self.close()
             return
         with ending.noted_in(error, "closing the queue"):
-            self.close(LONGEST_END if issubclass(kind, Exception) else BRIEF_END)
+            self.close(ending.limit_after(error))
 
     def __repr__(self) -> str:
         return self._client.describe("pabal.Queue")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import atexit
 import contextlib
 import logging
 import math
@@ -126,6 +125,7 @@ class Running(Connected):
             self._start(stack, end or End(stops_at_end))
             self._resources = stack.pop_all()
         _instances[self._place] = self
+        ending.register(self, ending.Stage.SERVICES, _stop_at_exit)
         if (cluster := clients.local_cluster) is not None:
             cluster.services.append(lambda: self._stop(_BRIEF_SECONDS))
 
@@ -529,7 +529,5 @@ def _limit(timeout: Duration | None) -> float:
 _instances: dict[tuple[str, Path], Running] = {}
 
 
-@atexit.register
-def _stop_instances() -> None:
-    for running in list(_instances.values()):
-        running._stop(_BRIEF_SECONDS if ending.was_interrupted() else STOP_SECONDS)
+def _stop_at_exit(running: Running, error: BaseException | None) -> None:
+    running._stop(_BRIEF_SECONDS if isinstance(error, KeyboardInterrupt) else STOP_SECONDS)
