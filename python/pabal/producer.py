@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
 from types import TracebackType
-from typing import TYPE_CHECKING, Literal, Protocol
+from typing import TYPE_CHECKING, Literal, Protocol, TypeVar
 
 from pabal import _core
 from pabal._base import ending
@@ -26,6 +26,7 @@ from pabal._client.callbacks import CallbackThread
 from pabal._client.client_config import PRODUCER, bootstrap_text, resolve
 from pabal._client.client_security import ClientSecurity
 from pabal._client.following import ProducerFollower
+from pabal._client.metrics import Meter
 from pabal._client.partitioners import check_partitioner, key_partitioner, serialized_keys
 from pabal._core import BulkDelivery, DeliveryFuture, RecordMetadata
 from pabal.serializers import Format, Serializer, serialized, serializer_of
@@ -34,7 +35,6 @@ from pabal.settings import Partitioner, PartitionerName
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
 
-    from pabal._client.poller import Partition
     from pabal.consumer import Consumer
     from pabal.descriptions import OffsetAndMetadata
     from pabal.settings import ProducerSettings
@@ -42,11 +42,14 @@ if TYPE_CHECKING:
 __all__ = ["BulkDelivery", "DeliveryFuture", "Producer", "RecordMetadata", "Transaction"]
 
 Headers = Mapping[str, "bytes | str | None"] | Iterable[tuple[str, "bytes | str | None"]]
+_Partition = TypeVar("_Partition", bound=tuple[str, int])
 # How often the callbacks of a producer run that was garbage collected before it was closed.
 _SLICE_SECONDS = 0.05
 
-# "none" before the first transaction, "ready" between two, "broken" after an error.
-_State = Literal["none", "ready", "open", "broken"]
+# "none" before the first transaction, "ready" between two, "broken" after an error, and
+# "unknown" after a commit without an answer.
+_State = Literal["none", "ready", "open", "broken", "unknown"]
+_UNENDED = ("open", "broken", "unknown")
 
 
 class SpeaksArrow(Protocol):
@@ -156,10 +159,12 @@ class Producer(Connected):
         self._core = _core.Producer(self._bootstrap, options)
         self._send = self._core.send
         self._transaction: _State = "none"
+        self._has_lost_records = False  # In the current transaction.
         plain = key_serializer is None and value_serializer is None and self._partitioner is None
         if plain and self._transactional_id is None and type(self).send is _OWN_SEND:
             # There is nothing to do in Python, so callers get the native function.
-            self.__dict__["send"] = self._send
+            self.__dict__["send"] = self._core.stand_in_for_send(self)
+        self._meter = Meter(self._core.outages)
         self._callbacks = CallbackThread(self._core)
         self._core.set_hook(self._callbacks.start)
         _open_producers.add(self)
@@ -395,16 +400,20 @@ class Producer(Connected):
         """
         if self._transactional_id is None:
             raise ValueError("a transaction needs a producer with a transactional_id")
-        if self._transaction in ("open", "broken"):
+        if self._transaction == "unknown":
+            raise RuntimeError(
+                "the outcome of the last transaction is unknown: call commit_transaction() again"
+            )
+        if self._transaction in _UNENDED:
             raise RuntimeError("a transaction is already open: commit or abort it first")
         if self._transaction == "none":
             self._core.init_transactions(seconds(timeout, "timeout"))
-        self._transaction = "open"
+        self._transaction, self._has_lost_records = "open", False
 
     def send_offsets(
         self,
         consumer: Consumer,
-        offsets: Mapping[Partition, int | OffsetAndMetadata] | None = None,
+        offsets: Mapping[_Partition, int | OffsetAndMetadata] | None = None,
         *,
         timeout: Duration = 60.0,
     ) -> None:
@@ -461,8 +470,17 @@ class Producer(Connected):
             raise
 
     def commit_transaction(self, timeout: Duration = 60.0) -> None:
-        """Flush, and commit the open transaction. After an error it can only be aborted."""
-        if self._transaction != "open":
+        """Flush, and commit the open transaction.
+
+        Raises
+        ------
+        pabal.errors.KafkaError
+            If its message says that the outcome is unknown, the coordinator has not answered in
+            time: call this method again. After any other error the transaction can only be aborted.
+        """
+        from pabal import errors
+
+        if self._transaction not in ("open", "unknown"):
             raise RuntimeError(
                 "the transaction failed and can only be aborted"
                 if self._transaction == "broken"
@@ -471,10 +489,18 @@ class Producer(Connected):
         deadline = monotonic() + seconds(timeout, "timeout")
         try:
             self.flush(timeout)
-            self._core.end_transaction(True, time_until(deadline))
-        except BaseException:
+        finally:
             self._transaction = "broken"
-            raise
+        try:
+            self._core.end_transaction(True, time_until(deadline))
+        except (errors.RetriableError, errors.BrokerNotAvailableError) as error:
+            if self._has_lost_records:
+                raise  # The core has sent no commit.
+            self._transaction = "unknown"
+            raise type(error)(
+                f"{error}; the outcome is unknown, so the transaction may have been committed: "
+                "call commit_transaction() again"
+            ) from error
         self._transaction = "ready"
 
     def abort_transaction(self, timeout: Duration = 60.0) -> None:
@@ -487,15 +513,37 @@ class Producer(Connected):
         ...     _ = till.send("orders", b"tea")
         ...     till.abort_transaction()
         """
-        if self._transaction not in ("open", "broken"):
+        if self._transaction not in _UNENDED:
             raise RuntimeError("no transaction is open")
         limit = seconds(timeout, "timeout")
+        if self._transaction == "unknown":
+            if not self._abort_unless_committed(limit):
+                from pabal import errors
+
+                raise errors.InvalidTxnStateError(
+                    "the transaction cannot be aborted, because its commit has succeeded after "
+                    "all: do not send its records again, and begin the next transaction"
+                )
+            return
         self._transaction = "broken"
         self._core.give_transaction_up()
         deadline = monotonic() + limit
         self._flushed(limit)
         self._core.end_transaction(False, time_until(deadline))
         self._transaction = "ready"
+
+    def _abort_unless_committed(self, limit: float) -> bool:
+        """End a transaction whose commit got no answer, and return whether it is aborted."""
+        from pabal import errors
+
+        deadline = monotonic() + limit
+        try:
+            self._core.end_transaction(False, limit)
+        except (errors.InvalidTxnStateError, errors.ProducerFencedError):
+            self.commit_transaction(time_until(deadline))  # Succeeds only if the first one has.
+            return False
+        self._transaction = "ready"
+        return True
 
     def _check_transaction(self) -> None:
         if self._transactional_id is not None and self._transaction != "open":
@@ -519,6 +567,23 @@ class Producer(Connected):
         """Number of records whose delivery has neither succeeded nor failed yet."""
         return self._core.outstanding
 
+    def metrics(self) -> dict[str, float]:
+        """Return what the producer has delivered, what it holds, and what has gone wrong.
+
+        ``records``, ``bytes`` (before compression), ``batches``, ``retries`` and ``failed_records``
+        each have a ``_total`` and a recent rate ``_per_second``. The others are
+        ``buffered_records``, ``buffered_bytes``, ``errors_total`` and ``reconnections_total``.
+
+        Examples
+        --------
+        >>> _ = producer.send("orders", b"tea").result()
+        >>> producer.metrics()["records_total"], producer.metrics()["buffered_records"]
+        (1, 0)
+        """
+        counts = self._core.counts()
+        buffered = {name: counts.pop(name) for name in ("buffered_records", "buffered_bytes")}
+        return {**self._meter.read(**counts), **buffered}
+
     def flush(self, timeout: Duration | None = None) -> None:
         """Send all waiting batches, and wait until their records are delivered.
 
@@ -533,7 +598,8 @@ class Producer(Connected):
         ------
         pabal.errors.KafkaError
             If records could not be delivered since the last flush. The message has their number,
-            their partitions and the reasons; the class is that of the first reason.
+            their partitions and the reasons; the class is that of the first reason. A thread gets
+            the failures of its own records even if the flush of another thread has raised them.
         TimeoutError
             If some records are not delivered in time.
 
@@ -548,12 +614,18 @@ class Producer(Connected):
         deadline = None if limit is None else monotonic() + limit
         failures = self._flushed(limit)
         self._callbacks.catch_up(deadline)
+        self._core.outages.warn()
+        own_error = self._core.thread_sends().take_error()
         raise_failures(failures)
+        if own_error is not None:  # The flush of another thread has taken these failures.
+            raise own_error
 
     def _flushed(self, limit: float | None) -> Sequence[tuple[str, int, int, str, int]]:
         """Wait for all deliveries, and return those that failed."""
         failures = self._core.flush(limit)
         self._is_overdue = failures is None
+        if failures and self._transaction == "open":
+            self._has_lost_records = True
         if failures is None:
             late = f"not delivered after {limit:g} s: {_records(self._core)}"
             raise TimeoutError(self._core.outages.explain(late))
@@ -587,7 +659,7 @@ class Producer(Connected):
 
     def _settle(self, timeout: Duration | None) -> None:
         limit = None if timeout is None else seconds(timeout, "timeout")
-        if self._transaction in ("open", "broken"):
+        if self._transaction in _UNENDED:
             self._abort_at_end(ending.LONGEST if limit is None else min(limit, ending.LONGEST))
             limit = 0.0  # Records of an aborted transaction are not worth waiting for.
         self.flush(limit)
@@ -709,12 +781,19 @@ class Transaction(Connected):
                 self._producer.commit_transaction(self._timeout)
                 return
             except BaseException as failure:
-                self._abort(failure)
+                if self._producer._transaction != "unknown":
+                    self._abort(failure)
+                    raise
+                with ending.noted_in(failure, "aborting the transaction"):
+                    if not self._producer._abort_unless_committed(self._timeout):
+                        return
+                if self._producer._transaction == "ready" and failure.__cause__ is not None:
+                    raise failure.__cause__ from None  # The outcome is known now.
                 raise
         self._abort(error)
 
     def _abort(self, reason: BaseException | None) -> None:
-        if self._producer._transaction not in ("open", "broken"):
+        if self._producer._transaction not in _UNENDED:
             return
         is_urgent = isinstance(reason, TimeoutError) or not isinstance(reason, Exception)
         limit = min(self._timeout, ending.limit_after(reason)) if is_urgent else self._timeout
