@@ -1,6 +1,7 @@
 // The wall time of a node: that of its machine, unless most nodes of the cluster contradict it.
 // Connects controller::ClusterTime with the clock, the heartbeats, the log and the metrics. Owned
-// by the node. Any thread may call it; while the machine's clock is right, `wall_now` takes no lock.
+// by the node. Any thread may call it; while the machine's clock is right, `wall_now` takes no
+// lock.
 #pragma once
 
 #include <atomic>

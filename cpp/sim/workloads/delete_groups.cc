@@ -1,7 +1,7 @@
 // Clients that commit an offset for ever new groups, and delete each group some steps later. That
 // fills the compacted topic of offsets with tombstones, which the checkers find on the disks.
-#include "sim/workloads/crew.h"
 #include "wire/delete_groups.h"
+#include "sim/workloads/crew.h"
 
 namespace pabal::sim {
 namespace {
