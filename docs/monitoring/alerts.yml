@@ -92,6 +92,23 @@ groups:
           summary: "The certificate of {{ $labels.listener }} on {{ $labels.instance }} expires soon"
           description: "Clients cannot connect once it has expired."
 
+      - alert: PabalAuthorityExpires
+        expr: abs(pabal_authority_expiry_timestamp_seconds{job="pabal"} - time()) < 14 * 86400
+        labels:
+          severity: warning
+        annotations:
+          summary: "The authority {{ $labels.subject }} on {{ $labels.instance }} expires soon"
+          description: "The certificates that it has issued are refused once it has expired."
+
+      - alert: PabalClockInDoubt
+        expr: abs(pabal_clock_ahead_seconds{job="pabal"}) > 300 or pabal_expiry_paused{job="pabal"} > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The clock of {{ $labels.instance }} is wrong or unconfirmed"
+          description: "While no majority of the clocks agrees, nothing expires by age."
+
       - alert: PabalOfflinePartitions
         expr: max by (job) (pabal_offline_partitions{job="pabal"}) > 0
         for: 1m
