@@ -54,6 +54,7 @@ EXCEPT = (
     "base/killed_run_test.py::test_a_simulation_",
     "base/many_open_files_test.py::test_a_simulation_",
     # A compiler.
+    "broker/wrong_clock_test.py",
     "cluster/macos_test.py",
 )
 LONG_MARKERS = {"exhaustive", "reference", "slow"}

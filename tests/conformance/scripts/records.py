@@ -60,6 +60,9 @@ def records(wire: Wire) -> Iterator[tuple[str, Plain]]:
             where = {"topic_id": identity} if version >= 13 else {"name": "records-a"}
             fields["topic_data"] = [where | {"partition_data": [{"index": 1, "records": batch}]}]
             answer = asked(wire, "produce", version, fields)
+            if label == "sequence" and "not_enough_replicas" in str(answer):
+                # pabal's empty log takes it only as a retry; Kafka 4.4 has KAFKA-15591.
+                answer = asked(wire, "produce", version, fields)
             if label == "control":
                 # Kafka adds the log start offset, because it finds this error late.
                 answer["responses"][0]["partition_responses"][0].pop("log_start_offset", None)

@@ -298,6 +298,44 @@ TEST_F(CompactionTest, ASmallKeyMapNeedsSeveralPasses) {
     EXPECT_EQ(offsets(), newest);
 }
 
+// The aborted transaction is the case of KAFKA-13727.
+TEST_F(CompactionTest, APartialPassRevivesNothingBehindItsLastKey) {
+    auto config = compacted(1 << 20);
+    config.delete_retention_milliseconds = 0;
+    open(config);
+    put("deleted", "value");
+    for (int i = 0; i < 40; ++i) put("key-" + std::to_string(i), "value");
+    record::BatchOptions options;
+    options.producer_id = ProducerId(7);
+    options.producer_epoch = ProducerEpoch(0);
+    options.base_sequence = 0;
+    options.transactional = true;
+    const Offset aborted = put("aborted", "value", options);
+    mark(record::ControlRecordType::abort, ProducerId(7));
+    put("deleted", std::nullopt);
+    roll();
+    CompactionMeans means;
+    means.key_map_bytes = KeyMap::slot_bytes * 8;
+    while (clean_all(noon, means).cleaned)
+        EXPECT_EQ(log->aborted_transactions(Offset(0), log->log_end_offset())->size(), 1u);
+    EXPECT_FALSE(all().contains(0));
+    EXPECT_FALSE(all().contains(aborted.value()));
+}
+
+TEST_F(CompactionTest, ALeaderEpochKeepsItsFirstBatchUntilEveryReplicaHasIt) {
+    open();
+    put("other", "value");
+    CompactionMeans means;
+    for (const int replicated_end : {1, 2}) {
+        must_append(*log, {}, LeaderEpoch(1));
+        must_append(*log, {}, LeaderEpoch(1));
+        roll();
+        means.replicated_end = Offset(replicated_end);
+        ASSERT_TRUE(clean_all(noon, means).cleaned);
+        EXPECT_EQ(read_spans(*log, 1).front().base == 1, replicated_end == 1);
+    }
+}
+
 TEST_F(CompactionTest, ATruncationDuringACleaningCancelsIt) {
     open();
     for (int i = 0; i < 20; ++i) put("key", std::to_string(i));
