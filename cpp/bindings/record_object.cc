@@ -3,6 +3,7 @@
 #include <new>
 #include <string>
 
+#include "bindings/released.h"
 #include "client/record_cursor.h"
 
 namespace py = pybind11;
@@ -19,6 +20,7 @@ struct Record {
     RecordParts parts;
     PyObject* key;  // The cached or deserialized object.
     PyObject* value;
+    PyObject* headers;  // A tuple, if the record was built.
 };
 
 PyTypeObject* record_type = nullptr;
@@ -77,6 +79,7 @@ PyObject* record_leader_epoch(PyObject* self, void*) {
 
 PyObject* record_headers(PyObject* self, void*) {
     const Record* record = as_record(self);
+    if (record->headers != nullptr) return PySequence_List(record->headers);
     PyObject* list = PyList_New(0);
     if (list == nullptr) return nullptr;
     bool good = true;
@@ -100,11 +103,35 @@ PyObject* record_headers(PyObject* self, void*) {
     return nullptr;
 }
 
-PyObject* record_reduce(PyObject*, PyObject*) {
-    PyErr_SetString(PyExc_TypeError,
-                    "a record cannot be pickled: it is part of a fetched batch; pass the fields "
-                    "that you need, such as its key and value");
-    return nullptr;
+PyObject* record_reduce(PyObject* self, PyObject*) {
+    return call_python("pabal.records", "_reduced", "(O)", self);
+}
+
+PyObject* record_new(PyTypeObject* type, PyObject* arguments, PyObject* keywords) {
+    const auto fields = py::reinterpret_steal<py::object>(call_python(
+        "pabal.records", "_fields", "(OO)", arguments, keywords != nullptr ? keywords : Py_None));
+    const char* topic = nullptr;
+    PyObject *key = nullptr, *value = nullptr, *headers = nullptr;
+    int partition = 0, leader_epoch = 0, has_append_time = 0;
+    long long offset = 0, timestamp = 0;
+    if (!fields || !PyArg_ParseTuple(fields.ptr(), "sOOiLLOpi", &topic, &value, &key, &partition,
+                                     &offset, &timestamp, &headers, &has_append_time,
+                                     &leader_epoch)) {
+        return nullptr;
+    }
+    PyObject* made = type->tp_alloc(type, 0);
+    if (made == nullptr) return nullptr;
+    Record* record = as_record(made);
+    new (&record->batch) std::shared_ptr<FetchedBatch>(std::make_shared<FetchedBatch>());
+    record->batch->topic = std::make_shared<const std::string>(topic);
+    record->batch->partition = PartitionIndex(partition);
+    record->batch->leader_epoch = leader_epoch;
+    if (has_append_time) record->batch->append_time = timestamp;
+    record->parts = {.offset = offset, .timestamp = timestamp};
+    record->key = Py_NewRef(key);
+    record->value = Py_NewRef(value);
+    record->headers = Py_NewRef(headers);
+    return made;
 }
 
 PyObject* record_repr(PyObject* self) {
@@ -128,6 +155,7 @@ void record_free(PyObject* self) {
     Record* record = as_record(self);
     Py_XDECREF(record->key);
     Py_XDECREF(record->value);
+    Py_XDECREF(record->headers);
     record->batch.~shared_ptr();
     type->tp_free(self);
     Py_DECREF(type);
@@ -143,26 +171,41 @@ PyObject* deserialized(const py::object& deserializer, PyObject* record, PyObjec
         .ptr();
 }
 
+py::object make_record(const std::shared_ptr<FetchedBatch>& batch, const RecordParts& parts,
+                       const Deserializers& deserializers) {
+    PyObject* made = record_type->tp_alloc(record_type, 0);
+    if (made == nullptr) throw py::error_already_set();
+    auto held = py::reinterpret_steal<py::object>(made);
+    Record* record = as_record(made);
+    new (&record->batch) std::shared_ptr<FetchedBatch>(batch);
+    record->parts = parts;
+    if (deserializers.key) {
+        record->key = deserialized(deserializers.key, made, record_key(made, nullptr));
+    }
+    if (deserializers.value) {
+        record->value = deserialized(deserializers.value, made, record_value(made, nullptr));
+    }
+    return held;
+}
+
 }  // namespace
 
 void append_records(const client::FetchedSlice& slice, const Deserializers& deserializers,
                     PyObject* list) {
-    RecordCursor cursor(slice);
-    while (!cursor.at_end()) {
-        PyObject* made = record_type->tp_alloc(record_type, 0);
-        if (made == nullptr) throw py::error_already_set();
-        const auto held = py::reinterpret_steal<py::object>(made);
-        Record* record = as_record(made);
-        new (&record->batch) std::shared_ptr<FetchedBatch>(slice.batch);
-        record->parts = cursor.next();
-        if (deserializers.key) {
-            record->key = deserialized(deserializers.key, made, record_key(made, nullptr));
-        }
-        if (deserializers.value) {
-            record->value = deserialized(deserializers.value, made, record_value(made, nullptr));
-        }
-        if (PyList_Append(list, made) != 0) throw py::error_already_set();
+    for (RecordCursor cursor(slice); !cursor.at_end();) {
+        const py::object record = make_record(slice.batch, cursor.next(), deserializers);
+        if (PyList_Append(list, record.ptr()) != 0) throw py::error_already_set();
     }
+}
+
+py::object first_record(const client::FetchedSlice& slice, const Deserializers& deserializers) {
+    return make_record(slice.batch, RecordCursor(slice).next(), deserializers);
+}
+
+py::object deserialized_record(const py::object& record, const Deserializers& deserializers) {
+    if (!deserializers.key && !deserializers.value) return record;
+    const RecordParts parts = record_parts(record).second;
+    return make_record(as_record(record.ptr())->batch, parts, deserializers);
 }
 
 std::pair<const FetchedBatch*, RecordParts> record_parts(py::handle record) {
@@ -189,14 +232,18 @@ void bind_record(py::module_& module) {
         {nullptr, nullptr, nullptr, nullptr, nullptr}};
     static PyMethodDef methods[] = {{"__reduce__", record_reduce, METH_NOARGS, nullptr},
                                     {nullptr, nullptr, 0, nullptr}};
+    static const char* const description =
+        "Record(topic, value=None, *, key=None, partition=0, offset=0, timestamp=0, headers=None, "
+        "timestamp_type='create', leader_epoch=-1)\n--\n\nA consumed record. It can be pickled "
+        "and copied, and tests can build one.";
     static PyType_Slot slots[] = {{Py_tp_dealloc, reinterpret_cast<void*>(record_free)},
                                   {Py_tp_repr, reinterpret_cast<void*>(record_repr)},
                                   {Py_tp_getset, members},
                                   {Py_tp_methods, methods},
-                                  {Py_tp_doc, const_cast<char*>("A consumed record.")},
+                                  {Py_tp_doc, const_cast<char*>(description)},
+                                  {Py_tp_new, reinterpret_cast<void*>(record_new)},
                                   {0, nullptr}};
-    static PyType_Spec spec = {"pabal.Record", sizeof(Record), 0,
-                               Py_TPFLAGS_DEFAULT | Py_TPFLAGS_DISALLOW_INSTANTIATION, slots};
+    static PyType_Spec spec = {"pabal.Record", sizeof(Record), 0, Py_TPFLAGS_DEFAULT, slots};
     PyObject* type = PyType_FromSpec(&spec);
     if (type == nullptr) throw py::error_already_set();
     record_type = reinterpret_cast<PyTypeObject*>(type);

@@ -1,5 +1,5 @@
 // A consumed record as a Python object. It is small and points into the fetched batch; its bytes
-// objects are created on demand.
+// objects are created on demand. A record that Python builds or unpickles has a batch of its own.
 #pragma once
 
 #include <pybind11/pybind11.h>
@@ -21,6 +21,12 @@ struct Deserializers {
 };
 void append_records(const client::FetchedSlice& slice, const Deserializers& deserializers,
                     PyObject* list);
+// Returns the object for the first record of a slice.
+pybind11::object first_record(const client::FetchedSlice& slice,
+                              const Deserializers& deserializers);
+// Returns a fetched record with its key and value deserialized; itself without deserializers.
+pybind11::object deserialized_record(const pybind11::object& record,
+                                     const Deserializers& deserializers);
 
 // Returns the content of a record object, which must outlive it. Raises TypeError for another one.
 std::pair<const client::FetchedBatch*, client::RecordParts> record_parts(pybind11::handle record);

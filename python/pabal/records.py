@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import base64
+import copyreg
+from collections.abc import Iterable, Mapping
 from typing import Any
 
+from pabal._base.arguments import INT32, INT64, text, whole
 from pabal._base.plurals import counted
-from pabal._core import ArrowBatch, Record
+from pabal._core import ArrowBatch, Record, bytes_of
 from pabal.descriptions import OffsetAndMetadata, TopicPartition
 from pabal.display import html_table
 
@@ -22,6 +25,49 @@ __all__ = [
 
 _ROWS_SHOWN = 10
 _TEXT_SHOWN = 60
+
+
+def _checked_fields(
+    topic: str,
+    value: object = None,
+    *,
+    key: object = None,
+    partition: int = 0,
+    offset: int = 0,
+    timestamp: int = 0,
+    headers: Mapping[str, Any] | Iterable[tuple[str, Any]] | None = None,
+    timestamp_type: str = "create",
+    leader_epoch: int = -1,
+) -> tuple[object, ...]:
+    if timestamp_type not in ("create", "append"):
+        raise ValueError(f"timestamp_type must be 'create' or 'append', not {timestamp_type!r}")
+    pairs = headers.items() if isinstance(headers, Mapping) else headers or ()
+    return (
+        text(topic, "topic"),
+        value,
+        key,
+        whole(partition, "partition", 0, INT32),
+        whole(offset, "offset"),
+        whole(timestamp, "timestamp", 0 if timestamp_type == "append" else -INT64 - 1),
+        tuple((text(name, "a header's name"), bytes_of(data, "header")) for name, data in pairs),
+        timestamp_type == "append",
+        whole(leader_epoch, "leader_epoch", -1, INT32),
+    )
+
+
+_checked_fields.__qualname__ = "Record"  # For Python's errors about the arguments.
+
+
+def _fields(arguments: tuple[Any, ...], keywords: dict[str, Any] | None) -> tuple[object, ...]:
+    """Check the arguments of ``Record(...)``. The core calls this."""
+    return _checked_fields(*arguments, **keywords or {})
+
+
+def _reduced(record: Record) -> tuple[object, ...]:
+    """Return how `pickle` and `copy` build the record again. The core calls this."""
+    keywords = {name: getattr(record, name) for name in _checked_fields.__kwdefaults__ or ()}
+    build = copyreg.__newobj_ex__  # type: ignore[attr-defined]
+    return build, (Record, (record.topic, record.value), keywords)
 
 
 def batch_table(batch: ArrowBatch) -> str:

@@ -228,9 +228,6 @@ def test_connected_objects_cannot_be_pickled(cluster: pabal.Cluster) -> None:
             with pytest.raises(TypeError, match=r"pass its result\(\)"):
                 pickle.dumps(under_way)
         assert pickle.loads(pickle.dumps(sent.result(30))) == sent.result()
-        reader.seek_to_beginning()
-        with pytest.raises(TypeError, match="such as its key and value"):
-            pickle.dumps(reader.poll(timeout=30)[0])
         assert pickle.loads(pickle.dumps(topic.partition(0))) == topic.partition(0)
 
     async def awaited() -> None:
