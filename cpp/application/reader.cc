@@ -50,7 +50,6 @@ Reader::Partition Reader::add(const client::CommittedPosition& start, std::int64
 
 void Reader::remove(const Partition& partition) {
     fetched_->remove({*partition->topic, partition->partition});
-    pump_.wake_at(Instant());  // The others may have waited for its memory.
 }
 
 void Reader::seek(const Partition& partition, std::int64_t offset) {

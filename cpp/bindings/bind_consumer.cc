@@ -10,11 +10,13 @@
 #include "bindings/fork_mark.h"
 #include "bindings/module.h"
 #include "bindings/options.h"
+#include "bindings/pending_call.h"
 #include "bindings/record_object.h"
 #include "bindings/record_sieve.h"
 #include "bindings/released.h"
 #include "bindings/waiting.h"
 #include "embedded/consumer.h"
+#include "embedded/notice.h"
 #include "embedded/producer.h"
 
 namespace py = pybind11;
@@ -28,6 +30,7 @@ using client::FetchedSlice;
 using client::NamedPartition;
 
 using Place = std::pair<std::string, int>;
+using Holder = client::UnfinishedRecords::Holder;
 
 NamedPartition named(const Place& place) {
     return {place.first, PartitionIndex(place.second)};
@@ -66,6 +69,8 @@ client::Consumer::Options consumer_options(const std::string& bootstrap, const p
     out.min_bytes = option<std::int32_t>(options, "fetch_min_bytes");
     out.max_bytes = option<std::int32_t>(options, "fetch_max_bytes");
     out.partition_max_bytes = option<std::int32_t>(options, "max_partition_fetch_bytes");
+    out.buffer_bytes = option<std::size_t>(options, "buffer_memory");
+    out.manages_buffer = true;
     out.max_wait = milliseconds_option(options, "fetch_max_wait_ms");
     out.read_committed = option<std::string>(options, "isolation_level") == "read_committed";
     out.check_crcs = option<bool>(options, "check_crcs");
@@ -86,18 +91,28 @@ client::Consumer::Options consumer_options(const std::string& bootstrap, const p
     return out;
 }
 
+// Wakes an event loop at the next change of the records. Guarded by their lock.
+struct LoopAlarm {
+    std::optional<embedded::Notice> notice;
+    bool is_set = false;
+};
+
+// Only `wait`, `sift` and `stop` block, so that an event loop can use the consumer too.
 class Consumer {
 public:
     Consumer(const std::string& bootstrap, const py::dict& options, py::object key_deserializer,
              py::object value_deserializer)
-        : fork_count_(fork_count()) {
+        : fork_count_(fork_count()),
+          turn_length_(option<std::size_t>(options, "max_poll_records")) {
         if (!key_deserializer.is_none()) deserializers_.key = std::move(key_deserializer);
         if (!value_deserializer.is_none()) deserializers_.value = std::move(value_deserializer);
         auto made = consumer_options(bootstrap, options);
         reset_to_ = made.reset_to;
         outages_ = made.brokers.outages;
         const Released released;
-        consumer_ = std::make_unique<embedded::Consumer>(std::move(made));
+        consumer_ = std::make_unique<embedded::Consumer>(std::move(made), [alarm = alarm_] {
+            if (std::exchange(alarm->is_set, false)) alarm->notice->ring();
+        });
         records_ = consumer_->records();
     }
     ~Consumer() {
@@ -108,11 +123,11 @@ public:
         stop();
     }
 
-    py::list poll(double timeout, std::size_t most) {
-        const auto slices = await_records(timeout, most);
+    py::list poll(std::size_t most, Holder holder, bool deserializes) {
+        const auto slices = take(most, holder);
         py::list list;
         try {
-            append_until_failure(slices, list);
+            append_until_failure(slices, deserializes ? deserializers_ : Deserializers(), list);
             if (PyErr_CheckSignals() != 0) throw py::error_already_set();
         } catch (...) {
             records_->put_back(records_->lock(), slices, 0);
@@ -121,8 +136,8 @@ public:
         records_->put_back(records_->lock(), slices, list.size());
         return list;
     }
-    py::object poll_arrow(double timeout, std::size_t most) {
-        const auto slices = await_records(timeout, most);
+    py::object poll_arrow(std::size_t most, Holder holder) {
+        const auto slices = take(most, holder);
         try {
             py::object batch = arrow_batch(slices);
             if (PyErr_CheckSignals() != 0) throw py::error_already_set();
@@ -133,27 +148,106 @@ public:
         }
     }
     py::list sift(double timeout, std::size_t most, RecordSieve& sieve, const py::dict& stops) {
-        return sieve.sift(await_records(timeout, most), stops);
+        const Instant deadline = embedded::Producer::now() + duration(timeout);
+        for (;;) {
+            const std::uint64_t seen = changes();
+            const auto slices = take(most, std::nullopt);
+            if (!slices.empty() || embedded::Producer::now() >= deadline) {
+                return sieve.sift(slices, stops);
+            }
+            wait_until(seen, deadline);
+        }
+    }
+    py::object deserialized(const py::object& record) const {
+        return deserialized_record(record, deserializers_);
     }
 
-    // With a timeout, new partitions start at the group's committed offsets. Nothing changes if
-    // these cannot be fetched.
-    void assign(const std::vector<Place>& places, std::optional<double> timeout) {
+    // Returns the next record of a loop, or None, and allows quick steps for some seconds.
+    py::object step(Holder holder, double seconds) {
+        auto lock = begin_poll(true);
+        quick_until_ = records_->polled_at(lock) + duration(seconds);
+        return next_record(std::move(lock), holder);
+    }
+    // Finishes the holder's record and returns the next one. Returns None instead if the consumer
+    // needs attention, so that the loop has to make a full step.
+    py::object quick_step(Holder holder) {
+        if (fork_count_ != fork_count() || stopped_) return py::none();
+        const Instant now = embedded::Producer::now();
+        auto lock = records_->lock();
+        records_->unfinished(lock).finish(holder);
+        if (now >= quick_until_) return py::none();
+        if (records_->has_errors(lock) && !records_->is_within_turn(lock)) return py::none();
+        records_->polled(lock, now);
+        return next_record(std::move(lock), holder);
+    }
+    // Ends all waits and quick steps, so that their callers look at the consumer's state again.
+    void wake() {
+        if (fork_count_ != fork_count()) return;
+        const auto lock = records_->lock();
+        quick_until_ = Instant();
+        records_->changed();
+    }
+    void stop_taking() {
+        is_taking_ = false;
+        wake();
+    }
+
+    // Finishes the holder's records, except those from these offsets on.
+    void finish(Holder holder, const std::map<Place, std::int64_t>& except) {
+        const auto lock = locked();
+        records_->unfinished(lock).finish(holder);
+        for (const auto& [place, offset] : except) {
+            Assigned* partition = records_->find(lock, named(place));
+            if (partition != nullptr) records_->unfinished(lock).add(holder, partition, offset);
+        }
+    }
+    void finish_before(const Place& place, std::int64_t offset) {
+        const auto lock = locked();
+        records_->unfinished(lock).finish_before(records_->find(lock, named(place)), offset);
+    }
+    // Goes back to the unfinished records of one holder, or of all.
+    void take_back(std::optional<Holder> holder) {
+        const auto lock = locked();
+        for (const auto& [partition, offset] : records_->unfinished(lock).first_offsets(holder)) {
+            if (offset < partition->position) records_->seek(lock, partition, offset, reset_to_);
+        }
+        if (holder) records_->unfinished(lock).finish(*holder);
+    }
+
+    std::uint64_t changes() { return records_->changes(locked()); }
+    // Blocks until `changes` differs from `seen`.
+    void wait(std::uint64_t seen, double timeout) {
+        wait_until(seen, embedded::Producer::now() + duration(timeout));
+    }
+    // Returns the descriptor that `set_alarm` makes readable. It is open until `close_descriptor`.
+    int descriptor() {
+        const auto lock = locked();
+        if (!alarm_->notice) alarm_->notice.emplace();
+        return alarm_->notice->descriptor();
+    }
+    // Makes the descriptor readable as soon as `changes` differs from `seen`.
+    void set_alarm(std::uint64_t seen) {
+        const auto lock = locked();
+        if (!alarm_->notice) return;
+        alarm_->is_set = records_->changes(lock) == seen;
+        if (!alarm_->is_set) alarm_->notice->ring();
+    }
+    void clear_descriptor() {
+        if (alarm_->notice) alarm_->notice->clear();
+    }
+    void close_descriptor() {
+        const auto lock = locked();
+        alarm_->is_set = false;
+        alarm_->notice.reset();
+    }
+
+    // New partitions start at their offsets in `committed`, if that has them.
+    void assign(const std::vector<Place>& places,
+                std::vector<client::CommittedPosition> committed) {
         live();
-        std::vector<client::CommittedPosition> starts;
-        std::vector<NamedPartition> added;
-        for (NamedPartition& name : named(places)) {
-            if (timeout && records_->find(records_->lock(), name) == nullptr) {
-                added.push_back(std::move(name));
-            } else {
-                starts.push_back({std::move(name)});
-            }
-        }
-        if (!added.empty()) {
-            auto result = live().committed(std::move(added), duration(*timeout));
-            for (auto& start : value_of(result)) starts.push_back(std::move(start));
-        }
-        records_->assign(starts, reset_to_);
+        for (NamedPartition& name : named(places)) committed.push_back({std::move(name)});
+        records_->exclusion(records_->lock()).reset();
+        records_->assign(committed, reset_to_);
     }
     std::vector<Place> assignment() {
         live();
@@ -174,11 +268,7 @@ public:
         const Released released;
         consumer.use_classic_protocol();
     }
-    void unsubscribe() {
-        auto left = live().unsubscribe();
-        wait_for(left);
-        records_->assign({}, reset_to_);
-    }
+    PendingCall leave() { return pending(live().unsubscribe()); }
     // An offset of -1 resets the position when records are read: `reset_to` -1 to the end, -2 to
     // the start, otherwise by timestamp.
     void seek(const Place& place, std::int64_t offset, std::int64_t reset_to) {
@@ -210,14 +300,37 @@ public:
             records_->seek(lock, partition.get(), offset, partition->reset_to);
         }
     }
-    void pause(const std::vector<Place>& places, bool paused) {
+    // With `skips_lost`, partitions that the group has just taken away are no error.
+    void pause(const std::vector<Place>& places, bool paused, bool skips_lost) {
         live();
         const auto lock = records_->lock();
         std::vector<Assigned*> partitions;
-        for (const auto& place : places) partitions.push_back(find(lock, place));
+        for (const auto& place : places) {
+            if (skips_lost && records_->find(lock, named(place)) == nullptr) continue;
+            partitions.push_back(find(lock, place));
+        }
         // Fetched records and the positions stay.
         for (Assigned* partition : partitions) partition->paused = paused;
         records_->partition_changed(lock);
+    }
+    // Hands out no records from these offsets on. The other partitions have no stops.
+    void set_stops(const std::map<Place, std::int64_t>& stops) {
+        const auto lock = locked();
+        for (const auto& [name, partition] : records_->assigned(lock)) {
+            const auto found = stops.find({name.topic, name.partition.value()});
+            partition->stop = found == stops.end() ? Assigned::no_stop : found->second;
+        }
+        records_->partition_changed(lock);
+    }
+    // Returns the positions of the partitions that are neither paused nor at their stops.
+    std::map<Place, std::int64_t> unread() {
+        std::map<Place, std::int64_t> out;
+        const auto lock = locked();
+        for (const auto& [name, partition] : records_->assigned(lock)) {
+            if (!partition->is_wanted()) continue;
+            out[{name.topic, name.partition.value()}] = partition->position;
+        }
+        return out;
     }
     std::vector<Place> paused() {
         live();
@@ -228,14 +341,23 @@ public:
         }
         return out;
     }
-    // Returns position (-1 while it is looked up), high watermark, last stable offset and log start
-    // offset.
-    std::tuple<std::int64_t, std::int64_t, std::int64_t, std::int64_t> state(const Place& place) {
+    // Position (-1 while it is looked up), high watermark, last stable offset and log start offset.
+    using State = std::tuple<std::int64_t, std::int64_t, std::int64_t, std::int64_t>;
+    static State state_of(const Assigned& partition) {
+        return {partition.position, partition.high_watermark, partition.last_stable_offset,
+                partition.log_start_offset};
+    }
+    State state(const Place& place) {
         live();
-        const auto lock = records_->lock();
-        const Assigned* partition = find(lock, place);
-        return {partition->position, partition->high_watermark, partition->last_stable_offset,
-                partition->log_start_offset};
+        return state_of(*find(records_->lock(), place));
+    }
+    std::map<Place, State> states() {
+        std::map<Place, State> out;
+        const auto lock = locked();
+        for (const auto& [name, partition] : records_->assigned(lock)) {
+            out[{name.topic, name.partition.value()}] = state_of(*partition);
+        }
+        return out;
     }
     // Returns topic, partition, position and leader epoch of all partitions with a position.
     std::vector<std::tuple<std::string, int, std::int64_t, int>> positions() {
@@ -248,6 +370,30 @@ public:
                              partition->leader_epoch);
         }
         return out;
+    }
+    using Commit = std::tuple<std::string, int, std::int64_t, int, std::string>;
+    // Returns the positions before all unfinished records.
+    std::vector<Commit> finished() {
+        live();
+        std::vector<Commit> out;
+        const auto lock = records_->lock();
+        const auto unfinished = records_->unfinished(lock).first_offsets(std::nullopt);
+        for (const auto& [name, partition] : records_->assigned(lock)) {
+            if (partition->position < 0) continue;
+            const auto first = unfinished.find(partition.get());
+            const bool is_behind = first != unfinished.end() && first->second < partition->position;
+            out.emplace_back(name.topic, name.partition.value(),
+                             is_behind ? first->second : partition->position,
+                             is_behind ? -1 : partition->leader_epoch, "");
+        }
+        return out;
+    }
+    // Returns the records and bytes that were handed out, the errors that polls have raised, and
+    // the memory of the prefetched records.
+    std::tuple<std::size_t, std::size_t, std::size_t, std::size_t> totals() {
+        const auto lock = locked();
+        const auto [record_count, bytes] = records_->taken(lock);
+        return {record_count, bytes, raised_count_, records_->memory_bytes(lock)};
     }
     std::uint64_t replacement_count() {
         live();
@@ -268,57 +414,26 @@ public:
         return std::make_pair(std::string(kinds[static_cast<int>(rebalance->kind)]),
                               std::move(places));
     }
-    void rebalance_done() {
-        live();
-        const auto lock = records_->lock();
-        records_->rebalance_done(lock);
-    }
+    void rebalance_done() { records_->rebalance_done(locked()); }
 
-    std::size_t partitions(std::string topic, double timeout) {
-        auto result = live().partition_count(std::move(topic), duration(timeout));
-        return value_of(result);
+    PendingCall partitions(std::string topic, double timeout) {
+        return pending(live().partition_count(std::move(topic), duration(timeout)));
     }
-    std::vector<std::string> topics() {
-        auto result = live().topic_names();
-        return value_of(result);
-    }
-    std::vector<std::int64_t> list_offsets(
-        const std::vector<std::tuple<std::string, int, std::int64_t>>& requested, double timeout) {
+    PendingCall topics() { return pending(live().topic_names()); }
+    PendingCall list_offsets(
+        const std::vector<std::tuple<std::string, int, std::int64_t>>& requested, double timeout,
+        bool includes_open) {
         std::vector<client::Consumer::OffsetQuery> queries;
         for (const auto& [topic, partition, timestamp] : requested) {
             queries.push_back({named(Place{topic, partition}), timestamp});
         }
-        auto result = live().list_offsets(std::move(queries), duration(timeout));
-        return value_of(result);
+        return pending(live().list_offsets(std::move(queries), duration(timeout), includes_open));
     }
-    using Commit = std::tuple<std::string, int, std::int64_t, int, std::string>;
-    void commit(const std::vector<Commit>& commits, double timeout) {
-        auto result = live().commit(positions_of(commits), duration(timeout));
-        const Status status = wait_for(result, outages_.get());
-        if (!status.ok()) raise(status.error());
+    PendingCall commit(const std::vector<Commit>& commits, double timeout) {
+        return pending(live().commit(positions_of(commits), duration(timeout)));
     }
-    // Starts a commit without waiting. The next `commit_ended` returns its error.
-    void begin_commit(const std::vector<Commit>& commits, double timeout) {
-        committing_ = live().commit(positions_of(commits), duration(timeout));
-    }
-    // Returns nothing while the commit is running, else its error code (0 for none) and message.
-    std::optional<std::pair<int, std::string>> commit_ended() {
-        if (!committing_.valid()) return std::make_pair(0, std::string());
-        if (committing_.wait_for(std::chrono::seconds(0)) != std::future_status::ready) {
-            return std::nullopt;
-        }
-        const Status status = committing_.get();
-        if (status.ok()) return std::make_pair(0, std::string());
-        return std::make_pair(static_cast<int>(status.error().code), status.error().message);
-    }
-    std::vector<Commit> committed(const std::vector<Place>& places, double timeout) {
-        auto result = live().committed(named(places), duration(timeout));
-        std::vector<Commit> out;
-        for (auto& position : value_of(result)) {
-            out.emplace_back(position.partition.topic, position.partition.partition.value(),
-                             position.offset, position.leader_epoch, position.metadata);
-        }
-        return out;
+    PendingCall committed(const std::vector<Place>& places, double timeout) {
+        return pending(live().committed(named(places), duration(timeout)));
     }
     std::pair<std::string, int> member() {
         auto& consumer = live();
@@ -349,6 +464,11 @@ private:
             stopped_ ? "the consumer is closed"
                      : "this consumer belongs to the parent process of a fork; create a new one");
     }
+    // For calls that also work after `stop`, which another thread may have called.
+    FetchedRecords::Lock locked() const {
+        if (fork_count_ != fork_count()) live();
+        return records_->lock();
+    }
     Assigned* find(const FetchedRecords::Lock& lock, const Place& place) {
         Assigned* partition = records_->find(lock, named(place));
         if (partition != nullptr) return partition;
@@ -366,71 +486,116 @@ private:
         return positions;
     }
     template <class T>
-    T value_of(std::future<Result<T>>& future) const {
-        Result<T> result = wait_for(future, outages_.get());
-        if (!result.ok()) raise(result.error());
-        return std::move(result).value();
+    PendingCall pending(std::future<Result<T>> call) const {
+        return pending_call(std::move(call), outages_, [](const Result<T>& result) {
+            return py::cast(result.value(), py::return_value_policy::copy);
+        });
+    }
+    PendingCall pending(std::future<Status> call) const {
+        return pending_call(std::move(call), outages_, [](const Status&) { return py::none(); });
     }
 
     // Stops before a record that cannot be deserialized. Its error is raised only if it is the
     // first record, which it is in the next poll.
-    void append_until_failure(const std::vector<FetchedSlice>& slices, const py::list& list) {
+    static void append_until_failure(const std::vector<FetchedSlice>& slices,
+                                     const Deserializers& deserializers, const py::list& list) {
         try {
             for (const FetchedSlice& slice : slices)
-                append_records(slice, deserializers_, list.ptr());
+                append_records(slice, deserializers, list.ptr());
         } catch (const py::error_already_set& error) {
             if (list.empty() || !error.matches(PyExc_ValueError)) throw;
         }
     }
 
-    // Returns early without records if the group waits for the polling thread.
-    std::vector<FetchedSlice> await_records(double timeout, std::size_t most) {
+    // Notes a poll, logs the client's events, and raises its next error. A loop first gets the
+    // rest of its turn, as a poll would have.
+    FetchedRecords::Lock begin_poll(bool is_loop) {
         live();
-        if (polling_.exchange(true)) {
-            PyErr_SetString(PyExc_RuntimeError,
-                            "another thread is polling this consumer; use one consumer per thread");
-            throw py::error_already_set();
+        warn_of(outages_.get());
+        auto lock = records_->lock();
+        records_->polled(lock, embedded::Producer::now());
+        if (is_loop && records_->is_within_turn(lock)) return lock;
+        auto error = records_->take_error(lock);
+        if (!error && !records_->rebalance(lock)) error = records_->exclusion(lock);
+        if (!error) return lock;
+        // Python answers this one with the classic protocol.
+        if (error->code != ErrorCode::unsupported_version) ++raised_count_;
+        lock.unlock();
+        raise(*error);
+    }
+    // Returns no records while the group waits for the poller.
+    std::vector<FetchedSlice> take(std::size_t most, std::optional<Holder> holder) {
+        const auto lock = begin_poll(false);
+        if (!is_taking_ || records_->rebalance(lock)) return {};
+        auto slices = records_->take(lock, most);
+        if (holder) records_->hand_out(lock, slices, *holder);
+        return slices;
+    }
+    py::object next_record(FetchedRecords::Lock lock, Holder holder) {
+        if (!is_taking_ || records_->rebalance(lock)) return py::none();
+        std::vector<FetchedSlice> slices;
+        const std::uint64_t replacement_count = records_->replacement_count(lock);
+        records_->take_next(lock, turn_length_, &slices);
+        if (records_->replacement_count(lock) != replacement_count) quick_until_ = Instant();
+        if (slices.empty()) return py::none();
+        records_->hand_out(lock, slices, holder);
+        lock.unlock();
+        try {
+            return first_record(slices.front(), deserializers_);
+        } catch (...) {
+            records_->put_back(records_->lock(), slices, 0);
+            throw;
         }
-        struct Ended {
-            std::atomic<bool>& polling;
-            ~Ended() { polling.store(false); }
-        } ended{polling_};
-        const Instant deadline = embedded::Producer::now() + duration(timeout);
-        for (;;) {
-            warn_of(outages_.get());
-            std::uint64_t seen = 0;
-            const Instant now = embedded::Producer::now();
-            {
-                auto lock = records_->lock();
-                records_->polled(lock, now);
-                auto error = records_->take_error(lock);
-                if (error) {
-                    lock.unlock();
-                    raise(*error);
-                }
-                if (records_->rebalance(lock) || records_->is_closed(lock)) return {};
-                auto slices = records_->take(lock, most);
-                if (!slices.empty() || now >= deadline) return slices;
-                seen = records_->changes(lock);
-            }
+    }
+    void wait_until(std::uint64_t seen, Instant deadline) {
+        while (changes() == seen && embedded::Producer::now() < deadline) {
             {
                 const Released released;
-                records_->wait(seen, std::min(between_signals, deadline - now));
+                const Duration left = deadline - embedded::Producer::now();
+                records_->wait(seen, std::min(between_signals, left));
             }
             if (PyErr_CheckSignals() != 0) throw py::error_already_set();
         }
+        warn_of(outages_.get());
     }
 
     const unsigned fork_count_;
+    const std::size_t turn_length_;
     bool stopped_ = false;
-    std::atomic<bool> polling_{false};
+    std::atomic<bool> is_taking_ = true;
+    Instant quick_until_;           // Guarded by the lock of the records.
+    std::size_t raised_count_ = 0;  // Likewise.
+    std::shared_ptr<LoopAlarm> alarm_ = std::make_shared<LoopAlarm>();
     std::int64_t reset_to_ = -1;
     Deserializers deserializers_;
     std::unique_ptr<embedded::Consumer> consumer_;
     std::shared_ptr<FetchedRecords> records_;
     std::shared_ptr<client::Outages> outages_;
-    std::future<Status> committing_;
 };
+
+// Returns `quick_step` for one holder as a plain function, because it runs for each record.
+py::object quick_step_function(const py::object& consumer, Holder holder) {
+    struct Bound {
+        py::object owner;
+        Consumer* consumer;
+        Holder holder;
+    };
+    const PyCFunction step = [](PyObject* capsule, PyObject*) -> PyObject* {
+        const auto* bound = static_cast<Bound*>(PyCapsule_GetPointer(capsule, nullptr));
+        try {
+            return bound->consumer->quick_step(bound->holder).release().ptr();
+        } catch (py::error_already_set& error) {
+            error.restore();
+            return nullptr;
+        } catch (const std::bad_alloc&) {
+            return PyErr_NoMemory();
+        }
+    };
+    static PyMethodDef definition = {"quick_step", step, METH_NOARGS, nullptr};
+    const py::capsule bound(new Bound{consumer, consumer.cast<Consumer*>(), holder},
+                            [](void* ended) { delete static_cast<Bound*>(ended); });
+    return py::reinterpret_steal<py::object>(PyCFunction_NewEx(&definition, bound.ptr(), nullptr));
+}
 
 }  // namespace
 
@@ -438,23 +603,56 @@ void bind_consumer(py::module_& module) {
     bind_record(module);
     bind_arrow_batch(module);
     py::class_<RecordSieve>(module, "RecordSieve").def(py::init<>());
+    py::class_<PendingCall>(module, "PendingCall")
+        .def("done", [](const PendingCall& call) { return call.done(); })
+        .def("result", [](const PendingCall& call) { return call.result(); });
+    using Committed = client::CommittedPosition;
+    py::class_<Committed>(module, "CommittedPosition")
+        .def_property_readonly("partition",
+                               [](const Committed& self) {
+                                   const auto& [topic, index] = self.partition;
+                                   return Place(topic, index.value());
+                               })
+        .def_readonly("offset", &Committed::offset)
+        .def_readonly("leader_epoch", &Committed::leader_epoch)
+        .def_readonly("metadata", &Committed::metadata);
     py::class_<Consumer>(module, "Consumer")
         .def(py::init<const std::string&, const py::dict&, py::object, py::object>(),
              py::arg("bootstrap_servers"), py::arg("options"), py::arg("key_deserializer"),
              py::arg("value_deserializer"))
-        .def("poll", &Consumer::poll, py::arg("timeout"), py::arg("most"))
-        .def("poll_arrow", &Consumer::poll_arrow, py::arg("timeout"), py::arg("most"))
+        .def("poll", &Consumer::poll)
+        .def("poll_arrow", &Consumer::poll_arrow)
+        .def("deserialized", &Consumer::deserialized)
+        .def("step", &Consumer::step)
+        .def("wake", &Consumer::wake)
+        .def("stop_taking", &Consumer::stop_taking)
+        .def("finish", &Consumer::finish)
+        .def("finish_before", &Consumer::finish_before)
+        .def("finished", &Consumer::finished)
+        .def("take_back", &Consumer::take_back)
+        .def("changes", &Consumer::changes)
+        .def("wait", &Consumer::wait)
+        .def("descriptor", &Consumer::descriptor)
+        .def("set_alarm", &Consumer::set_alarm)
+        .def("clear_descriptor", &Consumer::clear_descriptor)
+        .def("close_descriptor", &Consumer::close_descriptor)
+        .def("set_stops", &Consumer::set_stops)
+        .def("unread", &Consumer::unread)
+        .def("totals", &Consumer::totals)
+        .def("quick_step_function", &quick_step_function)
         .def("sift", &Consumer::sift, py::arg("timeout"), py::arg("most"), py::arg("sieve"),
              py::arg("stops"))
-        .def("assign", &Consumer::assign, py::arg("partitions"), py::arg("timeout") = py::none())
+        .def("assign", &Consumer::assign, py::arg("partitions"), py::arg("committed") = py::tuple())
         .def("assignment", &Consumer::assignment)
         .def("subscribe", &Consumer::subscribe, py::arg("topics"), py::arg("pattern"))
         .def("use_classic_protocol", &Consumer::use_classic_protocol)
-        .def("unsubscribe", &Consumer::unsubscribe)
+        .def("leave", &Consumer::leave)
         .def("seek", &Consumer::seek, py::arg("partition"), py::arg("offset"), py::arg("reset_to"))
         .def("rewind", &Consumer::rewind, py::arg("partition"), py::arg("offset"))
         .def("forget_topic", &Consumer::forget_topic, py::arg("topic"), py::arg("id"))
-        .def("pause", &Consumer::pause, py::arg("partitions"), py::arg("paused"))
+        .def("pause", &Consumer::pause, py::arg("partitions"), py::arg("paused"),
+             py::arg("skips_lost") = false)
+        .def("states", &Consumer::states)
         .def("paused", &Consumer::paused)
         .def("state", &Consumer::state, py::arg("partition"))
         .def("positions", &Consumer::positions)
@@ -463,10 +661,9 @@ void bind_consumer(py::module_& module) {
         .def("rebalance_done", &Consumer::rebalance_done)
         .def("partitions", &Consumer::partitions, py::arg("topic"), py::arg("timeout"))
         .def("topics", &Consumer::topics)
-        .def("list_offsets", &Consumer::list_offsets, py::arg("asked"), py::arg("timeout"))
+        .def("list_offsets", &Consumer::list_offsets, py::arg("asked"), py::arg("timeout"),
+             py::arg("includes_open") = false)
         .def("commit", &Consumer::commit, py::arg("positions"), py::arg("timeout"))
-        .def("begin_commit", &Consumer::begin_commit, py::arg("positions"), py::arg("timeout"))
-        .def("commit_ended", &Consumer::commit_ended)
         .def("committed", &Consumer::committed, py::arg("partitions"), py::arg("timeout"))
         .def_property_readonly("outages", &Consumer::outages)
         .def("member", &Consumer::member)

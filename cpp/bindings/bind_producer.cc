@@ -159,9 +159,9 @@ public:
 
     void follow(std::shared_ptr<os::PolicyTime> time) { appender_.follow(std::move(time)); }
 
-    std::size_t partitions(const std::string& topic) {
+    std::size_t partitions(const std::string& topic, bool wait) {
         check();
-        const auto count = appender_.partition_count(topic, block_until_change);
+        const auto count = appender_.partition_count(topic, wait ? block_until_change : nullptr);
         if (!count.ok()) raise(count.error());
         return *count;
     }
@@ -183,6 +183,12 @@ public:
         if (!in_time(embedded::flush(*records_, deadline, block_until_change))) return std::nullopt;
         return take_failures();
     }
+    // The same for an event loop, which asks `has_flushed` about the returned mark.
+    std::uint64_t begin_flush() {
+        check();
+        return records_->flush(records_->lock());
+    }
+    bool has_flushed(std::uint64_t mark) { return records_->ended_before(records_->lock(), mark); }
     Failures take_failures() {
         const auto lock = records_->lock();
         Failures out;
@@ -466,9 +472,11 @@ void bind_producer(py::module_& module) {
         .def("send_arrow", &Producer::send_arrow, py::arg("topic"), py::arg("data"),
              py::arg("partition"), py::arg("wait") = true)
         .def("follow", &Producer::follow, py::arg("time"))
-        .def("partitions", &Producer::partitions, py::arg("topic"))
+        .def("partitions", &Producer::partitions, py::arg("topic"), py::arg("wait") = true)
         .def("forget_partitions", &Producer::forget_partitions, py::arg("topic"))
         .def("flush", &Producer::flush, py::arg("timeout"))
+        .def("begin_flush", &Producer::begin_flush)
+        .def("has_flushed", &Producer::has_flushed)
         .def("take_failures", &Producer::take_failures)
         .def("report_to", &Producer::report_to, py::arg("log"))
         .def("init_transactions", &Producer::init_transactions, py::arg("timeout"))

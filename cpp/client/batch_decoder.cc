@@ -84,9 +84,10 @@ Status take_records(const Bytes& records, std::int32_t count, std::int64_t offse
 }  // namespace
 
 Result<BatchDecoder::Batches> BatchDecoder::decode(const Assigned& partition, std::int64_t offset,
-                                                   wire::FetchResponse::PartitionData& data) {
+                                                   wire::FetchResponse::PartitionData& data,
+                                                   std::size_t most_bytes) {
     Batches batches;
-    const Status status = append_batches(partition, offset, data, &batches);
+    const Status status = append_batches(partition, offset, data, most_bytes, &batches);
     if (status.ok() || !batches.empty()) return batches;
     const NamedPartition name{*partition.topic, partition.partition};
     return Error{status.error().code, text(name) + " at offset " + std::to_string(offset) + ": " +
@@ -94,17 +95,22 @@ Result<BatchDecoder::Batches> BatchDecoder::decode(const Assigned& partition, st
 }
 
 Status BatchDecoder::append_batches(const Assigned& partition, std::int64_t offset,
-                                    wire::FetchResponse::PartitionData& data, Batches* batches) {
+                                    wire::FetchResponse::PartitionData& data,
+                                    std::size_t most_bytes, Batches* batches) {
     const std::optional<Bytes> bytes = data.records ? data.records->flatten() : std::nullopt;
     if (!bytes) return {};
     AbortedTransactions aborted(data);
     record::BatchWalker walker(*bytes, record::Formats::all);
-    for (;;) {
+    for (std::size_t memory_bytes = 0; memory_bytes < most_bytes;) {
         const std::size_t begin = walker.position();
         PABAL_TRY_ASSIGN(const auto next, walker.next());
         if (!next) return {};
         record::RecordBatchView batch = *next;
-        if (batch.next_offset().value() <= offset) continue;
+        if (batch.next_offset().value() <= offset) {
+            // An earlier call has returned it, but it may end an aborted transaction.
+            if (options_.read_committed && !batch.is_legacy()) aborted.contain(batch);
+            continue;
+        }
         if (options_.check_crcs && !batch.crc_is_right()) {
             return Error{ErrorCode::corrupt_message, "the batch checksum is wrong"};
         }
@@ -130,8 +136,10 @@ Status BatchDecoder::append_batches(const Assigned& partition, std::int64_t offs
                              record::inflate_records(whole, batch, codecs_, largest_batch_bytes));
             PABAL_TRY(take_records(records, batch.record_count(), offset, fetched.get()));
         }
+        memory_bytes += fetched->records.size() + fetched_batch_overhead_bytes;
         batches->push_back(std::move(fetched));
     }
+    return {};
 }
 
 }  // namespace pabal::client

@@ -25,13 +25,16 @@ public:
     explicit BatchDecoder(Options options) : options_(options) {}
 
     // Returns the batches from `offset` on, up to the first invalid one. That one is an error only
-    // if no batch precedes it, so that all valid records can be read.
+    // if no batch precedes it, so that all valid records can be read. It stops after the batch with
+    // which their memory reaches `most_bytes`.
     Result<Batches> decode(const Assigned& partition, std::int64_t offset,
-                           wire::FetchResponse::PartitionData& data);
+                           wire::FetchResponse::PartitionData& data,
+                           std::size_t most_bytes = SIZE_MAX);
 
 private:
     Status append_batches(const Assigned& partition, std::int64_t offset,
-                          wire::FetchResponse::PartitionData& data, Batches* batches);
+                          wire::FetchResponse::PartitionData& data, std::size_t most_bytes,
+                          Batches* batches);
 
     Options options_;
     record::Codecs codecs_;

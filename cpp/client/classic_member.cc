@@ -138,15 +138,15 @@ io::Task<Status> ClassicMember::send_heartbeat(std::uint64_t round) {
     co_return Status();
 }
 
-io::Task<void> ClassicMember::leave(BrokerId coordinator, Duration timeout) {
+io::Task<ErrorCode> ClassicMember::leave(BrokerId coordinator, Duration timeout) {
     ++round_;
-    if (options_.instance_id || member_id_.empty()) co_return;
+    if (options_.instance_id || member_id_.empty()) co_return ErrorCode::none;
     LeaveGroup request;
     request.group_id = options_.group_id;
     request.member = member_id_;
     auto left =
         co_await brokers_.call<wire::LeaveGroupResponse>(coordinator, std::move(request), timeout);
-    static_cast<void>(left);
+    co_return left.ok() ? left->error_code : left.error().code;
 }
 
 io::Task<Result<BrokerId>> ClassicMember::find_coordinator() {

@@ -71,7 +71,7 @@ public:
     // Ignores them too, and ends the tasks of `start`.
     void stop();
     // Leaves the group, unless the member is static. If that fails, its session expires.
-    io::Task<void> leave(BrokerId coordinator, Duration timeout);
+    io::Task<ErrorCode> leave(BrokerId coordinator, Duration timeout);
 
     bool must_join() const { return must_join_; }
     const std::string& member_id() const { return member_id_; }

@@ -67,6 +67,7 @@ Status ClassicMembership::joined(const wire::JoinGroupResponse& response) {
     if (!assignor) return Error{ErrorCode::inconsistent_group_protocol, name};
     assignor_ = *assignor;
     member_id_ = response.member_id;
+    if (epoch_ == 0) note_join();
     epoch_ = response.generation_id;
     counts_.clear();
     return {};
@@ -130,7 +131,7 @@ void ClassicMembership::refused(const Error& error) {
     if (code == ErrorCode::unknown_member_id || code == ErrorCode::illegal_generation) {
         // After illegal_generation, the group still knows the member's id.
         std::string id = member_.member_id();
-        lost();
+        removed(code);
         member_.reset(std::move(id));
     } else if (calls_for_join(code)) {
         return;
@@ -138,7 +139,12 @@ void ClassicMembership::refused(const Error& error) {
         ++failures_;
         not_before_ = next_heartbeat_ = clock_.now() + backoff();
     } else {
+        // With a new id, the member would have to wait until the session of its old one expires.
+        std::string id = member_.member_id();
         fail(refusal(code, error.message));
+        if (!subscribed_) return;
+        member_.reset(std::move(id));
+        not_before_ = next_heartbeat_;
     }
 }
 
@@ -177,7 +183,7 @@ void ClassicMembership::owned_changed(bool given_up) {
     if (given_up && cooperative_) member_.rejoin();
 }
 
-io::Task<void> ClassicMembership::send_leave_to(BrokerId coordinator) {
+io::Task<ErrorCode> ClassicMembership::send_leave_to(BrokerId coordinator) {
     return member_.leave(coordinator, std::min(request_timeout(), Duration::seconds(5)));
 }
 

@@ -26,7 +26,7 @@ protected:
     bool must_join() override;
     io::Task<void> join_group() override;
     void owned_changed(bool given_up) override;
-    io::Task<void> send_leave_to(BrokerId coordinator) override;
+    io::Task<ErrorCode> send_leave_to(BrokerId coordinator) override;
     void reset_membership() override;
 
 private:

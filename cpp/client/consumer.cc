@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include <fmt/format.h>
 #include "client/log_truncation.h"
 #include "client/refusal.h"
 #include "client/topic_recreation.h"
@@ -11,8 +12,13 @@
 namespace pabal::client {
 namespace {
 
-// Maximum wait of a fetch while a partition's buffer is full. The poller may soon make room in it.
+// The first wait of a fetch that leaves out a full or paused partition, which the poller may soon
+// want again. The wait grows while that does not happen.
 constexpr Duration crowded_wait = Duration::milliseconds(5);
+// How long a resumed partition may wait for a running fetch, to keep the connection.
+constexpr Duration longest_resume_delay = Duration::milliseconds(500);
+// Each further part of a response costs a walk over its earlier batches.
+constexpr std::size_t smallest_unpacked_bytes = 256 << 10;
 // With a very short metadata.max.age.ms, the preferred replica still has to get a fetch.
 constexpr Duration shortest_preference = Duration::seconds(1);
 
@@ -30,6 +36,22 @@ LeaderEpoch epoch_to_confirm(const Assigned& partition, LeaderEpoch leader_epoch
                                                    : partition.ready.back()->leader_epoch);
     const bool can_confirm = partition.preferred_replica == no_broker && seen <= leader_epoch;
     return can_confirm && seen == partition.fetch_epoch ? seen : no_leader_epoch;
+}
+
+// Tells the user that a position was looked up. `from` is -1 unless it was out of range.
+void note_reset(Events* events, const NamedPartition& name, std::int64_t from, std::int64_t to,
+                std::int64_t reset_to) {
+    if (from < 0 || from == to) {
+        events->info(fmt::format("{} starts at offset {}", text(name), to));
+    } else if (reset_to == Assigned::log_start) {
+        events->warn(fmt::format("offsets {} to {} of {} were deleted before they were read", from,
+                                 to - 1, text(name)));
+    } else {
+        events->warn(fmt::format(
+            "offset {} of {} is out of range, and the consumer skips to offset {}; with "
+            "since=\"earliest\" it would read the records that remain",
+            from, text(name), to));
+    }
 }
 
 }  // namespace
@@ -55,6 +77,7 @@ Consumer::~Consumer() = default;
 io::Task<void> Consumer::stop() {
     if (membership_->is_subscribed()) co_await membership_->leave();
     stopping_ = true;
+    pumped_.notify_all();
     membership_->stop();
     timer_.stop();
     metadata_.stop();
@@ -81,6 +104,7 @@ void Consumer::pump() {
         return;
     }
     Plan todo = plan();
+    pumped_.notify_all();
     if (!todo.lookups.empty() && !looking_up_) {
         looking_up_ = true;
         tasks_.start(look_up(std::move(todo.lookups)));
@@ -98,20 +122,24 @@ void Consumer::pump() {
             }
             node->running = true;
             tasks_.start(fetch_from(node.get()));
-        } else if (node->waiting && !node->crowded && node->channel) {
-            // The broker holds back a fetch that does not include the latest partitions and
-            // positions.
-            const bool changed =
-                std::any_of(targets.begin(), targets.end(), [&](const FetchTarget& one) {
-                    const auto held = node->session.find(one.name);
-                    return held == node->session.end() || held->second.offset != one.offset;
-                });
-            if (changed) {
-                node->channel->fail(Error{ErrorCode::network_exception, fetch_replaced});
-            }
+        } else if (must_replace_fetch(*node, targets)) {
+            node->channel->fail(Error{ErrorCode::network_exception, fetch_replaced});
         }
     }
     pumping_ = false;
+}
+
+// Returns true if the broker holds back a fetch that lacks a partition or position for which the
+// poller waits. Only a new connection can replace that fetch.
+bool Consumer::must_replace_fetch(const Node& node, const std::vector<FetchTarget>& targets) const {
+    if (!node.waiting || !node.channel) return false;
+    const Duration left = node.due_at - clock_.now();
+    return std::any_of(targets.begin(), targets.end(), [&](const FetchTarget& target) {
+        const auto held = node.session.find(target.name);
+        const bool is_included = held != node.session.end() && held->second.offset == target.offset;
+        if (is_included || target.has_records) return false;
+        return !node.crowded || left > (target.was_paused ? longest_resume_delay : crowded_wait);
+    });
 }
 
 Consumer::Plan Consumer::plan() {
@@ -120,6 +148,7 @@ Consumer::Plan Consumer::plan() {
     const std::size_t most_ready = 2 * static_cast<std::size_t>(options_.partition_max_bytes);
     const auto lock = records_->lock();
     std::size_t ready_bytes = 0;
+    if (options_.manages_buffer) records_->make_room(lock, options_.buffer_bytes);
     for (const auto& [name, place] : records_->assigned(lock)) ready_bytes += place->ready_bytes;
     for (auto& [name, place] : records_->assigned(lock)) {
         Assigned& partition = *place;
@@ -129,6 +158,7 @@ Consumer::Plan Consumer::plan() {
             partition.fetch_epoch = partition.checked_epoch = LeaderEpoch(partition.leader_epoch);
             partition.preferred_replica = no_broker;
             partition.not_before = Instant();
+            partition.was_paused = false;
         }
         const auto* topic = brokers_.topic(name.topic);
         const auto metadata = brokers_.partition(name.topic, name.partition);
@@ -152,14 +182,16 @@ Consumer::Plan Consumer::plan() {
             }
             continue;
         }
-        if (partition.paused) continue;
+        if (partition.fetch_offset >= partition.stop) continue;
         const bool must_check = partition.fetch_epoch != no_leader_epoch &&
                                 partition.checked_epoch < metadata->leader_epoch;
         // Only the leader knows whether the replica is still in sync (KIP-392).
         if (must_check || partition.preferred_until < now) partition.preferred_replica = no_broker;
         const BrokerId from = partition.preferred_replica != no_broker ? partition.preferred_replica
                                                                        : metadata->leader;
-        if (partition.ready_bytes > most_ready || ready_bytes > options_.buffer_bytes) {
+        partition.was_paused = partition.was_paused || partition.paused;
+        if (partition.paused || partition.ready_bytes > most_ready ||
+            ready_bytes > options_.buffer_bytes) {
             plan.crowded.insert(from);
             continue;
         }
@@ -169,7 +201,8 @@ Consumer::Plan Consumer::plan() {
         }
         plan.fetches[from].push_back({name, place, partition.version, partition.fetch_offset,
                                       metadata->leader_epoch, topic->id,
-                                      must_check ? partition.fetch_epoch : no_leader_epoch});
+                                      must_check ? partition.fetch_epoch : no_leader_epoch,
+                                      !partition.ready.empty(), partition.was_paused});
     }
     if (!records_->assigned(lock).empty()) metadata_.retry_if_old();
     return plan;
@@ -180,7 +213,13 @@ io::Task<void> Consumer::fetch_from(Node* node) {
         Plan todo = plan();
         const auto found = todo.fetches.find(node->broker);
         if (found == todo.fetches.end()) break;
-        const std::vector<FetchTarget> targets = std::move(found->second);
+        std::vector<FetchTarget> targets = std::move(found->second);
+        // Responses are filled in this order, and brokers take turns only within a session.
+        if (node->session_epoch == 0) {
+            std::ranges::stable_partition(targets, [node](const FetchTarget& target) {
+                return target.name > node->last_served;
+            });
+        }
         const bool crowded = todo.crowded.contains(node->broker);
         auto channel = co_await brokers_.channel(node->broker, Purpose::data);
         if (stopping_) break;
@@ -225,6 +264,7 @@ io::Task<bool> Consumer::fetch(Node* node, const std::vector<FetchTarget>* targe
     const std::shared_ptr<Channel> open = node->channel;
     node->waiting = true;
     node->crowded = crowded;
+    node->due_at = clock_.now() + Duration::milliseconds(request.max_wait_ms);
     // A busy shard reads the response later than the broker has sent it.
     const WallTime latest{clock_.wall_now().milliseconds + request.max_wait_ms};
     auto response = co_await open->call<wire::FetchResponse>(
@@ -232,8 +272,11 @@ io::Task<bool> Consumer::fetch(Node* node, const std::vector<FetchTarget>* targe
     node->waiting = false;
     if (stopping_) co_return false;
     if (response.ok()) {
-        const bool may_continue = take(node, *response, *targets);
-        note_ends(*node, *targets, std::min(latest, clock_.wall_now()));
+        const WallTime sent_at = std::min(latest, clock_.wall_now());
+        std::vector<Arrival> arrivals;
+        const bool may_continue = take(node, *response, *targets, &arrivals);
+        co_await unpack_all(node, &arrivals);
+        note_ends(*node, *targets, sent_at);
         co_return may_continue;
     }
     node->session_id = node->session_epoch = 0;
@@ -311,11 +354,21 @@ void Consumer::return_to_leader(Assigned* partition, std::uint64_t version) {
 wire::FetchRequest Consumer::request_of(Node* node, const std::vector<FetchTarget>& targets,
                                         bool crowded) {
     wire::FetchRequest request;
+    if (std::exchange(node->target_count, targets.size()) != targets.size()) {
+        node->target_count_since = clock_.now();
+    }
+    const Duration grown_wait = std::max(crowded_wait, clock_.now() - node->target_count_since);
     request.max_wait_ms = static_cast<std::int32_t>(
-        (crowded ? std::min(crowded_wait, options_.max_wait) : options_.max_wait)
-            .to_milliseconds());
+        (crowded ? std::min(grown_wait, options_.max_wait) : options_.max_wait).to_milliseconds());
     request.min_bytes = options_.min_bytes;
     request.max_bytes = options_.max_bytes;
+    if (options_.manages_buffer) {
+        // The responses that wait for room take half as much again as the buffer.
+        const std::size_t share = std::max(options_.buffer_bytes / 2 / nodes_.size(),
+                                           static_cast<std::size_t>(options_.min_bytes));
+        request.max_bytes = static_cast<std::int32_t>(
+            std::min(share, static_cast<std::size_t>(options_.max_bytes)));
+    }
     request.isolation_level = options_.read_committed ? 1 : 0;
     // The session would keep the partition of a deleted topic beside that of the new one.
     const bool has_new_topic_id = std::any_of(targets.begin(), targets.end(), [&](const auto& one) {
@@ -332,8 +385,9 @@ wire::FetchRequest Consumer::request_of(Node* node, const std::vector<FetchTarge
     const bool has_epochs =
         channel.served().version_of(wire::ApiKey::fetch, channel.address(), fetch_with_epoch).ok();
     std::set<NamedPartition> still;
-    for (const FetchTarget& one : targets) {  // Sorted by topic.
+    for (const FetchTarget& one : targets) {  // Grouped by topic.
         still.insert(one.name);
+        one.partition->was_paused = false;
         auto& held = node->session[one.name];
         const bool same =
             !whole && held.offset == one.offset && held.leader_epoch == one.leader_epoch;
@@ -372,7 +426,7 @@ wire::FetchRequest Consumer::request_of(Node* node, const std::vector<FetchTarge
 
 // Returns false if the broker rejected the request and the next one has to wait.
 bool Consumer::take(Node* node, wire::FetchResponse& response,
-                    const std::vector<FetchTarget>& targets) {
+                    const std::vector<FetchTarget>& targets, std::vector<Arrival>* arrivals) {
     if (response.error_code != ErrorCode::none) {
         node->session_id = node->session_epoch = 0;
         node->session.clear();
@@ -398,7 +452,7 @@ bool Consumer::take(Node* node, wire::FetchResponse& response,
                            (topic.topic.empty() ? w.topic_id == topic.topic_id
                                                 : w.name.topic == topic.topic);
                 });
-            if (one != targets.end()) take_partition(node, data, *one);
+            if (one != targets.end()) take_partition(node, data, *one, arrivals);
         }
     }
     return true;
@@ -443,7 +497,10 @@ void Consumer::take_failure(const wire::FetchResponse::PartitionData& data,
     if (partition.preferred_replica != no_broker) {
         partition.preferred_replica = no_broker;
     } else if (partition.ready.empty()) {
-        records_->seek(lock, &partition, -1, options_.reset_to);
+        // A read up to a stop wants all records that remain.
+        const bool wants_rest =
+            partition.stop != Assigned::no_stop && options_.reset_to != Assigned::no_reset;
+        records_->seek(lock, &partition, -1, wants_rest ? Assigned::log_start : options_.reset_to);
         partition.fetch_version = partition.version;  // Keeps `fetch_offset` for `look_up`.
     } else {  // The poller gets the fetched records before the position is reset.
         partition.not_before = clock_.now() + options_.brokers.retry_backoff;
@@ -476,7 +533,7 @@ void Consumer::postpone(const FetchTarget& target, ErrorCode code, bool leader_k
 }
 
 void Consumer::take_partition(Node* node, wire::FetchResponse::PartitionData& data,
-                              const FetchTarget& target) {
+                              const FetchTarget& target, std::vector<Arrival>* arrivals) {
     if (data.error_code != ErrorCode::none) {
         // A fetch session reports an error only once, so the partition is requested again.
         node->session[target.name].offset = -1;
@@ -518,37 +575,73 @@ void Consumer::take_partition(Node* node, wire::FetchResponse::PartitionData& da
     }
     node->session[target.name].high_watermark = data.high_watermark.value();
     node->session[target.name].last_stable_offset = data.last_stable_offset.value();
-    auto batches = decoder_.decode(*target.partition, target.offset, data);
+    const auto lock = records_->lock();
+    Assigned& partition = *target.partition;
+    if (partition.version != target.version || partition.fetch_offset != target.offset) return;
+    partition.checked_epoch = target.leader_epoch;
+    partition.topic_id = target.topic_id;
+    if (data.high_watermark.value() >= 0) partition.high_watermark = data.high_watermark.value();
+    partition.last_stable_offset = data.last_stable_offset.value();
+    if (data.log_start_offset.value() >= 0) {
+        partition.log_start_offset = data.log_start_offset.value();
+    }
+    if (data.records && data.records->size() > 0) {
+        node->last_served = target.name;
+        arrivals->push_back({target, &data});
+    } else if (partition.fetch_epoch == no_leader_epoch) {
+        partition.fetch_epoch = target.leader_epoch;
+    }
+}
+
+// Gives the poller the records of a response. They stay compressed until the buffer has room.
+io::Task<void> Consumer::unpack_all(Node* node, std::vector<Arrival>* arrivals) {
+    std::size_t room = 0;
+    for (std::size_t index = 0; index < arrivals->size() && !stopping_;) {
+        if (room == 0) room = room_bytes();
+        if (room == 0) {
+            co_await pumped_.wait(&clock_);
+            continue;
+        }
+        const std::size_t bytes = unpack(node, &(*arrivals)[index], room);
+        if (bytes < room) ++index;
+        room -= std::min(bytes, room);
+    }
+}
+
+std::size_t Consumer::room_bytes() {
+    if (!options_.manages_buffer) return SIZE_MAX;
+    const auto lock = records_->lock();
+    records_->make_room(lock, options_.buffer_bytes);
+    const std::size_t used = records_->memory_bytes(lock);
+    if (used > options_.buffer_bytes) return 0;
+    return std::max(options_.buffer_bytes - used, smallest_unpacked_bytes);
+}
+
+// Returns the memory of the delivered batches. If it is below `most_bytes`, none are left.
+std::size_t Consumer::unpack(Node* node, Arrival* arrival, std::size_t most_bytes) {
+    FetchTarget& target = arrival->target;
+    Assigned& partition = *target.partition;
+    // After a change of the leader, two brokers may answer a fetch from the same offset.
+    if (const auto lock = records_->lock();
+        partition.version != target.version || partition.fetch_offset != target.offset) {
+        return 0;
+    }
+    auto batches = decoder_.decode(partition, target.offset, *arrival->data, most_bytes);
     if (!batches.ok()) {
         node->session[target.name].offset = -1;
         records_->fail(batches.error());
-        const auto lock = records_->lock();
-        target.partition->not_before = clock_.now() + options_.brokers.retry_backoff_max;
-        return;
+        partition.not_before = clock_.now() + options_.brokers.retry_backoff_max;
+        return 0;
     }
-    {
-        const auto lock = records_->lock();
-        Assigned& partition = *target.partition;
-        // After a change of the leader, two brokers may answer a fetch from the same offset.
-        if (partition.version != target.version || partition.fetch_offset != target.offset) return;
-        partition.checked_epoch = target.leader_epoch;
-        if (!batches->empty()) {
-            partition.fetch_epoch = LeaderEpoch(batches->back()->leader_epoch);
-        } else if (partition.fetch_epoch == no_leader_epoch) {
-            partition.fetch_epoch = target.leader_epoch;
-        }
-        partition.topic_id = target.topic_id;
-        partition.fetch_offset = batches->empty() ? target.offset : batches->back()->next_offset;
-        if (data.high_watermark.value() >= 0)
-            partition.high_watermark = data.high_watermark.value();
-        partition.last_stable_offset = data.last_stable_offset.value();
-        if (data.log_start_offset.value() >= 0) {
-            partition.log_start_offset = data.log_start_offset.value();
-        }
+    if (batches->empty()) return 0;
+    partition.fetch_epoch = LeaderEpoch(batches->back()->leader_epoch);
+    partition.fetch_offset = target.offset = batches->back()->next_offset;
+    std::size_t bytes = 0;
+    for (const auto& batch : *batches) {
+        bytes += batch->records.size() + fetched_batch_overhead_bytes;
     }
-    if (!batches->empty()) {
-        records_->deliver(target.partition.get(), target.version, std::move(*batches));
-    }
+    records_->deliver(&partition, target.version, std::move(*batches));
+    return bytes;
 }
 
 io::Task<void> Consumer::look_up(std::vector<Lookup> lookups) {
@@ -582,6 +675,9 @@ io::Task<void> Consumer::look_up(std::vector<Lookup> lookups) {
                                   std::to_string(partition->fetch_offset) +
                                   ", where the consumer stood; its position is reset to " +
                                   std::to_string(offset));
+            } else {
+                note_reset(&options_.brokers.outages->events(), lookups[index].query.partition,
+                           partition->fetch_offset, offset, partition->reset_to);
             }
             records_->seek(lock, partition, offset, partition->reset_to);
         }

@@ -24,6 +24,7 @@
 #include "client/task_group.h"
 #include "client/wake_timer.h"
 #include "io/clock.h"
+#include "io/condition.h"
 #include "io/network.h"
 #include "io/task.h"
 #include "wire/fetch.h"
@@ -44,6 +45,9 @@ public:
         std::int32_t partition_max_bytes = 1 << 20;
         // Nothing is fetched while more than this waits for the poller, in all partitions.
         std::size_t buffer_bytes = SIZE_MAX;
+        // A response is decompressed only as far as it fits into the buffer, and paused partitions
+        // make room for others. Otherwise the poller has to act when the buffer is full.
+        bool manages_buffer = false;
         Duration max_wait = Duration::milliseconds(500);
         bool read_committed = false;
         bool check_crcs = true;
@@ -85,7 +89,11 @@ private:
         BrokerId broker;
         bool running = false;
         bool waiting = false;  // A fetch request is in flight.
-        bool crowded = false;  // That request has a short max_wait_ms.
+        bool crowded = false;  // That request leaves out a partition that is full or paused.
+        Instant due_at;        // When its max_wait_ms is over.
+        std::size_t target_count = 0;  // The number of its partitions.
+        Instant target_count_since;
+        NamedPartition last_served;  // The last partition with records in a response.
         std::shared_ptr<Channel> channel;
         std::int32_t session_id = 0;
         std::int32_t session_epoch = 0;
@@ -112,6 +120,13 @@ private:
         TopicId topic_id;
         // Set if a new leader has to confirm first that this epoch reaches `offset`.
         LeaderEpoch epoch_to_check = no_leader_epoch;
+        bool has_records = false;  // Fetched ones, which keep the poller busy.
+        bool was_paused = false;
+    };
+    // The records of one partition in a response, from the target's offset on.
+    struct Arrival {
+        FetchTarget target;
+        wire::FetchResponse::PartitionData* data = nullptr;
     };
     // A partition whose position has to be looked up.
     struct Lookup {
@@ -122,20 +137,25 @@ private:
     // The requests that are needed now.
     struct Plan {
         std::map<BrokerId, std::vector<FetchTarget>> fetches;
-        std::set<BrokerId> crowded;  // Brokers of a partition whose buffer is full.
+        std::set<BrokerId> crowded;  // Brokers of a partition that is full or paused.
         std::vector<Lookup> lookups;
     };
 
     Plan plan();
+    bool must_replace_fetch(const Node& node, const std::vector<FetchTarget>& targets) const;
     io::Task<void> fetch_from(Node* node);
     io::Task<bool> fetch(Node* node, const std::vector<FetchTarget>* targets, bool crowded);
     io::Task<bool> check_epochs(Node* node, const std::vector<FetchTarget>* targets);
     void take_epoch_end(const FetchTarget& target, std::int64_t end_offset);
     wire::FetchRequest request_of(Node* node, const std::vector<FetchTarget>& targets,
                                   bool crowded);
-    bool take(Node* node, wire::FetchResponse& response, const std::vector<FetchTarget>& targets);
+    bool take(Node* node, wire::FetchResponse& response, const std::vector<FetchTarget>& targets,
+              std::vector<Arrival>* arrivals);
     void take_partition(Node* node, wire::FetchResponse::PartitionData& data,
-                        const FetchTarget& target);
+                        const FetchTarget& target, std::vector<Arrival>* arrivals);
+    io::Task<void> unpack_all(Node* node, std::vector<Arrival>* arrivals);
+    std::size_t unpack(Node* node, Arrival* arrival, std::size_t most_bytes);
+    std::size_t room_bytes();
     void note_ends(const Node& node, const std::vector<FetchTarget>& targets, WallTime at);
     void take_failure(const wire::FetchResponse::PartitionData& data, const FetchTarget& target);
     void postpone(const FetchTarget& target, ErrorCode code, bool leader_known);
@@ -156,6 +176,7 @@ private:
     std::unique_ptr<GroupMembership> refused_membership_;  // Its tasks may still be running.
     BatchDecoder decoder_;
     std::map<BrokerId, std::unique_ptr<Node>> nodes_;
+    io::Condition pumped_;
     bool stopping_ = false;
     bool pumping_ = false;
     bool looking_up_ = false;

@@ -89,7 +89,7 @@ void ConsumerGroupMember::owned_changed(bool) {
     urgent_ = true;
 }
 
-io::Task<void> ConsumerGroupMember::send_leave_to(BrokerId coordinator) {
+io::Task<ErrorCode> ConsumerGroupMember::send_leave_to(BrokerId coordinator) {
     wire::ConsumerGroupHeartbeatRequest request;
     request.group_id = options_.group_id;
     request.member_id = member_id_;
@@ -98,7 +98,7 @@ io::Task<void> ConsumerGroupMember::send_leave_to(BrokerId coordinator) {
     request.member_epoch = options_.instance_id ? -2 : -1;
     auto left = co_await brokers_.call<wire::ConsumerGroupHeartbeatResponse>(
         coordinator, std::move(request), leave_timeout());
-    static_cast<void>(left);
+    co_return left.ok() ? left->error_code : left.error().code;
 }
 
 void ConsumerGroupMember::reset_membership() {

@@ -19,7 +19,7 @@ protected:
     io::Task<void> heartbeat() override;
     void hurry() override;
     void owned_changed(bool given_up) override;
-    io::Task<void> send_leave_to(BrokerId coordinator) override;
+    io::Task<ErrorCode> send_leave_to(BrokerId coordinator) override;
     void reset_membership() override;
 
 private:

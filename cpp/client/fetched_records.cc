@@ -32,6 +32,17 @@ std::int64_t offset_of_record(const FetchedBatch& batch, std::size_t at) {
     return batch.base_offset + number;
 }
 
+// Moves the position behind the first fetched batch. Returns true if that is worth a new fetch.
+bool pass_first_batch(Assigned* partition) {
+    const FetchedBatch& batch = *partition->ready.front();
+    const std::size_t bytes = batch.records.size();
+    partition->position = batch.next_offset;
+    partition->leader_epoch = batch.leader_epoch;
+    partition->ready_bytes -= bytes;
+    partition->ready.pop_front();
+    return partition->ready_bytes < worth_waking_bytes || bytes >= worth_waking_bytes;
+}
+
 }  // namespace
 
 void FetchedRecords::wait(std::uint64_t seen, Duration limit) {
@@ -51,8 +62,30 @@ void FetchedRecords::changed() {
 
 std::vector<FetchedSlice> FetchedRecords::take(const Lock& lock, std::size_t most) {
     std::vector<FetchedSlice> slices;
+    // A loop that has ended early is continued with its next record.
+    if (is_within_turn(lock)) next_served_ = {*turn_->topic, turn_->partition};
+    turn_left_ = 0;
+    while (most > 0 && begin_turn(lock)) most -= take_from(lock, turn_, most, &slices);
+    return slices;
+}
+
+void FetchedRecords::take_next(const Lock& lock, std::size_t turn_length,
+                               std::vector<FetchedSlice>* slices) {
+    do {
+        if (is_within_turn(lock)) continue;
+        turn_left_ = begin_turn(lock) ? turn_length : 0;
+        if (turn_left_ == 0) return;
+    } while (take_from(lock, turn_, 1, slices) == 0);
+    --turn_left_;
+    // The position passes the markers after a record, so that its commit leaves no lag.
+    while (turn_->is_wanted() && !turn_->ready.empty() && turn_->ready.front()->record_count == 0) {
+        if (pass_first_batch(turn_.get())) wake_();
+    }
+}
+
+bool FetchedRecords::begin_turn(const Lock& lock) {
     auto from = all_.lower_bound(next_served_);
-    for (std::size_t count = 0; count < all_.size() && most > 0; ++count, ++from) {
+    for (std::size_t count = 0; count < all_.size(); ++count, ++from) {
         if (from == all_.end()) from = all_.begin();
         Assigned& partition = *from->second;
         if (partition.is_replaced && !partition.is_assigned_by_id) {
@@ -62,11 +95,12 @@ std::vector<FetchedSlice> FetchedRecords::take(const Lock& lock, std::size_t mos
             seek(lock, &partition, -1, Assigned::log_start);
             ++replacement_count_;
         }
-        if (partition.paused || partition.ready.empty()) continue;
+        if (!partition.is_wanted() || partition.ready.empty()) continue;
         next_served_ = {from->first.topic, PartitionIndex(from->first.partition.value() + 1)};
-        most -= take_from(lock, from->second, most, &slices);
+        turn_ = from->second;
+        return true;
     }
-    return slices;
+    return false;
 }
 
 std::size_t FetchedRecords::take_from(const Lock&, const std::shared_ptr<Assigned>& from,
@@ -74,36 +108,67 @@ std::size_t FetchedRecords::take_from(const Lock&, const std::shared_ptr<Assigne
     Assigned& partition = *from;
     const std::size_t limit = most;
     bool wake = false;
-    while (most > 0 && !partition.ready.empty()) {
-        const std::shared_ptr<FetchedBatch> batch = partition.ready.front();
-        FetchedSlice slice{batch, batch->at, batch->at, 0, from, partition.version};
-        const auto left = static_cast<std::size_t>(batch->record_count - batch->taken);
-        if (left <= most) {
-            slice.end = batch->records.size();
+    while (most > 0 && !partition.ready.empty() && partition.position < partition.stop) {
+        FetchedBatch& batch = *partition.ready.front();
+        FetchedSlice slice{partition.ready.front(), batch.at, batch.at, 0, from, partition.version};
+        const auto left = static_cast<std::size_t>(batch.record_count - batch.taken);
+        const bool has_stop = batch.next_offset > partition.stop;
+        if (left <= most && !has_stop) {
+            slice.end = batch.records.size();
             slice.record_count = static_cast<std::int32_t>(left);
         } else {
-            while (slice.record_count < static_cast<std::int32_t>(most)) {
-                slice.end = end_of_record(*batch, slice.end);
+            while (slice.record_count < static_cast<std::int32_t>(std::min(left, most))) {
+                if (has_stop && offset_of_record(batch, slice.end) >= partition.stop) break;
+                slice.end = end_of_record(batch, slice.end);
                 ++slice.record_count;
             }
         }
-        batch->at = slice.end;
-        batch->taken += slice.record_count;
+        batch.at = slice.end;
+        batch.taken += slice.record_count;
         most -= static_cast<std::size_t>(slice.record_count);
-        if (batch->taken == batch->record_count) {
-            partition.position = batch->next_offset;
-            partition.ready_bytes -= batch->records.size();
-            partition.ready.pop_front();
-            wake = wake || partition.ready_bytes < worth_waking_bytes ||
-                   batch->records.size() >= worth_waking_bytes;
+        taken_.bytes += slice.end - slice.begin;
+        if (batch.taken == batch.record_count) {
+            wake = pass_first_batch(&partition) || wake;
         } else {
-            partition.position = offset_of_record(*batch, batch->at);
+            partition.position = std::min(offset_of_record(batch, batch.at), partition.stop);
+            partition.leader_epoch = batch.leader_epoch;
         }
-        partition.leader_epoch = batch->leader_epoch;
         if (slice.record_count > 0) slices->push_back(std::move(slice));
     }
-    if (wake) wake_();
+    if (wake || partition.position >= partition.stop) wake_();
+    taken_.record_count += limit - most;
     return limit - most;
+}
+
+void FetchedRecords::hand_out(const Lock&, const std::vector<FetchedSlice>& slices,
+                              UnfinishedRecords::Holder holder) {
+    for (const FetchedSlice& slice : slices) {
+        unfinished_.add(holder, slice.partition.get(), offset_of_record(*slice.batch, slice.begin));
+    }
+}
+
+std::size_t FetchedRecords::memory_bytes(const Lock&) const {
+    std::size_t bytes = 0;
+    for (const auto& [name, partition] : all_) bytes += partition->memory_bytes();
+    return bytes;
+}
+
+void FetchedRecords::make_room(const Lock& lock, std::size_t limit_bytes) {
+    std::size_t idle_bytes = 0;
+    bool is_any_wanted = false;
+    for (const auto& [name, partition] : all_) {
+        is_any_wanted = is_any_wanted || partition->is_wanted();
+        if (!partition->is_wanted()) idle_bytes += partition->memory_bytes();
+    }
+    if (!is_any_wanted || idle_bytes <= limit_bytes) return;
+    for (const auto& [name, partition] : all_) {
+        if (idle_bytes <= limit_bytes - limit_bytes / 4) return;
+        if (partition->is_wanted() || partition->ready.empty()) continue;
+        idle_bytes -= partition->memory_bytes();
+        const std::int32_t leader_epoch = partition->leader_epoch;
+        seek(lock, partition.get(), partition->position, partition->reset_to);
+        partition->leader_epoch = leader_epoch;
+    }
 }
 
 // Invariant: committed-was-handed-out.
@@ -126,6 +191,8 @@ void FetchedRecords::put_back(const Lock&, const std::vector<FetchedSlice>& slic
             rest->at = end_of_record(*rest, rest->at);
         partition.position = offset_of_record(*rest, rest->at);
         partition.leader_epoch = rest->leader_epoch;
+        taken_.record_count -= static_cast<std::size_t>(rest->record_count - rest->taken);
+        taken_.bytes -= rest->records.size() - rest->at;
         partition.ready_bytes += rest->records.size();
         partition.ready.push_front(std::move(rest));
         next_served_ = {*partition.topic, partition.partition};
@@ -157,6 +224,7 @@ Assigned* FetchedRecords::find(const Lock&, const NamedPartition& partition) {
 void FetchedRecords::seek(const Lock&, Assigned* partition, std::int64_t offset,
                           std::int64_t reset_to) {
     ++partition->version;
+    if (partition == turn_.get()) turn_left_ = 0;
     partition->position = offset;
     partition->reset_to = reset_to;
     partition->is_reported = false;
@@ -215,12 +283,8 @@ void FetchedRecords::assign(const std::vector<CommittedPosition>& partitions,
     for (auto at = all_.begin(); at != all_.end();) {
         const bool stays = std::any_of(partitions.begin(), partitions.end(),
                                        [&](const auto& one) { return one.partition == at->first; });
-        if (stays) {
-            ++at;
-            continue;
-        }
-        ++at->second->version;
-        at = all_.erase(at);
+        const NamedPartition name = (at++)->first;
+        if (!stays) remove(lock, name);
     }
     lock.unlock();
     for (const auto& partition : partitions) add(partition, reset_to);
@@ -256,8 +320,14 @@ void FetchedRecords::remove(const Lock&, const NamedPartition& partition) {
     const auto found = all_.find(partition);
     if (found == all_.end()) return;
     ++found->second->version;
+    unfinished_.forget(found->second.get());
+    if (found->second == turn_) {
+        turn_.reset();
+        turn_left_ = 0;
+    }
     all_.erase(found);
     changed();
+    wake_();  // The others may have waited for its memory.
 }
 
 void FetchedRecords::deliver(Assigned* partition, std::uint64_t version,

@@ -1,6 +1,7 @@
 // The partitions that a consumer reads, with their fetched records and the poller's positions. The
 // consumer's shard adds whole batches, checked and decompressed. The polling thread takes records.
-// One lock guards everything.
+// It knows for each partition what is fetched, what is handed out, and what is finished. One lock
+// guards everything.
 #pragma once
 
 #include <condition_variable>
@@ -21,6 +22,7 @@
 #include "base/result.h"
 #include "base/time.h"
 #include "client/named_partition.h"
+#include "client/unfinished_records.h"
 
 namespace pabal::client {
 
@@ -42,7 +44,8 @@ struct FetchedBatch {
     std::int32_t taken = 0;  // Number of records before it.
 };
 
-struct Assigned;
+// The memory of a batch besides its records: the structure, and its header in the response.
+inline constexpr std::size_t fetched_batch_overhead_bytes = sizeof(FetchedBatch) + 128;
 
 // Consecutive records of a batch.
 struct FetchedSlice {
@@ -62,6 +65,13 @@ struct Assigned {
     static constexpr std::int64_t log_start = -2;
     static constexpr std::int64_t no_reset = INT64_MIN;         // A missing position is an error.
     static constexpr std::int64_t by_duration = INT64_MIN + 1;  // KIP-1106.
+    static constexpr std::int64_t no_stop = INT64_MAX;
+
+    // Returns true if the poller takes records of this partition now.
+    bool is_wanted() const { return !paused && position < stop; }
+    std::size_t memory_bytes() const {
+        return ready_bytes + ready.size() * fetched_batch_overhead_bytes;
+    }
 
     std::shared_ptr<const std::string> topic;
     PartitionIndex partition;
@@ -81,6 +91,7 @@ struct Assigned {
     std::int32_t leader_epoch = -1;  // Leader epoch of the record before the position.
     bool is_reported = false;        // The poller got an error about the missing position.
     bool paused = false;
+    std::int64_t stop = no_stop;  // No record from this offset on is handed out.
     std::int64_t high_watermark = -1;
     std::int64_t last_stable_offset = -1;
     std::int64_t log_start_offset = -1;
@@ -92,6 +103,7 @@ struct Assigned {
     // Used by the shard only.
     std::int64_t fetch_offset = -1;
     std::uint64_t fetch_version = 0;
+    bool was_paused = false;  // Since its last fetch or seek.
     LeaderEpoch fetch_epoch = no_leader_epoch;  // Of the record before `fetch_offset`.
     // The last leader epoch in which the log was known to reach `fetch_offset` (KIP-320).
     LeaderEpoch checked_epoch = no_leader_epoch;
@@ -137,10 +149,31 @@ public:
     // Appends at most `most` records of one partition to `slices`, and returns their number.
     std::size_t take_from(const Lock&, const std::shared_ptr<Assigned>& partition, std::size_t most,
                           std::vector<FetchedSlice>* slices);
+    // Appends the next record for a loop, if there is one. A partition's turn lasts for up to
+    // `turn_length` records, so that the order is that of `take`.
+    void take_next(const Lock& lock, std::size_t turn_length, std::vector<FetchedSlice>* slices);
+    // Returns true if `take_next` continues with the partition of the last record.
+    bool is_within_turn(const Lock&) const {
+        return turn_left_ > 0 && turn_->is_wanted() && !turn_->ready.empty();
+    }
+    // Notes that the work on records that were just taken has begun.
+    void hand_out(const Lock&, const std::vector<FetchedSlice>& slices,
+                  UnfinishedRecords::Holder holder);
+    UnfinishedRecords& unfinished(const Lock&) { return unfinished_; }
+    struct Totals {
+        std::size_t record_count = 0;
+        std::size_t bytes = 0;
+    };
+    // Returns how much was taken, and not put back.
+    Totals taken(const Lock&) const { return taken_; }
+    std::size_t memory_bytes(const Lock&) const;
     // Undoes the `take` that returned `slices`, except for their first `kept` records. The next
     // `take` begins with the record after those.
     void put_back(const Lock& lock, const std::vector<FetchedSlice>& slices, std::size_t kept);
     std::optional<Error> take_error(const Lock& lock);
+    bool has_errors(const Lock&) const { return !errors_.empty(); }
+    // The reason why the consumer cannot join its group, until it subscribes again.
+    std::optional<Error>& exclusion(const Lock&) { return exclusion_; }
     Assigned* find(const Lock&, const NamedPartition& partition);
     std::map<NamedPartition, std::shared_ptr<Assigned>>& assigned(const Lock&) { return all_; }
     // Sets the position and drops the fetched records. With offset -1, the shard looks up
@@ -176,6 +209,9 @@ public:
     // Adds fetched batches, unless `version` is out of date.
     void deliver(Assigned* partition, std::uint64_t version,
                  std::vector<std::shared_ptr<FetchedBatch>> batches);
+    // Drops records of partitions that are not wanted now, if they alone exceed `limit_bytes` while
+    // other partitions wait. They are fetched again later.
+    void make_room(const Lock& lock, std::size_t limit_bytes);
     void fail(Error error);
     // Gives the poller a rebalance to handle. Lost partitions are removed in the same step.
     void propose(Rebalance rebalance);
@@ -194,6 +230,8 @@ public:
     }
 
 private:
+    // Gives the turn to the next partition with records. Returns false if there is none.
+    bool begin_turn(const Lock& lock);
     void remove(const Lock& lock, const NamedPartition& partition);
 
     std::function<void()> wake_;
@@ -208,6 +246,11 @@ private:
     std::map<NamedPartition, std::shared_ptr<Assigned>> all_;
     NamedPartition next_served_;  // `take` begins with this partition or the one after it.
     std::deque<Error> errors_;
+    std::optional<Error> exclusion_;
+    std::shared_ptr<Assigned> turn_;
+    std::size_t turn_left_ = 0;  // Records that `take_next` may still take from `turn_`.
+    UnfinishedRecords unfinished_;
+    Totals taken_;
     std::optional<Rebalance> rebalance_;
     Instant polled_at_;
 };

@@ -7,6 +7,18 @@
 #include "client/consumer_group_member.h"
 
 namespace pabal::client {
+namespace {
+
+// Returns true if only other settings can help. A fenced member would fence its successor.
+bool excludes_member(ErrorCode code) {
+    return code == ErrorCode::fenced_instance_id || code == ErrorCode::unsupported_version ||
+           code == ErrorCode::unsupported_assignor || code == ErrorCode::invalid_group_id ||
+           code == ErrorCode::inconsistent_group_protocol ||
+           code == ErrorCode::invalid_regular_expression ||
+           code == ErrorCode::invalid_session_timeout;
+}
+
+}  // namespace
 
 std::unique_ptr<GroupMembership> GroupMembership::make(io::Clock* clock, Prng random,
                                                        Options options, Brokers* brokers,
@@ -51,8 +63,19 @@ io::Task<void> GroupMembership::advance() {
     if (subscribed_ && must_join()) co_await join_group();
 }
 
-void GroupMembership::report(Error error) {
-    records_.fail(std::move(error));
+void GroupMembership::note_idleness() {
+    events().warn("the consumer has left group " + group_id_ + ", because it was not polled for " +
+                  std::to_string(options_.max_poll_interval.to_milliseconds()) +
+                  " ms; the records after its last commit are read again. Poll more often, or "
+                  "raise max_poll_interval_ms");
+}
+
+bool GroupMembership::report(Error error) {
+    const bool tries_again = !excludes_member(error.code);
+    if (tries_again) events().info("will join again after this refusal: " + error.message);
+    records_.fail(error);
+    if (!tries_again) records_.exclusion(records_.lock()) = std::move(error);
+    return tries_again;
 }
 
 io::Task<void> GroupMembership::join_group() {

@@ -106,7 +106,8 @@ private:
 
     Instant poll_deadline() override;
     io::Task<void> advance() override;
-    void report(Error error) override;
+    void note_idleness() override;
+    bool report(Error error) override;
     // Applies the last rebalance if the poller has handled it.
     void finish_rebalance();
     // Updates `owned_`: removes the partitions that were given up, and adds the new ones.

@@ -14,6 +14,8 @@ namespace {
 // A broker may hold back a heartbeat until the assignment changes. Another request on the
 // connection makes it respond. That request is sent after this time.
 constexpr Duration release_delay = Duration::milliseconds(10);
+// How often a member tries to leave while its coordinator moves: for about a second.
+constexpr int most_leave_attempts = 7;
 
 }  // namespace
 
@@ -92,6 +94,7 @@ io::Task<void> Membership::watch_poller() {
     poll_deadline_ = poll_deadline();
     const bool has_stopped = clock_.now() >= poll_deadline_;
     if (epoch_ > 0 && has_stopped) {
+        note_idleness();
         drop_partitions();
         co_await send_leave();
         lost();
@@ -116,6 +119,7 @@ io::Task<void> Membership::heartbeat_by(Exchange exchange) {
     }
     const Instant began = clock_.now();
     interrupted_ = false;
+    has_sent_heartbeat_ = true;
     const BrokerId broker = *coordinator;
     auto reply = co_await exchange(broker, request_timeout() + interval_);
     heartbeat_running_ = false;
@@ -131,6 +135,7 @@ void Membership::take(Reply reply, Instant began) {
     failures_ = 0;
     const bool changed = reply.target || reply.epoch != epoch_;
     if (reply.member_id) member_id_ = *reply.member_id;
+    if (epoch_ == 0) note_join();
     epoch_ = reply.epoch;
     if (reply.interval > Duration()) interval_ = reply.interval;
     if (reply.target) {
@@ -160,7 +165,7 @@ void Membership::take_failure(const Result<Reply>& reply, BrokerId broker) {
         ++failures_;
         next_heartbeat_ = clock_.now() + (failures_ > 1 ? backoff() : Duration());
     } else if (code == ErrorCode::unknown_member_id || code == ErrorCode::fenced_member_epoch) {
-        lost();
+        removed(code);
         next_heartbeat_ = clock_.now();
     } else {
         fail(reply.ok() ? refusal(code, reply->message) : refusal(code, reply.error().message));
@@ -182,6 +187,19 @@ void Membership::lost() {
     end_membership();
 }
 
+void Membership::removed(ErrorCode code) {
+    if (epoch_ > 0) {
+        events().warn(fmt::format(
+            "group {} has removed this member ({}); it joins again, and records may be repeated",
+            group_id_, error_name(code)));
+    }
+    lost();
+}
+
+void Membership::note_join() {
+    events().info("joined group " + group_id_ + " as member " + member_id_);
+}
+
 void Membership::end_membership() {
     epoch_ = 0;
     target_.reset();
@@ -191,9 +209,11 @@ void Membership::end_membership() {
 }
 
 void Membership::fail(Error error) {
-    report(std::move(error));
-    subscribed_ = false;
+    subscribed_ = report(std::move(error));
     lost();
+    ++failures_;
+    urgent_ = false;
+    next_heartbeat_ = clock_.now() + backoff();
 }
 
 io::Task<void> Membership::leave() {
@@ -209,10 +229,37 @@ Duration Membership::leave_timeout() const {
 
 io::Task<void> Membership::send_leave() {
     if (!is_member()) co_return;
-    auto coordinator = co_await find_coordinator();
-    if (!coordinator.ok()) co_return;
-    const BrokerId broker = *coordinator;
-    co_await send_leave_to(broker);
+    const Instant deadline = clock_.now() + leave_timeout();
+    // A heartbeat that joins must not arrive after the one that leaves.
+    for (int attempt = 1; has_sent_heartbeat_ && heartbeat_running_ && epoch_ == 0; ++attempt) {
+        const bool has_time = co_await brokers_.wait_to_retry(attempt, deadline);
+        if (!has_time) break;
+    }
+    ErrorCode code = ErrorCode::none;
+    for (int attempt = 1; attempt <= most_leave_attempts; ++attempt) {
+        auto coordinator = co_await find_coordinator(deadline);
+        if (coordinator.ok()) {
+            const BrokerId broker = *coordinator;
+            const ErrorCode answer = co_await send_leave_to(broker);
+            code = answer;
+        } else {
+            code = coordinator.error().code;
+            if (is_unreachable(code)) break;  // No broker answers.
+        }
+        if (!coordinator_is_unavailable(code)) break;
+        coordinator_.reset();
+        const bool may_retry = co_await brokers_.wait_to_retry(attempt, deadline);
+        if (!may_retry) break;
+    }
+    has_sent_heartbeat_ = false;
+    if (code == ErrorCode::none) {
+        events().info("left group " + group_id_);
+    } else if (code != ErrorCode::unknown_member_id && code != ErrorCode::group_id_not_found &&
+               epoch_ > 0) {
+        events().warn(fmt::format(
+            "cannot leave group {} ({}); other members take over when the session has expired",
+            group_id_, error_name(code)));
+    }
 }
 
 io::Task<Result<BrokerId>> Membership::find_coordinator(Instant deadline) {

@@ -79,14 +79,14 @@ protected:
 
     // The parts that depend on the protocol.
 
-    // Returns true if the group knows this member, so that it has to leave.
-    virtual bool is_member() const { return epoch_ > 0; }
+    // Returns true if the group may know this member, so that it has to leave.
+    virtual bool is_member() const { return has_sent_heartbeat_; }
     // Sends one heartbeat, handles the response, and clears `heartbeat_running_`.
     virtual io::Task<void> heartbeat() = 0;
     // Called when a heartbeat is urgent while another one is in flight.
     virtual void hurry() {}
     // Tells the coordinator that the member leaves.
-    virtual io::Task<void> send_leave_to(BrokerId coordinator) = 0;
+    virtual io::Task<ErrorCode> send_leave_to(BrokerId coordinator) = 0;
     // Resets the state for the next membership.
     virtual void reset_membership() {}
 
@@ -94,11 +94,14 @@ protected:
 
     // Returns the time after which the poller counts as stopped.
     virtual Instant poll_deadline() = 0;
+    // Called before the member leaves because that time has passed.
+    virtual void note_idleness() {}
     // Takes the next step towards `target_`.
     virtual io::Task<void> advance() = 0;
     // Gives up all partitions at once.
     virtual void drop_partitions() = 0;
-    virtual void report(Error error) = 0;
+    // Passes a refusal of the group to the poller. Returns true if the member tries again.
+    virtual bool report(Error error) = 0;
 
     // Does the work of `heartbeat` in a group whose coordinator assigns the partitions.
     io::Task<void> heartbeat_by(Exchange exchange);
@@ -107,11 +110,15 @@ protected:
     // Ends the membership after the group has removed this member. Other members may already read
     // its partitions.
     void lost();
-    // Reports an error to the poller and ends the subscription.
+    // Does the same after the coordinator has answered with this code.
+    void removed(ErrorCode code);
+    // Reports an error to the poller. The member joins again later, or ends its subscription.
     void fail(Error error);
     io::Task<Result<BrokerId>> find_coordinator(Instant deadline = Instant::never());
     static bool coordinator_is_unavailable(ErrorCode code);
     Error refusal(ErrorCode code, const std::optional<std::string>& message) const;
+    void note_join();
+    Events& events() { return brokers_.options().outages->events(); }
     Duration backoff() { return brokers_.backoff(failures_); }
     Duration request_timeout() const { return brokers_.options().request_timeout; }
     Duration leave_timeout() const;
@@ -147,6 +154,7 @@ private:
 
     bool running_ = false;
     bool woken_ = false;
+    bool has_sent_heartbeat_ = false;  // Since it last left. The response may have been lost.
     bool was_assigned_ = false;  // Has had partitions since it joined.
     int early_heartbeats_ = 0;
     Instant poll_deadline_;  // After this time, the poller has stopped.

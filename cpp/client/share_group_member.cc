@@ -25,9 +25,9 @@ io::Task<Result<Membership::Reply>> ShareGroupMember::exchange(BrokerId coordina
     return send(coordinator, epoch_, timeout);
 }
 
-io::Task<void> ShareGroupMember::send_leave_to(BrokerId coordinator) {
+io::Task<ErrorCode> ShareGroupMember::send_leave_to(BrokerId coordinator) {
     auto left = co_await send(coordinator, -1, leave_timeout());
-    static_cast<void>(left);
+    co_return left.ok() ? left->code : left.error().code;
 }
 
 io::Task<Result<Membership::Reply>> ShareGroupMember::send(BrokerId coordinator, std::int32_t epoch,

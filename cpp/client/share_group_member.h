@@ -26,11 +26,14 @@ public:
 
 private:
     io::Task<void> heartbeat() override;
-    io::Task<void> send_leave_to(BrokerId coordinator) override;
+    io::Task<ErrorCode> send_leave_to(BrokerId coordinator) override;
     Instant poll_deadline() override { return owner_.poll_deadline(); }
     io::Task<void> advance() override;
     void drop_partitions() override;
-    void report(Error error) override { owner_.failed(std::move(error)); }
+    bool report(Error error) override {
+        owner_.failed(std::move(error));
+        return false;
+    }
 
     io::Task<Result<Reply>> exchange(BrokerId coordinator, Duration timeout);
     io::Task<Result<Reply>> send(BrokerId coordinator, std::int32_t epoch, Duration timeout);

@@ -15,15 +15,18 @@ io::Task<void> stop_consumer(client::Consumer* consumer, client::TaskGroup* call
     stopped->set_value();
 }
 
-io::Task<void> leave_group(client::Consumer* consumer, std::shared_ptr<std::promise<void>> left) {
+io::Task<Status> leave_group(client::Consumer* consumer) {
     co_await consumer->group().leave();
-    left->set_value();
+    co_return Status();
 }
 
 template <class T>
-io::Task<void> finish(io::Task<T> task, std::shared_ptr<std::promise<T>> result) {
+io::Task<void> finish(io::Task<T> task, std::shared_ptr<std::promise<T>> result,
+                      client::FetchedRecords* records) {
     auto value = co_await task;
     result->set_value(std::move(value));
+    const auto lock = records->lock();
+    records->changed();
 }
 
 }  // namespace
@@ -41,12 +44,14 @@ struct Consumer::Parts {
     client::TaskGroup calls{&ports.shard()};
 };
 
-Consumer::Consumer(client::Consumer::Options options) : parts_(std::make_unique<Parts>()) {
+Consumer::Consumer(client::Consumer::Options options, std::function<void()> notify)
+    : parts_(std::make_unique<Parts>()) {
     Parts* parts = parts_.get();
     waker_ = std::make_shared<Waker>(&parts->ports.shard(), [parts] {
         if (parts->consumer) parts->consumer->pump();
     });
-    records_ = std::make_shared<client::FetchedRecords>([waker = waker_] { waker->wake(); });
+    records_ = std::make_shared<client::FetchedRecords>([waker = waker_] { waker->wake(); },
+                                                        std::move(notify));
     const Prng random = parts->ports.ports().random.fork("consumer");
     parts->ports.shard().run([&] {
         parts->consumer = std::make_unique<client::Consumer>(&parts->ports.ports(), random,
@@ -62,8 +67,9 @@ template <class T, class Make>
 std::future<T> Consumer::call(Make make) {
     auto promise = std::make_shared<std::promise<T>>();
     auto future = promise->get_future();
-    parts_->ports.shard().post([parts = parts_.get(), promise, make = std::move(make)]() mutable {
-        parts->calls.start(finish<T>(make(), promise));
+    parts_->ports.shard().post([parts = parts_.get(), records = records_.get(), promise,
+                                make = std::move(make)]() mutable {
+        parts->calls.start(finish<T>(make(), promise, records));
     });
     return future;
 }
@@ -81,10 +87,10 @@ std::future<Result<std::vector<std::string>>> Consumer::topic_names() {
 }
 
 std::future<Result<std::vector<std::int64_t>>> Consumer::list_offsets(
-    std::vector<client::Consumer::OffsetQuery> queries, Duration timeout) {
+    std::vector<client::Consumer::OffsetQuery> queries, Duration timeout, bool includes_open) {
     return call<Result<std::vector<std::int64_t>>>(
-        [parts = parts_.get(), queries = std::move(queries), timeout]() mutable {
-            return parts->consumer->list_offsets(std::move(queries), timeout);
+        [parts = parts_.get(), queries = std::move(queries), timeout, includes_open]() mutable {
+            return parts->consumer->list_offsets(std::move(queries), timeout, includes_open);
         });
 }
 
@@ -105,25 +111,20 @@ std::future<Result<std::vector<client::CommittedPosition>>> Consumer::committed(
 }
 
 void Consumer::subscribe(std::vector<std::string> topics, std::string pattern) {
-    {
-        const auto lock = records_->lock();
-        records_->polled(lock, os::Shard::steady_now());
-    }
-    parts_->ports.shard().run(
-        [&] { parts_->consumer->group().subscribe(std::move(topics), std::move(pattern)); });
+    records_->polled(records_->lock(), os::Shard::steady_now());
+    parts_->ports.shard().run([&] {
+        records_->exclusion(records_->lock()).reset();
+        parts_->consumer->group().subscribe(std::move(topics), std::move(pattern));
+    });
 }
 
 void Consumer::use_classic_protocol() {
     parts_->ports.shard().run([&] { parts_->consumer->use_classic_protocol(); });
 }
 
-std::future<void> Consumer::unsubscribe() {
-    auto promise = std::make_shared<std::promise<void>>();
-    auto future = promise->get_future();
-    parts_->ports.shard().post([parts = parts_.get(), promise] {
-        parts->calls.start(leave_group(parts->consumer.get(), promise));
-    });
-    return future;
+std::future<Status> Consumer::unsubscribe() {
+    records_->exclusion(records_->lock()).reset();
+    return call<Status>([parts = parts_.get()] { return leave_group(parts->consumer.get()); });
 }
 
 Consumer::Member Consumer::member() {

@@ -1,5 +1,5 @@
 // client::Consumer on its own thread, for callers on other threads. They take fetched records
-// directly; all other calls return futures.
+// directly; all other calls return futures, whose end counts as a change of `records()`.
 #pragma once
 
 #include <future>
@@ -19,7 +19,8 @@ class Waker;
 
 class PABAL_EXPORTED Consumer {
 public:
-    explicit Consumer(client::Consumer::Options options);
+    // `notify` is that of `FetchedRecords`.
+    explicit Consumer(client::Consumer::Options options, std::function<void()> notify = nullptr);
     // Calls `stop` if needed.
     ~Consumer();
     Consumer(const Consumer&) = delete;
@@ -30,14 +31,14 @@ public:
     std::future<Result<std::size_t>> partition_count(std::string topic, Duration timeout);
     std::future<Result<std::vector<std::string>>> topic_names();
     std::future<Result<std::vector<std::int64_t>>> list_offsets(
-        std::vector<client::Consumer::OffsetQuery> queries, Duration timeout);
+        std::vector<client::Consumer::OffsetQuery> queries, Duration timeout, bool includes_open);
     std::future<Status> commit(std::vector<client::CommittedPosition> positions, Duration timeout);
     std::future<Result<std::vector<client::CommittedPosition>>> committed(
         std::vector<client::NamedPartition> partitions, Duration timeout);
     void subscribe(std::vector<std::string> topics, std::string pattern);
     void use_classic_protocol();
     // The future is ready once the group knows.
-    std::future<void> unsubscribe();
+    std::future<Status> unsubscribe();
     struct Member {
         std::string id;
         std::int32_t epoch = 0;

@@ -21,8 +21,12 @@ from __future__ import annotations
 
 import asyncio
 import functools
+import inspect
+import math
 import re
+import sys
 import threading
+from abc import abstractmethod
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
 from datetime import datetime
@@ -33,14 +37,19 @@ from pabal import admin as blocking_admin
 from pabal import consumer as blocking_consumer
 from pabal import producer as blocking_producer
 from pabal._base import ending
-from pabal._base.arguments import Connected, TopicName, named
+from pabal._base.arguments import Connected, TopicName, named, text
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address, ClusterHandle
-from pabal._base.real_time import monotonic, time_until
-from pabal._client.poller import LONGEST_END, Batch, Poller, first_offsets
+from pabal._base.real_time import is_true_by, monotonic, time_until
+from pabal._client import consumer_calls as calls
+from pabal._client.holders import POLLS, Holder
+from pabal._client.loop_driver import LoopDriver, TaskWorker, in_thread, outlast
+from pabal._client.loop_sender import AwaitedDelivery, LoopSender
+from pabal._client.poller import LONGEST_END
 from pabal._client.ranges import RangeReader, Ranges
-from pabal._core import ArrowBatch, DeliveryFuture, Record, RecordMetadata
+from pabal._client.steps import Steps
+from pabal._core import ArrowBatch, Record, RecordMetadata
 from pabal.descriptions import OffsetAndMetadata
 from pabal.display import without_examples
 from pabal.producer import Headers
@@ -62,6 +71,7 @@ __all__ = ["Admin", "Consumer", "Producer", "Queue", "Worker", "start"]
 
 P = ParamSpec("P")
 T = TypeVar("T")
+_Partition = TypeVar("_Partition", bound=tuple[str, int])
 Blocking = TypeVar(
     "Blocking",
     bound=blocking_admin.Admin
@@ -71,13 +81,13 @@ Blocking = TypeVar(
 )
 # How long one poll of an iteration waits. It returns earlier when records arrive.
 _POLL_SECONDS = 1.0
-# How long a cancelled poll may occupy the client's thread.
-_SLICE_SECONDS = 0.05
+# How many calls of an `Admin` run at the same time.
+_MOST_ADMIN_CALLS = 8
 
 
 @guiding()
 class _Client(Connected, Generic[Blocking]):
-    """A client for asyncio: a blocking client, and one thread in which its calls wait."""
+    """A client for asyncio: it wraps a blocking client, and belongs to one event loop."""
 
     def __init__(self, connect: Callable[[], Blocking]) -> None:
         try:
@@ -86,7 +96,7 @@ class _Client(Connected, Generic[Blocking]):
             raise RuntimeError(
                 f"no event loop is running: create a {self._name()} inside a coroutine"
             ) from None
-        # One thread, because a client serves one call at a time.
+        # For blocking calls that have to keep their order. Its thread starts with the first one.
         self._pool = ThreadPoolExecutor(1, "pabal-aio")
         self._blocking = connect()
         self._is_closed = False
@@ -111,17 +121,17 @@ class _Client(Connected, Generic[Blocking]):
         self._check_loop()
         return await self._loop.run_in_executor(self._pool, call)
 
-    async def _end_by(self, function: Callable[..., T], *arguments: Any) -> T:
-        """Like `_call`, for calls that close the client: they also work after its loop."""
-        if self._is_closed or not self._loop.is_closed():
-            return await self._call(function, *arguments)
-        running = asyncio.get_running_loop()
-        return await running.run_in_executor(self._pool, functools.partial(function, *arguments))
+    async def _finish(self, action: str, function: Callable[..., T], *arguments: Any) -> T:
+        """Like `_call`, but a cancellation waits for the call. It also works in a later loop."""
+        if self._is_closed:
+            return function(*arguments)
+        if not self._loop.is_closed():
+            self._check_loop()
+        return await outlast(asyncio.wrap_future(self._pool.submit(function, *arguments)), action)
 
+    @abstractmethod
     async def close(self) -> None:
         """Close the client. Closing it again has no effect."""
-        await self._end_by(self._blocking.close)
-        self._end_thread()
 
     def _end_thread(self) -> None:
         self._is_closed = True
@@ -142,11 +152,49 @@ class _Client(Connected, Generic[Blocking]):
 def _awaited(
     method: Callable[Concatenate[Any, P], T],
 ) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
-    """A method of a blocking client, with the same arguments, as a coroutine."""
+    """A method of the blocking `Admin`, with the same arguments, as a coroutine."""
 
     @functools.wraps(method)
-    async def call(self: _Client[Any], /, *arguments: P.args, **options: P.kwargs) -> T:
-        return await self._call(method, self._blocking, *arguments, **options)
+    async def call(self: Admin, /, *arguments: P.args, **options: P.kwargs) -> T:
+        return await self._call(self._borrowing, lambda admin: method(admin, *arguments, **options))
+
+    call.__doc__ = without_examples(method)
+    return call
+
+
+def _in_bulk(
+    method: Callable[Concatenate[Any, P], T],
+) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
+    """A method of the blocking producer that sends many records to a topic, as a coroutine."""
+
+    @functools.wraps(method)
+    async def call(self: Producer, /, *arguments: P.args, **options: P.kwargs) -> T:
+        self._check_loop()
+        topic = str(named(arguments[0] if arguments else options.get("topic")))
+        send = functools.partial(method, self._blocking, *arguments, **options)
+        return await self._sender.send_bulk(topic, send)
+
+    call.__doc__ = without_examples(method)
+    return call
+
+
+def _stepped(
+    method: Callable[Concatenate[Any, P], T], steps: Callable[..., Steps[T]]
+) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
+    """A method of the blocking consumer as a coroutine, which drives the same steps."""
+    signature = inspect.signature(method)
+
+    @functools.wraps(method)
+    async def call(self: Consumer, /, *arguments: P.args, **options: P.kwargs) -> T:
+        try:
+            bound = signature.bind(self._poller, *arguments, **options)
+        except TypeError:
+            bound = None
+        if bound is None:
+            return method(self._blocking, *arguments, **options)  # Its error has a hint.
+        bound.apply_defaults()
+        await self._begin()
+        return await self._driver.run(steps(*bound.args, **bound.kwargs))
 
     call.__doc__ = without_examples(method)
     return call
@@ -186,9 +234,8 @@ class Producer(_Client[blocking_producer.Producer]):
         super().__init__(lambda: blocking_producer.Producer(bootstrap_servers, **config))
         self._steps = blocking_producer.ProducerSteps(self._blocking)
         self._core = blocking_producer.core_of(self._blocking)
-        self._core.set_hook(self._watch)
-        self._watched: int | None = None
-        self._thread = threading.get_ident()
+        self._sender = LoopSender(self._core, self._steps.max_block)
+        self._send_at_once = self._core.send_at_once
 
     async def send(
         self,
@@ -202,13 +249,14 @@ class Producer(_Client[blocking_producer.Producer]):
     ) -> asyncio.Future[RecordMetadata]:
         """Send one record, and return a future of its delivery.
 
-        The coroutine itself waits only for the topic's metadata, or while the buffer is full.
+        The coroutine itself waits only for the topic's metadata, or while the buffer is full. If it
+        is cancelled meanwhile, the record is not sent.
         """
         self._check_loop()
-        topic = named(topic)
+        topic, sender = named(topic), self._sender
         key, value = self._steps.prepare(topic, key, value)
         if partition is None and self._steps.choose_partition is not None:
-            count = await self._call(self._core.partitions, topic)
+            count = await self.partitions_for(topic)
             partition = self._steps.choose_partition(topic, key, value, count)
         options = {
             "key": key,
@@ -216,11 +264,12 @@ class Producer(_Client[blocking_producer.Producer]):
             "timestamp": timestamp,
             "headers": headers,
         }
-        try:
-            sent = self._core.send_at_once(topic, value, **options)
-        except BlockingIOError:
-            sent = await self._call(self._core.send, topic, value, **options)
-        return self._awaitable(sent)
+        if not (sender.lines and topic in sender.lines):
+            try:
+                return sender.awaitable(self._send_at_once(topic, value, **options))
+            except BlockingIOError:
+                pass
+        return sender.awaitable(await sender.send_in_turn(topic, value, **options))
 
     async def send_and_wait(
         self,
@@ -232,30 +281,70 @@ class Producer(_Client[blocking_producer.Producer]):
         timestamp: datetime | int | None = None,
         headers: Headers | None = None,
     ) -> RecordMetadata:
-        """Send one record, and wait until it is delivered."""
+        """Send one record without waiting for ``linger_ms``, and wait until it is delivered."""
         sent = await self.send(
             topic, value, key=key, partition=partition, timestamp=timestamp, headers=headers
         )
+        if isinstance(sent, AwaitedDelivery):  # A subclass may have replaced `send`.
+            self._loop.call_soon(sent.sent.hurry)  # Tasks that are ready now still share the batch.
         return await sent
 
-    send_many = _awaited(blocking_producer.Producer.send_many)
-    send_arrow = _awaited(blocking_producer.Producer.send_arrow)
-    partitions_for = _awaited(blocking_producer.Producer.partitions_for)
-    begin_transaction = _awaited(blocking_producer.Producer.begin_transaction)
-    commit_transaction = _awaited(blocking_producer.Producer.commit_transaction)
-    abort_transaction = _awaited(blocking_producer.Producer.abort_transaction)
+    send_many = _in_bulk(blocking_producer.Producer.send_many)
+    send_arrow = _in_bulk(blocking_producer.Producer.send_arrow)
+    metrics = _direct(blocking_producer.Producer.metrics)
+
+    async def partitions_for(self, topic: str) -> int:
+        """Return the number of partitions of a topic."""
+        self._check_loop()
+        return await self._sender.partition_count(text(topic, "topic"))
+
+    async def begin_transaction(self, timeout: Duration = 60.0) -> None:
+        """Begin a transaction, like `transaction` but without a block."""
+        if self._is_closed:
+            return self._blocking.begin_transaction(timeout)
+        self._check_loop()
+        begun = self._pool.submit(self._blocking.begin_transaction, timeout)
+
+        def undo() -> None:
+            if not begun.cancelled() and begun.exception() is None:
+                self._blocking.abort_transaction(ending.LONGEST)
+
+        try:
+            return await asyncio.wrap_future(begun)
+        except asyncio.CancelledError:
+            if not self._is_closed:
+                self._pool.submit(undo)
+            raise
+
+    async def commit_transaction(self, timeout: Duration = 60.0) -> None:
+        """Flush, and commit the open transaction. See `pabal.Producer.commit_transaction`."""
+        await self._finish("committing the transaction", self._blocking.commit_transaction, timeout)
+
+    async def abort_transaction(self, timeout: Duration = 60.0) -> None:
+        """Abort the open transaction."""
+        await self._finish("aborting the transaction", self._blocking.abort_transaction, timeout)
 
     async def flush(self, timeout: Duration | None = None) -> None:
         """Send all waiting batches, and wait until their futures are done.
 
         See `pabal.Producer.flush`.
         """
-        try:
+        limit = math.inf if timeout is None else seconds(timeout, "timeout")
+        if self._is_closed or self._steps.is_transactional:
             await self._call(self._blocking.flush, timeout)
-        finally:
-            if self._watched is not None and threading.get_ident() == self._thread:
-                self._core.drain()
-                await asyncio.sleep(0)  # The loop runs the callbacks of these futures.
+            self._sender.drain()
+            return await asyncio.sleep(0)
+        self._check_loop()
+        if await self._sender.await_deliveries(limit):
+            self._sender.drain()
+            await asyncio.sleep(0)  # The loop runs the callbacks of these futures.
+        else:
+            raise self._steps.overdue(limit)
+        # Taken after the last await, so that a cancellation leaves them to the next flush.
+        own_error = self._sender.take_own_error()
+        blocking_producer.raise_failures(self._core.take_failures())
+        if own_error is not None:  # The flush of another task has taken this failure.
+            raise own_error
 
     def transaction(self, timeout: Duration = 60.0) -> Transaction:
         """Commit all records that ``async with producer.transaction():`` sends, or none of them.
@@ -277,7 +366,7 @@ class Producer(_Client[blocking_producer.Producer]):
     async def send_offsets(
         self,
         consumer: Consumer,
-        offsets: Mapping[tuple[str, int], int | OffsetAndMetadata] | None = None,
+        offsets: Mapping[_Partition, int | OffsetAndMetadata] | None = None,
         *,
         timeout: Duration = 60.0,
     ) -> None:
@@ -293,15 +382,24 @@ class Producer(_Client[blocking_producer.Producer]):
         """Flush and close the producer. Closing it again has no effect."""
         if self._is_closed:
             return
+        limit = math.inf if timeout is None else seconds(timeout, "timeout")
+        if not self._loop.is_closed():
+            self._check_loop()
+
+        def settle() -> None:
+            deadline = monotonic() + limit
+            if self._sender.lines and not self._loop.is_closed():  # Other tasks are sending.
+                is_true_by(deadline - min(limit / 2, 1.0), lambda: not self._sender.lines)
+                self._steps.settle(None if timeout is None else time_until(deadline))
+            else:
+                self._steps.settle(timeout)
+
         try:
-            await self._end_by(self._steps.settle, timeout)
+            await self._finish("closing the producer", settle)
         finally:
-            if self._watched is not None and not self._loop.is_closed():
-                self._loop.remove_reader(self._watched)
-                self._watched = None
-                self._core.drain()
-            await self._end_by(self._steps.end)
+            self._sender.unwatch()
             self._end_thread()
+            await outlast(in_thread(self._steps.end), "closing the producer")
 
     async def __aexit__(
         self,
@@ -315,44 +413,17 @@ class Producer(_Client[blocking_producer.Producer]):
         with ending.noted_in(error, "closing the producer"):
             await self.close(self._steps.limit_after(error))
 
-    def _watch(self) -> None:
-        # The loop waits on the producer's descriptor, so deliveries need no thread.
-        self._watched = self._core.descriptor
-        self._loop.add_reader(self._watched, self._core.drain)
-
-    def _awaitable(self, sent: DeliveryFuture) -> asyncio.Future[RecordMetadata]:
-        future: asyncio.Future[RecordMetadata] = self._loop.create_future()
-
-        def ended(done: DeliveryFuture) -> None:
-            if self._loop.is_closed():
-                return  # The future cannot be awaited any more.
-            # Closing the producer runs callbacks in the thread that closes it.
-            if threading.get_ident() != self._thread:
-                self._loop.call_soon_threadsafe(ended, done)
-                return
-            if future.done():
-                return
-            error = done.exception()
-            if error is None:
-                future.set_result(done.result())
-            else:
-                future.set_exception(error)
-                if type(error).__name__ == "TransactionAbortableError":
-                    future.exception()  # Committing raises it, so the future need not be awaited.
-
-        sent.add_done_callback(ended)
-        return future
-
 
 class Transaction(Connected):
     """One transaction of a producer, made by `Producer.transaction`."""
 
     def __init__(self, producer: Producer, timeout: Duration) -> None:
         self._producer = producer
+        self._timeout = timeout
         self._blocking = producer._blocking.transaction(timeout)
 
     async def __aenter__(self) -> Self:
-        await self._producer._call(self._blocking.__enter__)
+        await self._producer.begin_transaction(self._timeout)
         return self
 
     async def __aexit__(
@@ -361,42 +432,42 @@ class Transaction(Connected):
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        await self._producer._call(self._blocking.__exit__, kind, error, traceback)
+        end = self._blocking.__exit__
+        await self._producer._finish("ending the transaction", end, kind, error, traceback)
 
 
-class _Attempt:
-    """A poll in a consumer's thread, which goes on for a moment after its task is cancelled."""
+class _LoopOverConsumer:
+    """One ``async for``. Unlike a generator, it goes on after a step that was cancelled."""
 
-    def __init__(self, poller: Poller) -> None:
-        self._poller = poller
-        self.is_cancelled = False
+    def __init__(self, consumer: Consumer) -> None:
+        self._consumer = consumer
+        self._holder = Holder()
+        self._worker = TaskWorker.current()
+        self._topic_changes = consumer._poller.follower.pending
+        self._quick_step = consumer._poller.core.quick_step_function(self._holder.number)
 
-    def poll(
-        self, poll: Callable[[Duration, Any], Batch], limit: float, max_records: int | None
-    ) -> Batch:
-        deadline = monotonic() + limit
-        while True:
-            left = 0.0 if self.is_cancelled else time_until(deadline)
-            got = poll(min(left, _SLICE_SECONDS), max_records)
-            if len(got) > 0 or left <= _SLICE_SECONDS:
-                return got
+    def __aiter__(self) -> Self:
+        return self
 
-    def hand_back(self, polled: Future[Any]) -> None:
-        """Seeks back to the records of a cancelled poll, so that the next one returns them."""
-        if polled.cancelled() or polled.exception() is not None:
-            return
-        got = polled.result()
-        if len(got) == 0 or self._poller.is_closed:
-            return
-        self._poller.rewind(first_offsets(got))
+    async def __anext__(self) -> Record:
+        if self._holder.is_noted and not self._topic_changes and (record := self._quick_step()):
+            return record
+        consumer = self._consumer
+        record = await consumer._take(consumer._poller.next_record(self._holder, self._worker))
+        if record is None:
+            raise StopAsyncIteration
+        return record
+
+    async def aclose(self) -> None:
+        """Do nothing, because a loop holds nothing to release. `contextlib.aclosing` needs it."""
 
 
 class Consumer(_Client[blocking_consumer.Consumer]):
     """`pabal.Consumer` for asyncio: most methods are coroutines with the same arguments.
 
     Create it in a coroutine, as it belongs to the running event loop. It subscribes to its topics
-    at the start of ``async with``, or in `subscribe`. Rebalance listeners are called in the thread
-    that polls, not in the loop's thread.
+    at the start of ``async with``, or in `subscribe`. Any number of tasks can share it. A rebalance
+    listener may be ``async``, and may await the consumer. A plain one runs in another thread.
 
     Examples
     --------
@@ -420,31 +491,37 @@ class Consumer(_Client[blocking_consumer.Consumer]):
         address, self._topics = blocking_consumer.address_and_topics(topics, bootstrap_servers)
         super().__init__(lambda: blocking_consumer.Consumer(bootstrap_servers=address, **config))
         self._poller = blocking_consumer.poller_of(self._blocking)
+        self._driver = LoopDriver(self._poller.core)
 
     async def subscribe(
         self, *topics: TopicName | Iterable[TopicName], pattern: str | re.Pattern[str] | None = None
     ) -> None:
         """Read these topics, or all whose names match ``pattern``."""
         self._topics = ()
-        await self._call(self._blocking.subscribe, *topics, pattern=pattern)
+        await self._begin()
+        await self._driver.run(calls.subscribe(self._poller, *topics, pattern=pattern))
 
     async def unsubscribe(self) -> None:
         """Stop reading, and leave the group."""
         self._topics = ()
-        await self._call(self._blocking.unsubscribe)
+        await self._begin()
+        await self._driver.complete(self._poller.unsubscribe(TaskWorker.current()), "unsubscribing")
 
     async def assign(self, partitions: Iterable[tuple[str, int]]) -> None:
         """Read exactly these partitions."""
         self._topics = ()
-        await self._call(self._blocking.assign, partitions)
+        await self._begin()
+        await self._driver.run(calls.assign(self._poller, partitions))
 
     async def poll(self, timeout: Duration = 0.0, max_records: int | None = None) -> list[Record]:
         """Return the next records, or an empty list if none arrive in time."""
-        return await self._polled(self._blocking.poll, timeout, max_records)
+        poller, caller = self._poller, TaskWorker.current()
+        return await self._take(poller.poll(poller.take_records, timeout, max_records, caller))
 
     async def poll_arrow(self, timeout: Duration = 0.0, max_records: int = 1_000_000) -> ArrowBatch:
         """Return the next records as an Arrow record batch."""
-        return await self._polled(self._blocking.poll_arrow, timeout, max_records)
+        poller, caller = self._poller, TaskWorker.current()
+        return await self._take(poller.poll(poller.take_arrow, timeout, max_records, caller))
 
     async def read(
         self, ranges: Ranges | None = None, *, timeout: Duration = 30.0
@@ -453,59 +530,54 @@ class Consumer(_Client[blocking_consumer.Consumer]):
 
         See `pabal.Consumer.read`. Cancelling it loses nothing.
         """
-        await self._begin()
-        reader = await self._call(RangeReader, self._poller, ranges, timeout)
+        poller = self._poller
+        reader = RangeReader(poller, timeout)
+        quick_step = poller.core.quick_step_function(POLLS.number)
         try:
-            while await self._call(reader.advance):
-                for record in reader.fetched():
+            await self._take(reader.begin(ranges, TaskWorker.current()))
+            while record := await self._take(reader.next_record(TaskWorker.current())):
+                yield record
+                while poller.read is reader.identity and (record := quick_step()):
                     yield record
         finally:
             reader.close()
 
-    async def __aiter__(self) -> AsyncIterator[Record]:
-        # Records count as read once they are yielded, as with `pabal.Consumer`.
-        poller = self._poller
-        while not poller.is_closed:
-            poller.follow()
-            if not poller.ahead:
-                poller.ahead.extend(await self.poll(timeout=_POLL_SECONDS))
-            for record in poller.fetched():
-                yield record
+    def __aiter__(self) -> AsyncIterator[Record]:
+        return _LoopOverConsumer(self)
 
-    async def _polled(
-        self, poll: Callable[[Duration, Any], Batch], timeout: Duration, max_records: int | None
-    ) -> Batch:
+    async def _take(self, steps: Steps[T]) -> T:
         await self._begin()
-        limit = seconds(timeout, "timeout")
-        if self._is_closed:
-            return poll(limit, max_records)
-        self._check_loop()
-        attempt = _Attempt(self._poller)
-        polled = self._pool.submit(attempt.poll, poll, limit, max_records)
-        try:
-            return await asyncio.wrap_future(polled)
-        except asyncio.CancelledError:
-            # The records of this poll are lost unless they are handed back before the next call.
-            attempt.is_cancelled = True
-            if not polled.cancelled():
-                self._pool.submit(attempt.hand_back, polled)
-            raise
+        await asyncio.sleep(0)  # A backlog must not keep other tasks from running.
+        return await self._driver.run(steps)
 
-    seek = _awaited(blocking_consumer.Consumer.seek)
-    seek_to_beginning = _awaited(blocking_consumer.Consumer.seek_to_beginning)
-    seek_to_end = _awaited(blocking_consumer.Consumer.seek_to_end)
-    seek_to_time = _awaited(blocking_consumer.Consumer.seek_to_time)
-    offsets_for_times = _awaited(blocking_consumer.Consumer.offsets_for_times)
-    beginning_offsets = _awaited(blocking_consumer.Consumer.beginning_offsets)
-    end_offsets = _awaited(blocking_consumer.Consumer.end_offsets)
-    position = _awaited(blocking_consumer.Consumer.position)
-    commit = _awaited(blocking_consumer.Consumer.commit)
-    committed = _awaited(blocking_consumer.Consumer.committed)
+    seek = _stepped(blocking_consumer.Consumer.seek, calls.seek)
+    seek_to_beginning = _stepped(
+        blocking_consumer.Consumer.seek_to_beginning, calls.seek_to_beginning
+    )
+    seek_to_end = _stepped(blocking_consumer.Consumer.seek_to_end, calls.seek_to_end)
+    seek_to_time = _stepped(blocking_consumer.Consumer.seek_to_time, calls.seek_to_time)
+    offsets_for_times = _stepped(
+        blocking_consumer.Consumer.offsets_for_times, calls.offsets_for_times
+    )
+    beginning_offsets = _stepped(
+        blocking_consumer.Consumer.beginning_offsets, calls.beginning_offsets
+    )
+    end_offsets = _stepped(blocking_consumer.Consumer.end_offsets, calls.end_offsets)
+    position = _stepped(blocking_consumer.Consumer.position, calls.position)
+    commit = _stepped(blocking_consumer.Consumer.commit, calls.commit)
+    committed = _stepped(blocking_consumer.Consumer.committed, calls.committed)
     lag = _direct(blocking_consumer.Consumer.lag)
     assignment = _direct(blocking_consumer.Consumer.assignment)
     pause = _direct(blocking_consumer.Consumer.pause)
     resume = _direct(blocking_consumer.Consumer.resume)
     paused = _direct(blocking_consumer.Consumer.paused)
+    metrics = _direct(blocking_consumer.Consumer.metrics)
+    stop = _direct(blocking_consumer.Consumer.stop)
+
+    @property
+    def is_stopped(self) -> bool:
+        """Whether the consumer was stopped or closed."""
+        return self._poller.is_stopped
 
     @property
     def member_id(self) -> str:
@@ -513,12 +585,26 @@ class Consumer(_Client[blocking_consumer.Consumer]):
         return self._blocking.member_id
 
     async def close(self, timeout: Duration = LONGEST_END) -> None:
-        """Leave the group and close the consumer. Closing it again has no effect."""
-        await self._end_by(self._blocking.close, timeout)
-        self._end_thread()
+        """Leave the group and close the consumer, even if the task is cancelled meanwhile.
+
+        See `pabal.Consumer.close`. Closing it again has no effect.
+        """
+        if not (self._poller.is_closed or self._loop.is_closed()):
+            self._check_loop()
+        caller, error = TaskWorker.current(), sys.exc_info()[1]
+        steps = blocking_consumer.closing_steps(self._blocking, timeout, caller, error)
+        try:
+            await self._driver.complete(steps, "closing the consumer")
+        finally:
+            if self._poller.is_closed:
+                self._driver.close()
 
     async def __aenter__(self) -> Self:
-        await self._begin()
+        try:
+            await self._begin()
+        except BaseException:
+            await self.close()
+            raise
         return self
 
     async def __aexit__(
@@ -527,13 +613,20 @@ class Consumer(_Client[blocking_consumer.Consumer]):
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        self._poller.note_exit(error)
-        await self.close()
+        if kind is None:
+            await self.close()
+            return
+        with ending.noted_in(error, "closing the consumer"):
+            self._poller.holders.note_exit(error)
+            await self.close(ending.limit_after(error))
 
     async def _begin(self) -> None:
-        topics, self._topics = self._topics, ()
-        if topics:
-            await self._call(self._blocking.subscribe, *topics)
+        if self._poller.is_closed:
+            return
+        self._check_loop()
+        if self._topics:  # They stay until the subscription has succeeded.
+            await self._driver.run(calls.subscribe(self._poller, *self._topics, pattern=None))
+            self._topics = ()
 
 
 class Queue(_Client[queue_client.QueueClient]):
@@ -620,13 +713,13 @@ class Queue(_Client[queue_client.QueueClient]):
     async def close(self, timeout: Duration = queue_client.LONGEST_END) -> None:
         """Send the remaining decisions, release undecided jobs, and leave the group."""
         self.stop()  # Ends a poll of another task, which occupies the thread.
-        await self._end_by(self._blocking.close, timeout)
+        await self._finish("closing the queue", self._blocking.close, timeout)
         self._end_thread()
 
     async def __aenter__(self) -> Self:
         try:
             await self._begin()
-        except Exception:
+        except BaseException:
             await self.close()
             raise
         return self
@@ -675,7 +768,34 @@ class Admin(_Client[blocking_admin.Admin]):
         bootstrap_servers: Address = "localhost:9092",
         **config: Unpack[AdminSettings],
     ) -> None:
-        super().__init__(lambda: blocking_admin.Admin(bootstrap_servers, **config))
+        self._connect = functools.partial(blocking_admin.Admin, bootstrap_servers, **config)
+        super().__init__(self._connect)
+        # A blocking client serves one call at a time, so each concurrent call gets its own.
+        self._pool = ThreadPoolExecutor(_MOST_ADMIN_CALLS, "pabal-aio")
+        self._idle = [self._blocking]
+
+    def _borrowing(self, call: Callable[[blocking_admin.Admin], T]) -> T:
+        if self._is_closed:
+            return call(self._blocking)
+        try:
+            admin = self._idle.pop()
+        except IndexError:
+            admin = self._connect()
+        try:
+            return call(admin)
+        finally:
+            self._idle.append(admin)
+
+    async def close(self) -> None:
+        """Close the client after the calls that have begun. Closing it again has no effect."""
+
+        def end() -> None:
+            self._pool.shutdown()
+            for admin in self._idle:
+                admin.close()
+            self._is_closed = True
+
+        await outlast(in_thread(end), "closing the client")
 
     create_topic = _awaited(blocking_admin.Admin.create_topic)
     delete_topic = _awaited(blocking_admin.Admin.delete_topic)

@@ -2,44 +2,33 @@
 
 from __future__ import annotations
 
-import atexit
 import re
-import weakref
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager
-from datetime import date, timedelta
-from functools import partial
+import sys
+import threading
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import closing
+from datetime import timedelta
 from types import TracebackType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from pabal import _core
 from pabal._base import ending
-from pabal._base.arguments import (
-    LOG_END,
-    LOG_START,
-    Connected,
-    TopicName,
-    either,
-    flag,
-    mapping_of,
-    text,
-    topic_names,
-    topic_partition,
-    topic_partitions,
-    whole,
-)
+from pabal._base.arguments import Connected, TopicName, either, topic_partition
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address, ClusterHandle, located
 from pabal._base.plurals import counted
-from pabal._base.positions import Bound, Position, bound, offsets_at, position_in, timestamp_of
-from pabal._base.real_time import attempts, monotonic, time_until
+from pabal._base.positions import Bound, Position, bound, position_in
+from pabal._base.signals import is_in_handler
 from pabal._base.topic_changes import followers
+from pabal._client import consumer_calls as calls
 from pabal._client.client_config import CONSUMER, bootstrap_text, group_options, resolve
 from pabal._client.client_security import ClientSecurity
-from pabal._client.offset_commits import positions_of
-from pabal._client.poller import LONGEST_END, Partition, Poller, first_offsets, list_offsets
+from pabal._client.holders import POLLS, Holder, ThreadWorker, Worker
+from pabal._client.metrics import Meter
+from pabal._client.poller import LONGEST_END, Partition, Poller
 from pabal._client.ranges import RangeReader, Ranges
+from pabal._client.steps import Steps, run_steps
 from pabal._core import ArrowBatch, Record
 from pabal.descriptions import OffsetAndMetadata, TopicPartition
 from pabal.serializers import Deserializer, Format, deserializer_of, record_deserializer
@@ -52,8 +41,9 @@ if TYPE_CHECKING:
 
 __all__ = ["ArrowBatch", "Consumer", "OffsetAndMetadata", "Record", "TopicPartition"]
 
-# How long closing may take after Ctrl-C, or without a group.
-_BRIEF = 0.5
+_T = TypeVar("_T")
+# The keys of a mapping are invariant, and may be plain tuples or `TopicPartition`.
+_ByPartition = Mapping[Partition, _T] | Mapping[TopicPartition, _T]
 
 
 @guiding()
@@ -121,16 +111,15 @@ class Consumer(Connected):
             config["group_id"] = config.pop("group")
         address, names = address_and_topics(topics, bootstrap_servers)
         servers, given = located(address, config)
-        self._since: Bound | None = None
+        start: Bound | None = None
         if since is not None:
             either(since=since, auto_offset_reset=given.get("auto_offset_reset"))
-            given["auto_offset_reset"], self._since = _start(since, given.get("group_id"))
+            given["auto_offset_reset"], start = _start(since, given.get("group_id"))
         options = resolve("Consumer", CONSUMER, given)
         group_options(options)
         self._group: str | None = options["group_id"]
         if self._group == "":
             raise ValueError("group_id must not be empty; leave it out to read without a group")
-        self._call_seconds: float = options["default_api_timeout_ms"] / 1000
         self._bootstrap = bootstrap_text(servers)
         listeners = {
             "assigned": on_assigned,
@@ -147,17 +136,32 @@ class Consumer(Connected):
             record_deserializer(key_deserializer, "key"),
             record_deserializer(value_deserializer, "value"),
         )
-        self._poller = Poller(
-            self._core, self._bootstrap, options, listeners, "auto_offset_reset" in given
-        )
-        _open_consumers.add(self)
+        self._poller = Poller(self._core, options, listeners, start, "auto_offset_reset" in given)
+        self._meter = Meter(self._core.outages)
+        self._polling = threading.RLock()
+        self._earlier_error = sys.exc_info()[1]  # It says nothing about the work on the records.
+        ending.register(self, ending.Stage.CONSUMERS, Consumer._close_at_exit)
         followers[self._poller.follower] = self._bootstrap
         if names:
             try:
                 self.subscribe(*names)
             except BaseException:
-                self._core.stop(_BRIEF)
+                self.close(0)
                 raise
+
+    def _call(self, steps: Steps[_T]) -> _T:
+        return run_steps(self._core, steps)
+
+    def _take(self, steps: Steps[_T]) -> _T:
+        polling = self._polling
+        if not polling.acquire(blocking=False):
+            raise RuntimeError(
+                "another thread is polling this consumer; use one consumer per thread"
+            )
+        try:
+            return run_steps(self._core, steps)
+        finally:
+            polling.release()
 
     def subscribe(
         self, *topics: TopicName | Iterable[TopicName], pattern: str | re.Pattern[str] | None = None
@@ -177,31 +181,7 @@ class Consumer(Connected):
         ...     sorted(partition.topic for partition in consumer.assignment())
         ['orders-1', 'orders-2']
         """
-        names = topic_names(topics)
-        if bool(names) == (pattern is not None):
-            raise TypeError("subscribe() takes either topics or a pattern")
-        expression = pattern.pattern if isinstance(pattern, re.Pattern) else pattern
-        if expression is not None and not text(expression, "pattern"):
-            raise ValueError("pattern must not be empty")
-        with self._reassigning():
-            self._poller.subscription.replace(names, pattern)
-
-    @contextmanager
-    def _reassigning(self) -> Iterator[None]:
-        with self._poller.reassigning():
-            before = self._core.assignment()
-            yield
-        if self._since is not None:
-            self._place(list(set(self._core.assignment()).difference(before)), self._since)
-
-    def _place(self, partitions: list[Partition], place: Bound) -> None:
-        look_up = partial(list_offsets, self._core, partitions, limit=self._call_seconds)
-        for one, at in offsets_at(place, look_up(LOG_START), look_up(LOG_END), look_up).items():
-            self._poller.seek(one, at)
-
-    def _these_or_all(self, partitions: Sequence[Partition]) -> list[Partition]:
-        self._poller.follow()
-        return topic_partitions(partitions) or self._core.assignment()
+        self._call(calls.subscribe(self._poller, *topics, pattern=pattern))
 
     def unsubscribe(self) -> None:
         """Stop reading, and leave the group.
@@ -214,9 +194,7 @@ class Consumer(Connected):
         ...     consumer.assignment()
         []
         """
-        self._poller.release(LONGEST_END)
-        with self._poller.reassigning():
-            self._poller.subscription.end()
+        self._call(self._poller.unsubscribe(ThreadWorker.current()))
 
     def assign(self, partitions: Iterable[Partition]) -> None:
         """Read exactly these partitions, without joining a group.
@@ -233,10 +211,7 @@ class Consumer(Connected):
         ...     consumer.position(("orders", 2))
         0
         """
-        wanted = topic_partitions(partitions)
-        with self._reassigning():
-            self._core.assign(wanted, None if self._group is None else self._call_seconds)
-            self._poller.subscription.give_way()
+        self._call(calls.assign(self._poller, partitions))
 
     def assignment(self) -> list[TopicPartition]:
         """Return the partitions that the consumer reads now.
@@ -279,7 +254,8 @@ class Consumer(Connected):
         ...     [record.value for record in consumer.poll(timeout=10)]
         [b'tea']
         """
-        return self._poller.poll(self._core.poll, timeout, max_records)
+        poller, caller = self._poller, ThreadWorker.current()
+        return self._take(poller.poll(poller.take_records, timeout, max_records, caller))
 
     def poll_arrow(self, timeout: Duration = 0.0, max_records: int = 1_000_000) -> ArrowBatch:
         """Return the next records as an Arrow record batch, without a Python object for each.
@@ -304,7 +280,8 @@ class Consumer(Connected):
         ...     len(batch), batch.column_names
         (2, ['topic', 'partition', 'offset', 'timestamp', 'key', 'value', 'headers'])
         """
-        return self._poller.poll(self._core.poll_arrow, timeout, max_records)
+        poller, caller = self._poller, ThreadWorker.current()
+        return self._take(poller.poll(poller.take_arrow, timeout, max_records, caller))
 
     def read(self, ranges: Ranges | None = None, *, timeout: Duration = 30.0) -> Iterator[Record]:
         """Yield the records up to the end that the partitions have now, and then stop.
@@ -339,22 +316,24 @@ class Consumer(Connected):
         [b'tea', b'coffee', b'mate']
         [b'coffee']
         """
-        reader = RangeReader(self._poller, ranges, timeout)
-        while reader.is_joining:
-            reader.advance()
+        reader = RangeReader(self._poller, timeout)
+        self._take(reader.begin(ranges, ThreadWorker.current()))
         return self._yielded(reader)
 
     def _yielded(self, reader: RangeReader) -> Iterator[Record]:
         # As a method, it keeps a consumer alive that nothing else refers to.
+        poller, quick_step = self._poller, self._core.quick_step_function(POLLS.number)
         with closing(reader):
-            while reader.advance():
-                yield from reader.fetched()
+            while record := self._take(reader.next_record(ThreadWorker.current())):
+                yield record
+                while poller.read is reader.identity and (record := quick_step()):
+                    yield record
 
     def __iter__(self) -> Iterator[Record]:
-        """Yield records one by one, until the consumer is closed.
+        """Yield records one by one, until the consumer is stopped or closed.
 
-        Only yielded records count as read: after a ``break`` the next one is still to come, here or
-        in another member of the group.
+        Each step counts as a poll, and finishes the previous record. After a ``break`` the next one
+        is still to come, here or in another member of the group.
 
         Examples
         --------
@@ -366,11 +345,12 @@ class Consumer(Connected):
         ...     consumer.position(("orders", 0))
         1
         """
-        while not self._poller.is_closed:
-            self._poller.follow()
-            if not self._poller.ahead:
-                self._poller.ahead.extend(self.poll(timeout=1.0))
-            yield from self._poller.fetched()
+        holder, topic_changes = Holder(), self._poller.follower.pending
+        quick_step = self._core.quick_step_function(holder.number)
+        while record := self._take(self._poller.next_record(holder, ThreadWorker.current())):
+            yield record
+            while holder.is_noted and not topic_changes and (record := quick_step()):
+                yield record
 
     def seek(self, partition: Partition, offset: Position) -> None:
         """Continue reading a partition at an offset, or another position that ``since`` takes.
@@ -384,12 +364,7 @@ class Consumer(Connected):
         ...     consumer.poll(timeout=10)[0].value
         b'coffee'
         """
-        wanted = topic_partition(partition)
-        place = bound(offset, "offset") if isinstance(offset, str | date | timedelta) else None
-        if place is None or isinstance(place, int):
-            self._poller.seek(wanted, whole(offset, "an offset"))
-        else:
-            self._place([wanted], place)
+        self._call(calls.seek(self._poller, partition, offset))
 
     def seek_to_beginning(self, *partitions: Partition) -> None:
         """Continue at the log start offset, in these partitions or in all.
@@ -403,16 +378,11 @@ class Consumer(Connected):
         ...     consumer.position(("orders", 0))
         0
         """
-        self._reset(partitions, LOG_START)
+        self._call(calls.seek_to_beginning(self._poller, *partitions))
 
     def seek_to_end(self, *partitions: Partition) -> None:
         """Continue at the log end offset, like `seek_to_beginning`."""
-        self._reset(partitions, LOG_END)
-
-    def _reset(self, partitions: Sequence[Partition], to: int) -> None:
-        wanted = self._these_or_all(partitions)
-        for one, at in list_offsets(self._core, wanted, to, self._call_seconds).items():
-            self._poller.seek(one, at, to)
+        self._call(calls.seek_to_end(self._poller, *partitions))
 
     def seek_to_time(self, moment: Position, *partitions: Partition) -> None:
         """Continue at the first record at or after a time, or at the log's end if there is none.
@@ -433,19 +403,10 @@ class Consumer(Connected):
         ...     consumer.position(("orders", 0))
         1
         """
-        since = timestamp_of(moment)
-        wanted = self._these_or_all(partitions)
-        found = self.offsets_for_times({TopicPartition(*one): since for one in wanted})
-        ends = [one for one in wanted if found[TopicPartition(*one)] is None]
-        if ends:
-            self._reset(ends, LOG_END)
-        for one in wanted:
-            at = found[TopicPartition(*one)]
-            if at is not None:
-                self._poller.seek(one, at)
+        self._call(calls.seek_to_time(self._poller, moment, *partitions))
 
     def offsets_for_times(
-        self, moments: Mapping[Partition, Position]
+        self, moments: _ByPartition[Position]
     ) -> dict[TopicPartition, int | None]:
         """Return each partition's first offset at or after a time; None if all records are older.
 
@@ -457,14 +418,7 @@ class Consumer(Connected):
         ...     consumer.offsets_for_times({("orders", 0): 1500})
         {TopicPartition(topic='orders', partition=0): 1}
         """
-        given = mapping_of(moments, "times by partition")
-        queries = [(*topic_partition(one), timestamp_of(since)) for one, since in given.items()]
-        self._await_metadata({topic for topic, _, _ in queries})
-        offsets = self._core.list_offsets(queries, self._call_seconds)
-        return {
-            TopicPartition(topic, partition): None if at < 0 else at
-            for (topic, partition, _), at in zip(queries, offsets, strict=True)
-        }
+        return self._call(calls.offsets_for_times(self._poller, moments))
 
     def beginning_offsets(self, *partitions: Partition) -> dict[TopicPartition, int]:
         """Return the log start offsets of these partitions, or of all that are assigned.
@@ -477,21 +431,11 @@ class Consumer(Connected):
         ...     consumer.beginning_offsets()
         {TopicPartition(topic='orders', partition=0): 0}
         """
-        return self._listed(partitions, LOG_START)
+        return self._call(calls.beginning_offsets(self._poller, *partitions))
 
     def end_offsets(self, *partitions: Partition) -> dict[TopicPartition, int]:
         """Return the offsets after the last readable records, like `beginning_offsets`."""
-        return self._listed(partitions, LOG_END)
-
-    def _listed(self, partitions: Sequence[Partition], what: int) -> dict[TopicPartition, int]:
-        wanted = self._these_or_all(partitions)
-        self._await_metadata({topic for topic, _ in wanted})
-        offsets = list_offsets(self._core, wanted, what, self._call_seconds)
-        return {TopicPartition(*one): at for one, at in offsets.items()}
-
-    def _await_metadata(self, topics: set[str]) -> None:
-        for topic in topics:
-            self._core.partitions(topic, self._call_seconds)
+        return self._call(calls.end_offsets(self._poller, *partitions))
 
     def position(self, partition: Partition, timeout: Duration = 30.0) -> int:
         """Return the offset of the next record that `poll` returns from a partition.
@@ -508,17 +452,7 @@ class Consumer(Connected):
         ...     consumer.position(("orders", 0))
         0
         """
-        wanted = topic_partition(partition)
-        self._poller.follow()
-        if (ahead := first_offsets(self._poller.ahead).get(wanted)) is not None:
-            return ahead
-        limit = seconds(timeout, "timeout")
-        for _ in attempts(monotonic() + limit, longest=0.001):
-            if (at := self._core.state(wanted)[0]) >= 0:
-                return at
-            self._core.outages.warn()
-        late = f"the position in {wanted[0]}-{wanted[1]} was not found within {limit:g} s"
-        raise TimeoutError(self._core.outages.explain(late))
+        return self._call(calls.position(self._poller, partition, timeout))
 
     def lag(self, partition: Partition) -> int | None:
         """Return how many offsets of a partition are unread; None before the first fetch.
@@ -532,16 +466,11 @@ class Consumer(Connected):
         ...     consumer.lag(("orders", 0))
         1
         """
-        wanted = topic_partition(partition)
         self._poller.follow()
-        position, high_watermark, stable, _ = self._core.state(wanted)
-        position = first_offsets(self._poller.ahead).get(wanted, position)
-        if position < 0 or high_watermark < 0:
-            return None
-        return max(0, (stable if 0 <= stable < high_watermark else high_watermark) - position)
+        return self._poller.lag(topic_partition(partition))
 
     def pause(self, *partitions: Partition) -> None:
-        """Return no records of these partitions from `poll`, until `resume`.
+        """Return no records of these partitions, or of all that are assigned, until `resume`.
 
         Examples
         --------
@@ -552,15 +481,15 @@ class Consumer(Connected):
         ...     consumer.resume(("orders", 0))
         [TopicPartition(topic='orders', partition=0)]
         """
-        wanted = topic_partitions(partitions)
-        self._poller.follow()
-        self._poller.hand_back()
-        self._poller.pause(wanted, True)
+        poller = self._poller
+        if poller.has_polled:  # Back pressure goes on while a member has no partitions.
+            poller.pause(poller.these_or_all(partitions), True)
+        else:
+            poller.pause(poller.targets(partitions, "pause"), True)
 
     def resume(self, *partitions: Partition) -> None:
-        """Read these partitions again after `pause`."""
-        self._poller.follow()
-        self._poller.pause(topic_partitions(partitions), False)
+        """Read these partitions, or all, again after `pause`."""
+        self._poller.pause(self._poller.these_or_all(partitions), False)
 
     def paused(self) -> list[TopicPartition]:
         """Return the partitions that are paused."""
@@ -568,7 +497,7 @@ class Consumer(Connected):
 
     def commit(
         self,
-        offsets: Mapping[Partition, int | OffsetAndMetadata] | None = None,
+        offsets: _ByPartition[int | OffsetAndMetadata] | None = None,
         *,
         wait: bool = True,
         timeout: Duration = 30.0,
@@ -601,16 +530,7 @@ class Consumer(Connected):
         ...     consumer.committed(("orders", 0))
         OffsetAndMetadata(offset=5, metadata='', leader_epoch=-1)
         """
-        if self._group is None:
-            raise ValueError("commit() needs a consumer with a group_id")
-        limit = seconds(timeout, "timeout")
-        waits = flag(wait, "wait")
-        deadline = monotonic() + limit
-        self._poller.commits.finish(limit if waits else None)
-        positions = self._poller.positions() if offsets is None else positions_of(offsets)
-        # Lost partitions have no positions any more; the core reports that as an error.
-        if positions or (self._poller.has_lost_partitions() and not self._poller.in_listener):
-            self._poller.commit(positions, time_until(deadline), wait=waits)
+        self._call(calls.commit(self._poller, offsets, wait=wait, timeout=timeout))
 
     def committed(
         self, partition: Partition, *, timeout: Duration = 30.0
@@ -624,39 +544,70 @@ class Consumer(Connected):
         ...     consumer.committed(("orders", 0)) is None
         True
         """
-        if self._group is None:
-            raise ValueError("committed() needs a consumer with a group_id")
-        found = self._core.committed([topic_partition(partition)], seconds(timeout, "timeout"))
-        _, _, at, epoch, metadata = found[0]
-        return None if at < 0 else OffsetAndMetadata(at, metadata, epoch)
+        return self._call(calls.committed(self._poller, partition, timeout=timeout))
 
     @property
     def member_id(self) -> str:
         """The member's id in its group."""
         return self._core.member()[0]
 
+    def metrics(self) -> dict[str, float]:
+        """Return what the consumer has read, how far it is behind, and what has gone wrong.
+
+        ``records``, ``bytes`` (after decompression) and ``rebalances`` each have a ``_total`` and a
+        recent rate ``_per_second``. The others are ``lag`` (the sum of `lag`), ``partitions``,
+        ``buffered_bytes``, ``errors_total`` and ``reconnections_total``. It sends no request.
+
+        Examples
+        --------
+        >>> producer.send_many("orders", [b"tea", b"coffee"]).result()
+        2
+        >>> with cluster.consumer("orders", since="earliest") as consumer:
+        ...     _ = consumer.poll(timeout=10, max_records=1)
+        ...     consumer.metrics()["records_total"], consumer.metrics()["lag"]
+        (1, 1)
+        """
+        records, size, raised, buffered = self._core.totals()
+        lags, rebalances = self._poller.lags(), self._poller.rebalance_count
+        metrics = self._meter.read(records=records, bytes=size, rebalances=rebalances)
+        metrics["errors_total"] += raised
+        lag = sum(filter(None, lags.values()))
+        return {**metrics, "lag": lag, "partitions": len(lags), "buffered_bytes": buffered}
+
+    def stop(self) -> None:
+        """Take no more records, for good. A signal handler or another thread may call this.
+
+        Loops end after their current record, and `poll` returns nothing, at once.
+
+        Examples
+        --------
+        >>> producer.send_many("orders", [b"tea", b"coffee"]).result()
+        2
+        >>> with cluster.consumer("orders", since="earliest") as consumer:
+        ...     for record in consumer:
+        ...         print(record.value)
+        ...         consumer.stop()
+        b'tea'
+        """
+        self._poller.stop()
+
+    @property
+    def is_stopped(self) -> bool:
+        """Whether the consumer was stopped or closed."""
+        return self._poller.is_stopped
+
     def close(self, timeout: Duration = LONGEST_END) -> None:
         """Leave the group and close the consumer. With automatic commits, commit first.
 
         It waits for the brokers for ``timeout`` seconds at most. Closing it again has no effect.
-        If an exception ends the consumer's ``with`` block, the last record of a loop, or the last
-        batch of `poll`, is not committed.
+        The last record of a loop, or the last batch of `poll`, is not committed if an exception is
+        under way, or if a signal handler or another thread closes the consumer.
         """
-        limit = seconds(timeout, "timeout")
-        if self._poller.is_closed:
-            return
-        self._poller.is_closed = True
-        _open_consumers.discard(self)
-        followers.pop(self._poller.follower, None)
-        deadline = monotonic() + limit
-        try:
-            self._poller.release(limit)
-            self._poller.commits.finish(time_until(deadline))
-        finally:
-            self._poller.ahead.clear()
-            self._poller.in_hand = ()
-            self._security.close()
-            self._core.stop(_BRIEF if self._group is None else max(_BRIEF, time_until(deadline)))
+        self._call(closing_steps(self, timeout, ThreadWorker.current(), sys.exc_info()[1]))
+
+    def _close_at_exit(self, _error: BaseException | None) -> None:
+        # sys.exit() leaves no trace, so the last records may be unfinished.
+        self._call(closing_steps(self, ending.time_left(), None, None))
 
     def __enter__(self) -> Self:
         return self
@@ -667,12 +618,12 @@ class Consumer(Connected):
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        self._poller.note_exit(error)
         if kind is None:
             self.close()
             return
         with ending.noted_in(error, "closing the consumer"):
-            self.close(LONGEST_END if issubclass(kind, Exception) else _BRIEF)
+            self._poller.holders.note_exit(error)
+            self.close(ending.limit_after(error))
 
     def __repr__(self) -> str:
         if self._poller.is_closed:
@@ -712,29 +663,34 @@ def poller_of(consumer: Consumer) -> Poller:
     return consumer._poller
 
 
+def closing_steps(
+    consumer: Consumer, timeout: Duration, caller: Worker | None, error: BaseException | None
+) -> Steps[None]:
+    """Close a consumer for a thread or task, which is handling ``error``."""
+    limit, poller = seconds(timeout, "timeout"), consumer._poller
+    if error is not consumer._earlier_error:
+        poller.holders.note_exit(error)
+    interrupts = is_in_handler()
+    followers.pop(poller.follower, None)
+    try:
+        yield from poller.close(
+            limit, None if interrupts else caller, is_nested=interrupts or poller.in_listener
+        )
+    finally:
+        ending.unregister(consumer)
+        consumer._security.close()
+
+
 def read_batches(
     consumer: Consumer, ranges: Ranges | None = None, *, timeout: Duration
 ) -> Iterator[list[Record]]:
     """Like `Consumer.read`, in lists of up to ``max_poll_records``; empty ones while it waits."""
-    with closing(RangeReader(consumer._poller, ranges, timeout)) as reader:
-        while reader.advance():
-            yield reader.all_fetched()
+    with closing(RangeReader(consumer._poller, timeout)) as reader:
+        consumer._take(reader.begin(ranges, ThreadWorker.current()))
+        while not reader.is_done:
+            yield consumer._take(reader.next_batch(ThreadWorker.current()))
 
 
 def watch_truncations(consumer: Consumer, listener: Callable[[str], None]) -> None:
     """Let polls call ``listener`` with a message when a log has lost records that were read."""
     consumer._poller.on_truncation = listener
-
-
-_open_consumers: weakref.WeakSet[Consumer] = weakref.WeakSet()
-
-
-@atexit.register
-def _close_open_consumers() -> None:
-    ending.begin()
-    limit = _BRIEF if ending.was_interrupted() else LONGEST_END
-    for consumer in list(_open_consumers):
-        try:
-            consumer.close(limit)
-        except Exception:  # noqa: S110, BLE001 - the interpreter is ending
-            pass

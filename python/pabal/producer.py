@@ -153,6 +153,7 @@ class Producer(Connected):
         self._serialize = _record_serializer(key_serializer, value_serializer)
         self._bootstrap = bootstrap_text(servers)
         self._closed = False
+        self._max_block: float = options["max_block_ms"] / 1000
         self._is_overdue = False  # The last flush ran out of time.
         self._security = ClientSecurity(servers, given)
         options["credentials"] = self._security.credentials
@@ -627,9 +628,13 @@ class Producer(Connected):
         if failures and self._transaction == "open":
             self._has_lost_records = True
         if failures is None:
-            late = f"not delivered after {limit:g} s: {_records(self._core)}"
-            raise TimeoutError(self._core.outages.explain(late))
+            raise self._overdue(limit)
         return failures
+
+    def _overdue(self, limit: float | None) -> TimeoutError:
+        self._is_overdue = True
+        late = f"not delivered after {limit:g} s: {_records(self._core)}"
+        return TimeoutError(self._core.outages.explain(late))
 
     def close(self, timeout: Duration | None = None) -> None:
         """Flush and close the producer. Closing it again has no effect.
@@ -748,6 +753,9 @@ class ProducerSteps:
 
     def __init__(self, producer: Producer) -> None:
         self.prepare = producer._prepared
+        self.overdue = producer._overdue
+        self.max_block = producer._max_block
+        self.is_transactional = producer._transactional_id is not None
         self.choose_partition = None if producer._partitioner is None else producer._chosen
         self.limit_after = producer._limit_after
         self.settle = producer._settle

@@ -377,6 +377,9 @@ class ConsumerSettings(ClientSettings, total=False):
         How long it waits for them.
     fetch_max_bytes : 52_428_800
         The most bytes that one response may have.
+    buffer_memory : 33_554_432
+        Bytes of decompressed records that the consumer fetches ahead, in all partitions. Responses
+        that wait for room take up to half as much again.
     max_partition_fetch_bytes : 1_048_576
         The most bytes of one partition in a response.
     check_crcs : True
@@ -422,6 +425,7 @@ class ConsumerSettings(ClientSettings, total=False):
     fetch_max_wait_ms: Annotated[Milliseconds, Setting("ms", 500)]
     fetch_max_wait: Milliseconds | str
     fetch_max_bytes: Annotated[int, Setting("int", 52_428_800)]
+    buffer_memory: Annotated[int, Setting("int", 33_554_432, 1024, _LONG)]
     max_partition_fetch_bytes: Annotated[int, Setting("int", 1_048_576)]
     check_crcs: Annotated[bool, Setting("bool", True)]
     allow_auto_create_topics: Annotated[bool, Setting("bool", True)]

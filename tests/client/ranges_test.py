@@ -15,7 +15,6 @@ import pabal
 from pabal import aio, errors
 from pabal._base.real_time import monotonic
 from pabal._client import ranges
-from pabal.consumer import poller_of
 from pabal.serializers import SerializationError
 from support.clients_world import eventually, fresh
 
@@ -198,23 +197,16 @@ def test_records_that_are_deleted_meanwhile(
 
 
 def test_a_reset_right_after_a_poll_skips_no_remaining_record(
-    cluster: pabal.Cluster, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+    cluster: pabal.Cluster, caplog: pytest.LogCaptureFixture
 ) -> None:
     place = (filled(cluster, 10), 0)
     with cluster.consumer(**UNBUFFERED) as consumer, cluster.admin() as admin:
         records = consumer.read({place: range(9)})
         eventually(lambda: consumer.lag(place))  # The first record is fetched.
         admin.delete_records({place: 7})
-        fetch = poller_of(consumer).fetch
-
-        def fetch_slowly(*arguments: Any) -> Any:
-            got = fetch(*arguments)
-            if offsets(got) == [0]:
-                eventually(lambda: consumer.position(place) == 10)
-            return got
-
-        monkeypatch.setattr(poller_of(consumer), "fetch", fetch_slowly)
-        assert offsets(records) == [0, 7, 8]
+        assert next(records).offset == 0
+        eventually(lambda: consumer.position(place) > 1)
+        assert offsets(records) == [7, 8]
     assert "offsets 1 to 6 of" in caplog.text
 
 

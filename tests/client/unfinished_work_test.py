@@ -88,6 +88,11 @@ def fail_after_a_seek_back(consumer: pabal.Consumer) -> None:
     fail_at(2, consumer.read())
 
 
+def close_in_a_finally_block(consumer: pabal.Consumer) -> None:
+    with closing(consumer):
+        fail_in_a_loop(consumer)
+
+
 def exit_with_success(consumer: pabal.Consumer) -> None:
     next(iter(consumer))
     sys.exit()
@@ -106,7 +111,8 @@ def exit_with_success(consumer: pabal.Consumer) -> None:
         (fail_after_a_commit, 1),
         (fail_after_a_seek, 3),
         (fail_after_a_seek_back, 2),
-        (exit_with_success, 1),
+        (exit_with_success, 0),
+        (close_in_a_finally_block, 2),
     ],
 )
 def test_the_group_continues_at_the_unfinished_work(

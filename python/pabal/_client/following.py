@@ -9,6 +9,7 @@ from pabal import _core
 from pabal._base.arguments import LOG_START
 from pabal._base.topic_changes import Deleted, Grown, TopicChange, Truncated
 from pabal._client.offset_commits import OffsetCommits
+from pabal._client.steps import Steps, answer
 from pabal._client.subscription import Subscription
 
 __all__ = ["ConsumerFollower", "ProducerFollower"]
@@ -86,7 +87,7 @@ class ConsumerFollower:
             else:
                 self._skip_deleted(change)
 
-    def start_new(self, assigned: list[tuple[str, int]], limit: float) -> None:
+    def start_new(self, assigned: list[tuple[str, int]], limit: float) -> Steps[None]:
         """Read the new ones among a group's partitions from the start, unless it has committed.
 
         ``auto_offset_reset="latest"`` would skip the records that arrived during the rebalance.
@@ -94,9 +95,10 @@ class ConsumerFollower:
         self.awaited.difference_update(assigned)
         if self._may_reset and (new := self._unread.intersection(assigned)):
             self._unread -= new
-            for topic, index, offset, _, _ in self._core.committed(list(new), limit):
-                if offset < 0:
-                    self._core.seek((topic, index), -1, LOG_START)
+            for committed in (yield from answer(self._core.committed(list(new), limit))):
+                if committed.offset < 0:
+                    with suppress(ValueError):  # The group has removed the member meanwhile.
+                        self._core.seek(committed.partition, -1, LOG_START)
 
     def _grow(self, change: Grown) -> None:
         if not self._subscription.includes(change.topic):

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Iterable, Mapping
+from typing import Any
 
 from pabal import _core, errors
 from pabal._base.arguments import INT32, mapping_of, offset, short_text, topic_partition, whole
-from pabal._base.real_time import attempts, monotonic, time_until
+from pabal._base.real_time import monotonic, time_until
+from pabal._client.steps import LONGEST_WAIT, Steps, answer
+from pabal._client.work_sends import Marks, WorkSends
 from pabal.descriptions import OffsetAndMetadata
 
 __all__ = ["OffsetCommits", "Position", "positions_of"]
@@ -14,9 +18,15 @@ __all__ = ["OffsetCommits", "Position", "positions_of"]
 # Topic, partition, offset of the next record, leader epoch of the last one, metadata.
 Position = tuple[str, int, int, int, str]
 
+# Seconds between two looks at the sends. Their producers do not wake the consumer.
+_SENDS_PAUSE = 0.002
+
 
 class OffsetCommits:
-    """Commits positions, and remembers them so that automatic commits send only new ones."""
+    """Commits positions, and remembers them so that automatic commits send only new ones.
+
+    An automatic commit covers the finished records, once the sends of their work are acknowledged.
+    """
 
     def __init__(self, core: _core.Consumer, interval: float | None, timeout: float) -> None:
         self._core = core
@@ -25,84 +35,161 @@ class OffsetCommits:
         self._next = monotonic() + (interval or 0.0)
         self._committed: dict[tuple[str, int], int] = {}
         self._replacement_count = 0
+        self.are_automatic = interval is not None
+        # The commits that no caller waits for, and whether each is the user's.
+        self._running: deque[tuple[_core.PendingCall[None], bool]] = deque()
+        self._error: errors.KafkaError | None = None  # Of such a commit of the user.
+        self._sends = WorkSends()
+        self._has_raised_send_error = False
+        # The next automatic commit, and the sends that it waits for.
+        self._prepared: dict[tuple[str, int], Position] = {}
+        self._marks: Marks = []
 
-    @property
-    def are_automatic(self) -> bool:
-        """Whether the consumer commits by itself."""
-        return self._interval is not None
-
-    def commit(self, positions: list[Position], limit: float, *, wait: bool) -> None:
-        """Commit positions. Without waiting, an error is raised by the next `finish`."""
+    def commit(self, positions: list[Position], limit: float, *, wait: bool) -> Steps[None]:
+        """Commit for the user. Without waiting, an error is raised by the next `finish`."""
+        yield from self.finish(None)
+        self._prepared.clear()
         if wait:
-            self._core.commit(positions, limit)
+            yield from self._commit(positions, limit)
+            yield from self.finish(None)  # The core ends commits in their order.
         else:
-            self._core.begin_commit(positions, limit)
-        self.remember(positions)
+            self._begin(positions, limit, is_users=True)
 
-    def finish(self, limit: float | None) -> None:
-        """Wait until the last commit has ended, and raise its error; None does not wait."""
-        for _ in attempts(monotonic() + (limit or 0.0), longest=0.001):
-            if (ended := self._ended()) is not None:
-                break
-        else:
-            if limit is None:
-                return
-            late = "an earlier commit is still waiting for the group's coordinator"
-            raise TimeoutError(self._core.outages.explain(late))
-        code, message = ended
-        if code != 0:
-            raise errors.error_class(code)(message)
+    def finish(self, limit: float | None) -> Steps[None]:
+        """Wait for the user's earlier commits, and raise their error; None does not wait."""
+        deadline = monotonic() + (limit or 0.0)
+        self._collect()
+        while limit is not None and any(is_users for _, is_users in tuple(self._running)):
+            if not (left := time_until(deadline)):
+                late = "an earlier commit is still waiting for the group's coordinator"
+                raise TimeoutError(self._core.outages.explain(late))
+            yield min(left, LONGEST_WAIT)
+            self._collect()
+        if (error := self._error) is not None:
+            self._error = None
+            raise error
 
-    def is_due(self) -> bool:
-        """Whether it is time for an automatic commit; at most once per interval."""
-        now = monotonic()
-        if self._interval is None or now < self._next:
-            return False
-        self._next = now + self._interval
-        return True
+    def note_poll(self) -> None:
+        """Count the caller's sends as work. One that polls after a failed send accepts the loss."""
+        self._sends.track()
+        if self._has_raised_send_error:
+            self._has_raised_send_error = False
+            self._sends.excuse()
 
-    def commit_new(self, positions: list[Position]) -> None:
-        """Start an automatic commit, unless the last one is still under way."""
-        if self._ended() is not None and (new := self._new(positions)):
-            self.commit(new, self._timeout, wait=False)
+    def keep_up(self) -> None:
+        """Take the next step of the automatic commits, without waiting."""
+        self._collect()
+        if not (self._prepared or self._running) and (now := monotonic()) >= self._next:
+            self._next = now + (self._interval or 0.0)
+            self._prepared = {position[:2]: position for position in self._new()}
+            self._marks = self._sends.marks()
+            if not self._prepared and self._sends.error() and self._is_idle():
+                self._sends.excuse()
+        if not self._prepared or not self._sends.have_ended(self._marks):
+            return
+        if (error := self._sends.error()) is not None:
+            self._has_raised_send_error = True
+            raise type(error)(
+                f"the consumer has not committed, because the work on its records has lost a send: "
+                f"{error}. Restart it to repeat that work, or poll again to go on without"
+            )
+        # The user may have sought back since.
+        due = [
+            min(new, self._prepared[new[:2]]) for new in self._new() if new[:2] in self._prepared
+        ]
+        self._prepared.clear()
+        if due:
+            self._begin(due, self._timeout, is_users=False)
 
-    def commit_last(self, positions: list[Position], limit: float) -> None:
-        """Commit automatically before the partitions are given up. Errors are ignored."""
+    def commit_last(self, partitions: list[tuple[str, int]], limit: float) -> Steps[None]:
+        """Commit automatically before the partitions are given up. A failure is logged."""
+        if self.are_automatic:
+            try:
+                yield from self.commit_finished(limit, set(partitions))
+            except (errors.KafkaError, TimeoutError) as error:
+                self._report(error)
+
+    def commit_finished(
+        self, limit: float, only: set[tuple[str, int]] | None = None
+    ) -> Steps[None]:
+        """Wait for the sends of the work, and commit the finished records."""
         deadline = monotonic() + limit
-        try:
-            self.finish(limit)
-        except (errors.KafkaError, TimeoutError):
-            pass  # The positions committed below are newer.
-        try:
-            if new := self._new(positions):
-                self._core.commit(new, time_until(deadline))
-        except errors.KafkaError:
-            pass  # The records are read again: automatic commits promise at least once.
-
-    def remember(self, positions: list[Position]) -> None:
-        """Note that the group has these positions."""
-        self._committed.update({(topic, partition): at for topic, partition, at, _, _ in positions})
+        self._collect()
+        if self._running:
+            self._committed.clear()  # These commits may still fail.
+        positions = [new for new in self._new() if only is None or new[:2] in only]
+        if not positions:
+            return
+        marks = self._sends.marks()
+        while not self._sends.have_ended(marks):
+            if not time_until(deadline):
+                raise TimeoutError(f"the records that the work has sent took over {limit:.1f} s")
+            yield _SENDS_PAUSE
+        if (error := self._sends.error()) is not None:
+            raise error
+        self._prepared.clear()
+        yield from self._commit(positions, time_until(deadline))
 
     def forget(self, partitions: Iterable[tuple[str, int]]) -> None:
         """Note that other members may commit these partitions from now on."""
         for partition in partitions:
             self._committed.pop(partition, None)
+            self._prepared.pop(partition, None)
 
-    def _ended(self) -> tuple[int, str] | None:
-        """Error code and message of the last commit; None while it is under way."""
-        ended = self._core.commit_ended()
-        if ended is not None and ended[0] != 0:
+    def close(self) -> None:
+        """Stop following the sends of the work."""
+        self._sends.close()
+
+    def _commit(self, positions: list[Position], limit: float) -> Steps[None]:
+        self._remember(positions)
+        try:
+            yield from answer(self._core.commit(positions, limit))
+        except BaseException:
             self._committed.clear()
-        return ended
+            raise
 
-    def _new(self, positions: list[Position]) -> list[Position]:
+    def _begin(self, positions: list[Position], limit: float, *, is_users: bool) -> None:
+        self._running.append((self._core.commit(positions, limit), is_users))
+        self._remember(positions)
+
+    def _remember(self, positions: list[Position]) -> None:
+        self._committed.update({(topic, partition): at for topic, partition, at, _, _ in positions})
+
+    def _collect(self) -> None:
+        """Take the outcomes of the commits that no caller waits for."""
+        while self._running:
+            try:
+                call, is_users = oldest = self._running.popleft()
+            except IndexError:
+                return  # Another thread has taken it.
+            if not call.done():
+                self._running.appendleft(oldest)
+                return
+            try:
+                call.result()
+            except errors.KafkaError as error:
+                self._committed.clear()
+                self._report(error)
+                if is_users:
+                    self._error = error
+
+    def _report(self, error: Exception) -> None:
+        self._core.outages.report(f"a commit has failed, so records may be read again: {error}")
+
+    def _is_idle(self) -> bool:
+        return [row[:3] for row in self._core.finished()] == [
+            row[:3] for row in self._core.positions()
+        ]
+
+    def _new(self) -> list[Position]:
         if (count := self._core.replacement_count()) != self._replacement_count:
             self._replacement_count = count
             self._committed.clear()  # A recreated topic has no committed offsets.
-        return [one for one in positions if self._committed.get((one[0], one[1])) != one[2]]
+            self._prepared.clear()
+        return [row for row in self._core.finished() if self._committed.get(row[:2]) != row[2]]
 
 
-def positions_of(offsets: Mapping[tuple[str, int], int | OffsetAndMetadata]) -> list[Position]:
+def positions_of(offsets: Mapping[Any, int | OffsetAndMetadata]) -> list[Position]:
     """Return the positions that a caller gave by partition, checked.
 
     Examples

@@ -1,46 +1,63 @@
-"""The inner part of a consumer: its polls, its rebalances, and which records count as read."""
+"""The inner part of a consumer: its polls, its rebalances and its end.
+
+It keeps no records. The core knows what is fetched, what is handed out and what is finished.
+"""
 
 from __future__ import annotations
 
 import logging
-from collections import deque
+import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from contextvars import ContextVar
+from functools import partial
 from typing import Any, TypeVar
 
 from pabal import _core, errors
-from pabal._base.arguments import LOG_END, whole
+from pabal._base import ending
+from pabal._base.arguments import LOG_END, topic_partitions, whole
 from pabal._base.duration import Duration, seconds
-from pabal._base.real_time import attempts, monotonic, time_until
+from pabal._base.positions import Bound
+from pabal._base.real_time import monotonic, time_until
 from pabal._client.following import ConsumerFollower
+from pabal._client.holders import POLLS, Holder, Holders, Worker
 from pabal._client.offset_commits import OffsetCommits, Position, positions_of
+from pabal._client.offset_lookups import Partition
+from pabal._client.steps import LONGEST_WAIT, Listen, Steps, Uninterrupted
 from pabal._client.subscription import Subscription
 from pabal._core import ArrowBatch, Record
 from pabal.descriptions import OffsetAndMetadata, TopicPartition
 from pabal.settings import RebalanceListener
 
+__all__ = ["LONGEST_END", "Batch", "Partition", "Poller"]
+
 # How long it may take to commit and to leave the group.
-LONGEST_END = 5.0
-# How often a waiting poll looks for the changes of topics that other threads have made.
-_FOLLOW_SECONDS = 0.1
-# How long a read waits for new partitions, which the group may give to other members instead.
-_ASSIGNMENT_SECONDS = 3.0
+LONGEST_END: float = ending.LONGEST
+# Seconds for leaving the group, even if the commit has used up the time.
+_SHORTEST_LEAVE = 0.5
+# Seconds for closing the connections, which needs no broker.
+_LONGEST_STOP = 0.05
+# Seconds for which a loop takes records from the core alone. Then it commits if that is due, and
+# lets other tasks run.
+_QUICK_SECONDS = 0.01
 
 _log = logging.getLogger("pabal")
+# Identifies the call of a listener, also in the tasks that it awaits.
+_listener_call: ContextVar[object] = ContextVar("pabal_listener_call", default=None)
 
-Partition = tuple[str, int]
+T = TypeVar("T")
 Batch = TypeVar("Batch", list[Record], ArrowBatch)
 
 
 class Poller:
-    """The state that the blocking consumer, the one for asyncio and a `RangeReader` share."""
+    """The state that the blocking consumer, the one for asyncio, reads and feeds share."""
 
     def __init__(
         self,
         core: _core.Consumer,
-        bootstrap: str,
         options: dict[str, Any],
         listeners: Mapping[str, RebalanceListener | None],
+        since: Bound | None,
         is_reset_given: bool,
     ) -> None:
         self.core = core
@@ -48,160 +65,190 @@ class Poller:
         self.max_poll_records: int = options["max_poll_records"]
         self.call_seconds: float = options["default_api_timeout_ms"] / 1000
         self.reads_committed: bool = options["isolation_level"] == "read_committed"
-        self.subscription = Subscription(core, options)
+        self.subscription = Subscription(core, options, since)
         commits_itself = options["enable_auto_commit"] and self.group is not None
         interval = options["auto_commit_interval_ms"] / 1000 if commits_itself else None
         self.commits = OffsetCommits(core, interval, self.call_seconds)
+        self.holders = Holders(core, repeats_failed_work=commits_itself)
         may_reset = options["auto_offset_reset"] != "none"
         self.follower = ConsumerFollower(core, self.subscription, self.commits, may_reset=may_reset)
+        self.is_stopped = False
+        self.is_closed = False  # Closing has begun.
+        self.has_polled = False
+        self.read: object = None  # Identifies the read whose stops the core has.
         self.is_reading = False  # A read keeps the partitions and ends that it began with.
-        self.is_closed = False
-        self.in_listener = False
-        # Records that an iteration polled but has not yielded. They count as unread.
-        self.ahead: deque[Record] = deque()
-        # The record or batch that the user got last. It is finished when they ask for more.
-        self.in_hand: Sequence[Record] | ArrowBatch = ()
-        # The offsets that the user has committed or sought since the last poll.
-        self._chosen: dict[Partition, int] = {}
-        self._has_failed = False
         # Partitions whose position the user has not chosen by a setting, a seek or a poll.
         self.unplaced: set[Partition] = set()
-        # The positions of the current read, and the finished partitions that it keeps paused.
-        self.reached: dict[Partition, int] = {}
-        self.held: set[Partition] = set()
+        self.held: set[Partition] = set()  # Paused for a feed, not by the user.
+        self.rebalance_count = 0
         self.on_truncation: Callable[[str], None] = lambda _: None
-        self._bootstrap = bootstrap
-        self._options = options
+        # Set while a feed takes the records.
+        self.before_release: Callable[[str, list[Partition]], None] | None = None
         self._listeners = listeners
+        self._listener_call: object = None
+        self._is_rebalancing = False
+        self._rebalance_error: Exception | None = None
         self._is_reset_given = is_reset_given
+        self._has_ended = False
+
+    def take_records(self, most: int) -> list[Record]:
+        """Return the fetched records for a poll."""
+        return self.core.poll(most, POLLS.number, True)
+
+    def take_arrow(self, most: int) -> ArrowBatch:
+        """Return them as an Arrow batch."""
+        return self.core.poll_arrow(most, POLLS.number)
+
+    def take_next(self, holder: Holder) -> Record | None:
+        """Return the next record of a loop, which may go on with the core's quick steps."""
+        return self.core.step(holder.number, _QUICK_SECONDS)
 
     def poll(
-        self, poll: Callable[[float, int], Batch], timeout: Duration, max_records: int | None
-    ) -> Batch:
-        """Carry out `Consumer.poll` with one of the core's ways to poll."""
-        self.check_not_in_listener("poll")
+        self, take: Callable[[int], Batch], timeout: Duration, most: int | None, caller: Worker
+    ) -> Steps[Batch]:
+        """Carry out `Consumer.poll`, with `take_records` or `take_arrow`."""
         limit = seconds(timeout, "timeout")
-        most = self.max_poll_records
-        if max_records is not None:
-            most = whole(max_records, "max_records", 1)
-        self.end_iteration()
-        self.keep_up()
-        deadline = monotonic() + limit
-        while True:
-            self.unplaced.clear()
-            got = self.fetch(poll, min(time_until(deadline), _FOLLOW_SECONDS), most)
-            if len(got) > 0:
-                if self.group is not None:  # A copy, because the user may change the list.
-                    self.in_hand = tuple(got) if isinstance(got, list) else got
-                return got
-            self.follow()
-            if not self.rebalance() and (self.is_closed or monotonic() >= deadline):
-                self.subscription.check_reached()
-                return got
+        most = self.max_poll_records if most is None else whole(most, "max_records", 1)
+        self.ask_for_more(POLLS, caller)
+        self.end_read()
+        if got := (yield from self.await_records(partial(take, most), limit)):
+            self.holders.note(POLLS, caller)
+        return got
 
-    def fetch(self, poll: Callable[[float, int], Batch], limit: float, most: int) -> Batch:
-        """Wait for records. A rebalance ends the wait, because its listeners run in this thread."""
+    def next_record(self, holder: Holder, caller: Worker) -> Steps[Record | None]:
+        """Make a full step of a loop. Returns None when the loop has to end."""
+        self.ask_for_more(holder, caller)
+        self.end_read()
+        record = None
+        with self._unless_closed():
+            while record is None and not self.is_stopped:
+                record = yield from self.await_records(partial(self.take_next, holder), 1.0)
+        self.holders.note(holder, caller)
+        return record
+
+    def ask_for_more(self, holder: Holder, caller: Worker) -> None:
+        """Note that the caller has finished its records."""
+        self.check_may_take("poll")
+        self.holders.ask_for_more(holder, caller)
+        if self.commits.are_automatic and not self.is_closed:
+            self.commits.note_poll()
+
+    def await_records(
+        self, take: Callable[[], T], limit: float, is_over: Callable[[], bool] = bool
+    ) -> Steps[T]:
+        """Repeat ``take`` until it returns records, and do all that is due meanwhile."""
         deadline = monotonic() + limit
+        self.has_polled = True
+        self.unplaced.clear()
+        got = yield from self.attempt(take)
+        if got:
+            return got
+        with self._unless_closed():
+            while not (got or (self.is_stopped and self.before_release is None)):
+                if (yield from self.rebalance()):
+                    self.unplaced.clear()
+                elif is_over() or not (left := time_until(deadline)):
+                    yield from self.subscription.check_reached()
+                    break
+                else:
+                    yield min(left, LONGEST_WAIT)
+                got = yield from self.attempt(take)
+        return got
+
+    def attempt(self, take: Callable[[], T]) -> Steps[T]:
+        """Commit and follow topics if it is time to, and then take what is fetched."""
+        self.follow()
+        if self.commits.are_automatic and not self.is_closed:
+            self.commits.keep_up()
+        if self.subscription.must_match_again():
+            yield from self.subscription.match_again()
+        self._raise_rebalance_error()
         while True:
             try:
-                return poll(limit, most)
+                return take()
             except errors.UnsupportedVersionError:
                 if not self.subscription.fall_back():
                     raise
             except errors.PositionOutOfRangeError as notice:  # See cpp/client/log_truncation.h.
                 _log.warning("%s; it goes on with the records that the log has now", notice)
                 self.on_truncation(str(notice))
-            limit = time_until(deadline)
 
-    def keep_up(self) -> None:
-        """Commit automatically and follow new topics, when it is time to."""
-        if self.commits.is_due():
-            self.commits.commit_new(self.positions())
-        self.subscription.match_again()
+    @contextmanager
+    def _unless_closed(self) -> Iterator[None]:
+        """End a wait quietly if another thread or task has closed the consumer during it."""
+        try:
+            yield
+        except RuntimeError:
+            if not self.is_closed:
+                raise
 
     def follow(self) -> None:
         """Apply what this process has done to the consumer's topics."""
         if self.follower.pending and not self.is_reading:
-            self.hand_back()
             self.follower.apply()
 
-    def fetched(self) -> Iterator[Record]:
-        """Yield the records that an iteration has polled, unless their topics change meanwhile."""
-        while self.ahead:
-            self.in_hand = (record := self.ahead.popleft(),)
-            yield record
-            if self.follower.pending and not self.is_closed:
-                self.follow()
-        self.in_hand = ()
+    @property
+    def in_listener(self) -> bool:
+        """Whether the caller is a rebalance listener of this consumer."""
+        return self._listener_call is not None and self._listener_call is _listener_call.get()
 
-    def await_new_partitions(self) -> None:
-        """Give the group a moment to assign the partitions that were just added."""
-        if self.subscription.joins_group:
-            for _ in attempts(monotonic() + _ASSIGNMENT_SECONDS, longest=0.01):
-                if not self.follower.awaited:
-                    break
-                self.rebalance()
-        self.follower.awaited.clear()
-
-    def check_not_in_listener(self, method: str) -> None:
-        """Refuse a call that would wait for the rebalance that it is a part of."""
+    def check_may_take(self, method: str) -> None:
+        """Refuse a call that would wait for its own rebalance, or take records from a feed."""
         if self.in_listener:
             raise RuntimeError(f"{method}() cannot be called in a rebalance listener")
+        if self.before_release is not None:
+            raise RuntimeError(f"{method}() cannot be called while run() takes the records")
 
     @contextmanager
     def reassigning(self) -> Iterator[None]:
         """Surround a change of the assignment or the subscription."""
-        self.end_iteration()
-        before = self.core.assignment()
+        self.end_read()
+        self.follow()
+        before = set(self.core.assignment())
         yield
-        self._note_new(set(self.core.assignment()).difference(before))
+        after = set(self.core.assignment())
+        self.commits.forget(before - after)
+        self._note_new(after - before)
 
     def _note_new(self, partitions: Iterable[Partition]) -> None:
         if not self._is_reset_given:
             self.unplaced.update(partitions)
 
-    def end_iteration(self) -> None:
-        """Undo what a loop over records has left behind, as a ``break`` does not tell it to."""
-        if self.ahead:
-            self.hand_back()
-        if self.held:
-            self.hold(set())
-        self.in_hand, self._chosen, self.reached = (), {}, {}
-        self.is_reading = False
+    def end_read(self) -> None:
+        """Remove the stops of the last read, as a ``break`` does not tell it to."""
+        if self.read is not None:
+            self.read, self.is_reading = None, False
+            self.core.set_stops({})
+
+    def these_or_all(self, partitions: Sequence[Partition]) -> list[Partition]:
+        """Return the partitions that the user has named, or else all that are assigned."""
         self.follow()
+        return topic_partitions(partitions) or self.core.assignment()
 
-    def hand_back(self) -> None:
-        """Seek back to the records that an iteration has not yielded."""
-        self.rewind(first_offsets(self.ahead))
-        self.ahead.clear()
-
-    def rewind(self, offsets: Mapping[Partition, int]) -> None:
-        """Go back to polled records, unless their partitions were revoked or reset since."""
-        for partition, at in offsets.items():
-            self.core.rewind(partition, at)
-            if partition in self.reached:
-                self.reached[partition] = at
+    def targets(self, partitions: Sequence[Partition], action: str) -> list[Partition]:
+        """Do the same, but refuse an action that comes too early to have any effect."""
+        if wanted := self.these_or_all(partitions):
+            return wanted
+        if not self.subscription.joins_group:
+            raise RuntimeError(
+                f"cannot {action}: the consumer has no partitions; subscribe() or assign() first"
+            )
+        raise RuntimeError(
+            f"cannot {action}: group {self.group} has assigned no partitions to this consumer "
+            f"yet; {action} in an on_assigned listener"
+        )
 
     def seek(self, partition: Partition, at: int, reset_to: int = LOG_END) -> None:
-        """Continue at an offset."""
+        """Continue at an offset. The records before it count as finished."""
         self.follow()
-        if self.ahead:
-            self.ahead = deque(
-                one for one in tuple(self.ahead) if (one.topic, one.partition) != partition
-            )
         self.core.seek(partition, at, reset_to)
+        self.core.finish_before(partition, at)
         self.unplaced.discard(partition)
-        self._chosen[partition] = at
-        if partition in self.reached:
-            self.reached[partition] = at
 
-    def commit(self, positions: list[Position], limit: float, *, wait: bool) -> None:
-        """Commit positions for the user."""
-        self.commits.commit(positions, limit, wait=wait)
-        self._choose(positions)
-
-    def _choose(self, positions: list[Position]) -> None:
-        self._chosen.update({(topic, index): at for topic, index, at, _, _ in positions})
+    def finish_before(self, positions: list[Position]) -> None:
+        """Note that the user has declared the records before these positions finished."""
+        for topic, index, at, _, _ in positions:
+            self.core.finish_before((topic, index), at)
 
     def pause(self, partitions: list[Partition], is_paused: bool) -> None:
         """Pause or resume partitions for the user."""
@@ -209,34 +256,32 @@ class Poller:
         self.held.difference_update(partitions)
 
     def hold(self, partitions: set[Partition]) -> None:
-        """Pause exactly these partitions for a read, besides those that the user has paused."""
+        """Pause exactly these partitions, besides those that the user has paused."""
         if partitions != self.held:
-            assigned = set(self.core.assignment())  # The group may have removed the consumer.
-            self.pause(list(assigned & (self.held - partitions)), False)
-            new = (assigned & partitions).difference(self.core.paused())
-            self.held = (self.held & assigned) | new
-            self.core.pause(list(new), True)
+            new = partitions.difference(self.core.paused())
+            self.core.pause(list(self.held - partitions), False, skips_lost=True)
+            self.core.pause(list(new), True, skips_lost=True)
+            self.held = (self.held & partitions) | new
 
-    def high_watermarks(self, partitions: list[Partition], limit: float) -> dict[Partition, int]:
-        """Return the ends after open transactions, which this consumer's core may not be told."""
-        options = self._options | {"isolation_level": "read_uncommitted"}
-        core = _core.Consumer(self._bootstrap, options, None, None)
-        try:
-            for topic in {topic for topic, _ in partitions}:
-                core.partitions(topic, limit)
-            return list_offsets(core, partitions, LOG_END, limit)
-        finally:
-            core.stop(0)
+    def lag(self, partition: Partition) -> int | None:
+        """Return how many offsets are not handed out; None before the first fetch."""
+        return self._lag_of(self.core.state(partition))
+
+    def lags(self) -> dict[Partition, int | None]:
+        """Return the same for all partitions."""
+        return {partition: self._lag_of(state) for partition, state in self.core.states().items()}
+
+    def _lag_of(self, state: tuple[int, int, int, int]) -> int | None:
+        position, end, stable, _ = state
+        if position < 0 or end < 0:
+            return None
+        return max(0, (stable if self.reads_committed and 0 <= stable < end else end) - position)
 
     def positions(self) -> list[Position]:
-        """The positions of all assigned partitions, before records that were not yielded."""
-        first = first_offsets(self.ahead)
-        return [
-            (topic, partition, first[topic, partition], -1, "")
-            if (topic, partition) in first
-            else (topic, partition, offset, epoch, "")
-            for topic, partition, offset, epoch in self.core.positions()
-        ]
+        """Return what a commit of the user covers by default: all that was handed out to them."""
+        if self.before_release is not None:
+            return self.core.finished()
+        return [(*position, "") for position in self.core.positions()]
 
     def has_lost_partitions(self) -> bool:
         """Whether the group has removed the consumer since the last poll."""
@@ -244,7 +289,7 @@ class Poller:
         return rebalance is not None and rebalance[0] == "lost"
 
     def of_transaction(
-        self, offsets: Mapping[Partition, int | OffsetAndMetadata] | None
+        self, offsets: Mapping[Any, int | OffsetAndMetadata] | None
     ) -> tuple[str, str, int, list[Position]]:
         """Group, member, generation and offsets, for a transaction that commits them."""
         if self.group is None:
@@ -266,85 +311,112 @@ class Poller:
             )
         if generation <= 0:
             member, generation = "", -1  # Partitions were assigned by hand, without membership.
-        self._choose(positions)
+        self.finish_before(positions)
         return self.group, member, generation, positions
 
-    def rebalance(self) -> bool:
-        """Carry out a rebalance, if there is one; False if not."""
-        rebalance = self.core.rebalance(begin=True)
-        if rebalance is None:
+    def rebalance(self) -> Steps[bool]:
+        """Carry out a rebalance; False if there is none, or another task is doing that."""
+        if self._is_rebalancing or self.is_closed or self.core.rebalance() is None:
             return False
-        kind, given = rebalance
-        self.held.difference_update(given)
-        for partition in given:
-            self.reached.pop(partition, None)
-        if kind == "assigned":
-            self._note_new(given)
-        try:
-            if kind == "revoked":
-                self._commit_last(given, LONGEST_END)
-            elif kind == "assigned":
-                self.follower.start_new(given, self.call_seconds)
-            self._notify(kind, given)
-        finally:
-            self.commits.forget(given)
-            self.core.rebalance_done()
+        yield Uninterrupted(self._rebalance())
+        self._raise_rebalance_error()
         return True
 
-    def _notify(self, kind: str, partitions: list[Partition]) -> None:
-        listener = self._listeners[kind]
-        if listener is None:
+    def _rebalance(self) -> Steps[None]:
+        if self._is_rebalancing or self.is_closed:
             return
-        self.in_listener = True
+        if (rebalance := self.core.rebalance(begin=True)) is None:
+            return
+        kind, partitions = rebalance
         try:
-            listener([TopicPartition(*one) for one in partitions])
+            self._is_rebalancing = True
+            names = ", ".join(f"{topic}-{index}" for topic, index in partitions)
+            _log.info("group %s: %s %s", self.group, kind, names)
+            if kind == "assigned":
+                self._note_new(partitions)
+                yield from self.follower.start_new(partitions, self.call_seconds)
+            elif self.before_release is not None:
+                self.before_release(kind, partitions)
+            if kind == "revoked":
+                yield from self.commits.commit_last(partitions, LONGEST_END)
+            yield from self._notify(kind, partitions)
+        except Exception as error:
+            self._rebalance_error = error
         finally:
-            self.in_listener = False
+            self._is_rebalancing = False
+            self.rebalance_count += 1
+            self.held.difference_update(partitions)
+            self.commits.forget(partitions)
+            self.core.rebalance_done()
 
-    def _commit_last(self, partitions: list[Partition], limit: float) -> None:
-        if self.commits.are_automatic:
-            given = set(partitions)
-            positions = [one for one in self.positions() if (one[0], one[1]) in given]
-            self.commits.commit_last(positions, limit)
+    def _raise_rebalance_error(self) -> None:
+        if (error := self._rebalance_error) is not None:
+            self._rebalance_error = None
+            raise error
 
-    def note_exit(self, error: BaseException | None) -> None:
-        """Note how a ``with`` block has ended. After a failure, `release` leaves out `in_hand`."""
-        is_success = isinstance(error, SystemExit) and not error.code
-        self._has_failed = not (error is None or is_success or isinstance(error, GeneratorExit))
+    def _notify(self, kind: str, partitions: list[Partition]) -> Steps[None]:
+        if (listener := self._listeners[kind]) is None:
+            return
+        self._listener_call = object()
+        _listener_call.set(self._listener_call)
+        try:
+            yield Listen(partial(listener, [TopicPartition(*one) for one in partitions]))
+        finally:
+            self._listener_call = None
 
-    def _take_back(self) -> None:
-        """Go back to the records in hand, but not behind a commit or a seek of the user."""
-        self.hand_back()
-        positions = {(topic, index): at for topic, index, at, _ in self.core.positions()}
-        self.rewind(
-            {
-                one: min(positions[one], max(first, self._chosen.get(one, 0)))
-                for one, first in first_offsets(self.in_hand).items()
-                if one in positions
-            }
-        )
+    def stop(self) -> None:
+        """Hand out no more records."""
+        self.is_stopped = True
+        self.core.stop_taking()
 
-    def release(self, limit: float) -> None:
-        """Commit the positions, and report the partitions as revoked."""
-        if self._has_failed and self.group is not None:
-            self._take_back()
-        given = self.core.assignment()
-        self._commit_last(given, limit)
-        if self.subscription.joins_group and given:
-            self._notify("revoked", given)
+    def unsubscribe(self, caller: Worker) -> Steps[None]:
+        """Give up all partitions."""
+        yield from self._release(LONGEST_END, caller)
+        with self.reassigning():
+            yield from self.subscription.end(math.inf)
 
+    def close(self, limit: float, caller: Worker | None, *, is_nested: bool) -> Steps[None]:
+        """Stop, commit what is finished, and leave the group.
 
-def first_offsets(records: Iterable[Record] | ArrowBatch) -> dict[Partition, int]:
-    """Return the offset of the first of these records in each partition."""
-    if isinstance(records, ArrowBatch):
-        return {(row[0], row[1]): row[2] for row in reversed(records.head(len(records)))}
-    # A copy, because another asyncio task may iterate.
-    return {(one.topic, one.partition): one.offset for one in reversed(tuple(records))}
+        ``caller`` has finished its records, unless it is None. A nested call has interrupted
+        another call of this consumer, and cannot wait for it.
+        """
+        deadline = monotonic() + limit
+        if self.is_closed:  # The process must not exit before another thread's commit.
+            while not (self._has_ended or is_nested) and (left := time_until(deadline)):
+                yield min(left, LONGEST_WAIT)
+            return
+        self.is_closed = True
+        try:
+            self.stop()
+            while self._is_rebalancing and not is_nested and time_until(deadline) > limit / 2:
+                yield LONGEST_WAIT
+            try:
+                yield from self._release(time_until(deadline), caller)
+                yield from self.commits.finish(time_until(deadline))
+                self._raise_rebalance_error()
+            except Exception:
+                yield from self._leave(deadline)
+                raise
+            yield from self._leave(deadline)
+        finally:
+            self._has_ended = True
+            self.commits.close()
+            # After Ctrl-C during these steps, the core still has to leave.
+            self.core.stop(_SHORTEST_LEAVE if self.subscription.joins_group else _LONGEST_STOP)
+            self.core.outages.warn()
 
+    def _leave(self, deadline: float) -> Steps[None]:
+        yield from self.subscription.end(max(_SHORTEST_LEAVE, time_until(deadline)))
 
-def list_offsets(
-    core: _core.Consumer, partitions: Sequence[Partition], what: int, limit: float
-) -> dict[Partition, int]:
-    """Return ``LOG_START`` or ``LOG_END`` of partitions."""
-    offsets = core.list_offsets([(*one, what) for one in partitions], limit)
-    return dict(zip(partitions, offsets, strict=True))
+    def _release(self, limit: float, caller: Worker | None) -> Steps[None]:
+        """Commit the finished records, and report the partitions as revoked."""
+        if self.group is None:
+            return
+        if caller is not None:
+            self.holders.end(caller)
+        self.core.take_back(None)  # The listener may commit the positions.
+        partitions = self.core.assignment()
+        yield from self.commits.commit_last(partitions, limit)
+        if self.subscription.joins_group and partitions:
+            yield from self._notify("revoked", partitions)

@@ -8,9 +8,12 @@ from collections.abc import Mapping
 from typing import Any
 
 from pabal import _core, errors
-from pabal._base.arguments import LOG_START, short_text
+from pabal._base.arguments import LOG_END, LOG_START, short_text
 from pabal._base.guesses import did_you_mean
-from pabal._base.real_time import monotonic
+from pabal._base.positions import Bound
+from pabal._base.real_time import monotonic, time_until
+from pabal._client.offset_lookups import Partition, offsets_of
+from pabal._client.steps import LONGEST_WAIT, Steps, answer
 
 __all__ = ["Subscription"]
 
@@ -21,8 +24,11 @@ _MISSPELLING_LIKENESS = 0.75
 class Subscription:
     """Passes a consumer's topics to the core, in the form that its group protocol needs."""
 
-    def __init__(self, core: _core.Consumer, options: Mapping[str, Any]) -> None:
+    def __init__(
+        self, core: _core.Consumer, options: Mapping[str, Any], since: Bound | None
+    ) -> None:
         self._core = core
+        self._since = since  # Where new partitions start, without a group.
         self._has_group: bool = options["group_id"] is not None
         self._is_classic: bool = options["group_protocol"] == "classic"
         self._may_fall_back: bool = options["may_fall_back"]
@@ -47,24 +53,43 @@ class Subscription:
             return set()
         return set(self._names) or {topic for topic, _ in self._core.assignment()}
 
-    def replace(self, names: list[str], pattern: str | re.Pattern[str] | None) -> None:
+    def replace(self, names: list[str], pattern: str | re.Pattern[str] | None) -> Steps[None]:
         """Subscribe to these topics or to this pattern."""
         if self._has_group and not self._is_classic:
-            expression = pattern.pattern if isinstance(pattern, re.Pattern) else pattern
-            self._core.subscribe(names, short_text(expression or "", "pattern"))
+            self._core.subscribe(names, short_text(_for_brokers(pattern or ""), "pattern"))
         else:
             if pattern is not None:
-                names = self._matching(pattern)
+                names = yield from self._matching(pattern)
             if self._has_group:
                 self._core.subscribe(names, "")
             else:
-                counts = {name: self._core.partitions(name, self._call_seconds) for name in names}
-                self._core.assign([(name, at) for name in names for at in range(counts[name])])
+                partitions = []
+                for name in names:
+                    count = yield from answer(self._core.partitions(name, self._call_seconds))
+                    partitions += [(name, index) for index in range(count)]
+                yield from self.assign(partitions)
         self._names, self._pattern = names, pattern
 
-    def end(self) -> None:
+    def assign(self, partitions: list[Partition]) -> Steps[None]:
+        """Read these partitions. Nothing changes unless the starts of the new ones are found."""
+        new = list(set(partitions).difference(self._core.assignment()))
+        committed: list[_core.CommittedPosition] = []
+        starts: dict[Partition, int] = {}
+        if new and self._has_group:
+            committed = yield from answer(self._core.committed(new, self._call_seconds))
+        elif new and self._since is not None:
+            starts = yield from offsets_of(self._core, new, self._since, self._call_seconds)
+        self._core.assign(partitions, committed)
+        for partition, offset in starts.items():
+            self._core.seek(partition, offset, LOG_END)
+
+    def end(self, limit: float) -> Steps[None]:
         """Unsubscribe, and leave the group."""
-        self._core.unsubscribe()
+        if self.joins_group:
+            leaving, deadline = self._core.leave(), monotonic() + limit
+            while not leaving.done() and (left := time_until(deadline)):
+                yield min(left, LONGEST_WAIT)
+        self._core.assign([])
         self._names, self._pattern = [], None
 
     def give_way(self) -> None:
@@ -94,13 +119,13 @@ class Subscription:
             self._names = sorted({*self._names, topic})
             self._core.subscribe(self._names, "")  # Rejoins, so that the leader counts again.
 
-    def recount(self, limit: float) -> None:
+    def recount(self, limit: float) -> Steps[None]:
         """Outside a group, ask the brokers which partitions the named topics have now."""
         if not self._has_group and self._pattern is None:
             for name in self._names:
-                self.resize(name, self._core.partitions(name, limit))
+                self.resize(name, (yield from answer(self._core.partitions(name, limit))))
 
-    def warn_of_misspellings(self, empty: set[str]) -> None:
+    def warn_of_misspellings(self, empty: set[str]) -> Steps[None]:
         """Warn once of each named topic that is empty, if another topic has a similar name.
 
         The brokers create a topic when a consumer names it, and do not report that they have.
@@ -109,7 +134,7 @@ class Subscription:
             return
         if suspects := empty.intersection(self._names) - self._spell_checked:
             self._spell_checked |= suspects
-            others = (self._existing() or set[str]()).difference(self._names)
+            others = ((yield from self._existing()) or set[str]()).difference(self._names)
             for topic in sorted(suspects):
                 if way := did_you_mean(topic, others, _MISSPELLING_LIKENESS):
                     logging.getLogger("pabal").warning(
@@ -117,20 +142,20 @@ class Subscription:
                         *(topic, way),
                     )
 
-    def missing_topic(self) -> str | None:
+    def missing_topic(self) -> Steps[str | None]:
         """Describe a topic that a member of a group has named, but that does not exist."""
         unassigned = self.named_topics() - {topic for topic, _ in self._core.assignment()}
         if not (self.joins_group and unassigned and self._core.member()[1] > 0):
             return None
-        existing = self._existing()
+        existing = yield from self._existing()
         if existing is None or unassigned <= existing:
             return None
         topic = min(unassigned - existing)
         return f"there is no topic {topic}{did_you_mean(topic, existing)}"
 
-    def _existing(self) -> set[str] | None:
+    def _existing(self) -> Steps[set[str] | None]:
         try:
-            return set(self._core.topics())
+            return set((yield from answer(self._core.topics())))
         except (errors.KafkaError, TimeoutError):
             return None  # A hint is not worth failing for.
 
@@ -139,13 +164,16 @@ class Subscription:
         if self._pattern is not None and not self._has_group:
             self.resize(topic, 0)
 
-    def match_again(self) -> None:
-        """Follow new topics when it is time to; members of classic groups do that themselves."""
-        if self._pattern is None or not (self._has_group and self._is_classic):
-            return
-        if monotonic() < self._next_match:
-            return
-        if (names := self._matching(self._pattern)) != self._names:
+    def must_match_again(self) -> bool:
+        """Whether it is time to look for new topics, which classic members do themselves."""
+        is_own_job = self._pattern is not None and self._has_group and self._is_classic
+        return is_own_job and monotonic() >= self._next_match
+
+    def match_again(self) -> Steps[None]:
+        """Follow the topics that match the pattern now."""
+        pattern = self._pattern
+        names = yield from self._matching(pattern or "")
+        if names != self._names and pattern is self._pattern:
             self._names = names
             self._core.subscribe(names, "")
 
@@ -155,10 +183,11 @@ class Subscription:
             return False
         self._is_classic = True
         self._core.use_classic_protocol()
-        self.replace(self._names, self._pattern)
+        self._core.subscribe(self._names, "")
+        self._next_match = 0.0
         return True
 
-    def check_reached(self) -> None:
+    def check_reached(self) -> Steps[None]:
         """Raise an error if an address has never worked, or no broker answers a joining member."""
         self._core.outages.check_addresses(self._call_seconds)
         if not self.joins_group:
@@ -167,14 +196,23 @@ class Subscription:
         if self._core.member()[1] <= 0:
             if now < self._check_after:
                 return
-            self._core.topics()
+            yield from answer(self._core.topics())
         self._check_after = now + self._call_seconds
 
-    def _matching(self, pattern: str | re.Pattern[str]) -> list[str]:
+    def _matching(self, pattern: str | re.Pattern[str]) -> Steps[list[str]]:
         try:
             compiled = re.compile(pattern)
         except re.error as error:
             raise ValueError(f"invalid pattern {pattern!r}: {error}") from None
-        names = sorted(name for name in self._core.topics() if compiled.fullmatch(name))
+        names = sorted(filter(compiled.fullmatch, (yield from answer(self._core.topics()))))
         self._next_match = monotonic() + self._match_seconds
         return names
+
+
+def _for_brokers(pattern: str | re.Pattern[str]) -> str:
+    """Return a pattern as RE2 text. Python's other flags make no difference to a topic's name."""
+    if isinstance(pattern, str):
+        return pattern
+    if pattern.flags & re.VERBOSE:
+        raise ValueError("the brokers cannot match a pattern with re.VERBOSE: write it without")
+    return f"(?i){pattern.pattern}" if pattern.flags & re.IGNORECASE else pattern.pattern

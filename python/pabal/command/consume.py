@@ -15,7 +15,7 @@ from pabal._base.arguments import INT64
 from pabal._base.plurals import counted
 from pabal._base.positions import bounds, times_between
 from pabal._base.real_time import monotonic
-from pabal._client.poller import first_offsets
+from pabal._client.holders import POLLS
 from pabal.command.clients import add_consumer_options, open_consumer
 from pabal.command.connection import user_errors
 from pabal.command.parser import CommandParser, count
@@ -144,7 +144,9 @@ def _print(records: list[Record], line_of: Callable[[Record], bytes], consumer: 
             out.write(line_of(record) + b"\n")
             printed += 1
     finally:  # A group must not commit the others, after an error or a signal.
-        poller_of(consumer).rewind(first_offsets(records[printed:]))
+        for record in records[printed:]:
+            poller_of(consumer).core.rewind((record.topic, record.partition), record.offset)
+        poller_of(consumer).core.finish(POLLS.number, {})
     out.flush()
 
 

@@ -125,7 +125,7 @@ class Reader(ExitStack):
         for led in by_leader.values():
             queries = [(self._topic, partition, timestamp) for partition in led]
             try:
-                offsets = self._fetcher.list_offsets(queries, self._timeout)
+                offsets = self._fetcher.list_offsets(queries, self._timeout).result()
                 found.update(zip(led, offsets, strict=True))
             except (KafkaError, TimeoutError) as error:
                 if not _may_pass(error):

@@ -1,0 +1,109 @@
+"""A consumer as the source of `run`, which says itself which records are finished."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping
+from functools import partial
+from typing import TYPE_CHECKING, TypeVar
+
+from pabal._client.holders import Holder, ThreadWorker
+from pabal._client.poller import Partition, Poller
+from pabal._client.steps import Steps, run_steps
+from pabal._core import Record
+
+if TYPE_CHECKING:
+    import asyncio
+
+__all__ = ["Feed"]
+
+T = TypeVar("T")
+
+
+class Feed:
+    """Takes records for one thread. No commit passes them before `finish`.
+
+    ``before_release`` gets ``"revoked"`` or ``"lost"`` and the partitions, before their last commit
+    and the user's listener. With a ``loop``, the listeners run as they do in `pabal.aio`.
+    """
+
+    def __init__(
+        self,
+        poller: Poller,
+        before_release: Callable[[str, list[Partition]], None],
+        loop: asyncio.AbstractEventLoop | None = None,
+    ) -> None:
+        self._poller = poller
+        self._core = poller.core
+        self._loop = loop
+        self._holder = Holder()
+        self._is_woken = False
+        self.deserialized = self._core.deserialized
+        self.hold = poller.hold
+        poller.check_may_take("run")
+        poller.end_read()
+        poller.holders.ask_for_more(self._holder, ThreadWorker.current())
+        poller.before_release = before_release
+
+    @property
+    def is_stopped(self) -> bool:
+        """Whether the consumer was stopped or closed."""
+        return self._poller.is_stopped
+
+    def take(self, timeout: float, most: int) -> list[Record]:
+        """Poll for records that are not deserialized. With ``most=0``, only stay in the group."""
+
+        def is_over() -> bool:
+            return self._is_woken or (most > 0 and self.is_stopped)
+
+        take = partial(self._core.poll, most, self._holder.number, False)
+        records = self._run(self._poller.await_records(take, timeout, is_over))
+        self._is_woken = False
+        return records
+
+    def wake(self) -> None:
+        """End the current or the next wait of `take`. Any thread may call this."""
+        self._is_woken = True
+        self._core.wake()
+
+    def finish(self, unfinished: Mapping[Partition, int]) -> None:
+        """Finish all records that were taken, except those from these offsets on."""
+        self._core.finish(self._holder.number, dict(unfinished))
+
+    def take_back(self, partitions: Collection[Partition] | None = None) -> None:
+        """Go back to the unfinished records, in these partitions or in all."""
+        if partitions is None:
+            self._core.take_back(self._holder.number)
+            return
+        for topic, index, offset, _, _ in self._core.finished():
+            if (topic, index) in partitions:
+                self._core.rewind((topic, index), offset)
+
+    def is_caught_up(self) -> bool:
+        """Whether there are partitions, and those that the user has not paused are all taken."""
+        lags, paused = self._poller.lags(), set(self._core.paused()) - self._poller.held
+        has_partitions = bool(lags) and self._core.rebalance() is None
+        return has_partitions and all(lags[partition] == 0 for partition in lags.keys() - paused)
+
+    def commit_finished(self, limit: float) -> None:
+        """Commit the finished records, and wait for the coordinator."""
+        self._run(self._poller.commits.commit_finished(limit))
+
+    def close(self) -> None:
+        """Leave the unfinished records to the consumer's other calls."""
+        self._poller.before_release = None
+        self.take_back()
+        if not self._poller.is_closed:
+            self.hold(set())
+
+    def _run(self, steps: Steps[T]) -> T:
+        if self._loop is None:
+            return run_steps(self._core, steps)
+        return run_steps(self._core, steps, partial(_listen_in, self._loop))
+
+
+def _listen_in(loop: asyncio.AbstractEventLoop, listener: Callable[[], object]) -> None:
+    import asyncio
+
+    from pabal._client.loop_driver import call_listener
+
+    asyncio.run_coroutine_threadsafe(call_listener(listener), loop).result()

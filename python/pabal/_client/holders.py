@@ -1,0 +1,105 @@
+"""Decides when the records that a consumer has handed out are finished.
+
+The core keeps the unfinished offsets by holder. Each loop is a holder, so that several can share a
+consumer. All polls and reads are one more. This module knows the thread or task behind each.
+"""
+
+from __future__ import annotations
+
+import itertools
+import threading
+import weakref
+from typing import NamedTuple, Protocol
+
+from pabal import _core
+
+__all__ = ["POLLS", "Holder", "Holders", "ThreadWorker", "Worker"]
+
+_numbers = itertools.count()
+
+
+class Worker(Protocol):
+    """A thread or task that works on records."""
+
+    def is_alive(self) -> bool:
+        """Whether it is still running."""
+
+    def has_failed(self) -> bool:
+        """Whether its work is known to have been cut short."""
+
+    def has_succeeded(self) -> bool:
+        """Whether it is known to have ended without that."""
+
+
+class ThreadWorker(NamedTuple):
+    """A thread as a `Worker`."""
+
+    thread: threading.Thread
+
+    @staticmethod
+    def current() -> ThreadWorker:
+        """Return the worker of this thread."""
+        return ThreadWorker(threading.current_thread())
+
+    def is_alive(self) -> bool:
+        """Whether the thread is still running."""
+        return self.thread.is_alive()
+
+    def has_failed(self) -> bool:
+        """False, because Python does not keep how a thread has ended."""
+        return False
+
+    def has_succeeded(self) -> bool:
+        """False, for the same reason."""
+        return False
+
+
+class Holder:
+    """The identity of a holder. A loop keeps its own alive, so both end together."""
+
+    def __init__(self) -> None:
+        self.number = next(_numbers)
+        self.is_noted = False  # If not, its loop has to make a full step, which notes it.
+
+
+POLLS = Holder()
+
+
+class Holders:
+    """The holders of one consumer that may have unfinished records."""
+
+    def __init__(self, core: _core.Consumer, *, repeats_failed_work: bool) -> None:
+        self._core = core
+        self._repeats_failed_work = repeats_failed_work
+        self._working: dict[int, tuple[weakref.ref[Holder], Worker]] = {}
+
+    def note(self, holder: Holder, worker: Worker) -> None:
+        """Note who has got records."""
+        self._working[holder.number] = (weakref.ref(holder), worker)
+        holder.is_noted = True
+
+    def ask_for_more(self, asking: Holder, caller: Worker) -> None:
+        """Finish all records, except those of loops that other workers are still in."""
+        for number, (reference, worker) in tuple(self._working.items()):
+            holder = reference()
+            if worker != caller:
+                if holder not in (None, POLLS, asking) and worker.is_alive():
+                    continue
+                if worker.has_failed() and self._repeats_failed_work:
+                    self._core.take_back(number)
+            self._core.finish(number, {})
+            self._working.pop(number, None)
+            if holder is not None:
+                holder.is_noted = False
+        self._core.finish(asking.number, {})
+
+    def note_exit(self, error: BaseException | None) -> None:
+        """Leave all records unfinished if an exception ends the work, also `SystemExit`."""
+        if error is not None and not isinstance(error, GeneratorExit):
+            self._working.clear()
+
+    def end(self, caller: Worker) -> None:
+        """Finish the records of the worker that closes the consumer, and of those that are done."""
+        for number, (_, worker) in tuple(self._working.items()):
+            if worker.has_succeeded() or (worker == caller and not worker.has_failed()):
+                self._core.finish(number, {})

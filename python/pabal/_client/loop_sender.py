@@ -1,0 +1,184 @@
+"""Sends a producer's records from an event loop, and turns their deliveries into its futures."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+import weakref
+from collections.abc import AsyncIterator, Callable, Generator
+from contextlib import asynccontextmanager, suppress
+from functools import partial
+from typing import Any, TypeVar
+
+from pabal import _core, errors
+from pabal._base.real_time import monotonic, time_until
+from pabal._client.loop_driver import Waiters, in_thread, outlast
+from pabal._client.steps import LONGEST_WAIT
+from pabal._core import DeliveryFuture, RecordMetadata
+
+__all__ = ["AwaitedDelivery", "LoopSender"]
+
+T = TypeVar("T")
+
+
+class AwaitedDelivery(asyncio.Future[RecordMetadata]):
+    """The delivery of a record. A task that awaits its failure has dealt with it."""
+
+    __slots__ = ("sent",)
+    sent: DeliveryFuture
+
+    def __await__(self) -> Generator[Any, None, RecordMetadata]:
+        try:
+            return (yield from super().__await__())
+        except errors.KafkaError:
+            with suppress(errors.KafkaError):
+                self.sent.result()  # A consumer's commits may pass it now.
+            raise
+
+
+class _Line:
+    """The sends that wait for one topic, in their order."""
+
+    def __init__(self) -> None:
+        self.lock = asyncio.Lock()
+        self.length = 0
+        self.error: Exception | None = None  # Why the topic's last look-up has failed.
+
+
+class LoopSender:
+    """A send waits only behind earlier ones to its topic. If it is cancelled, nothing is sent."""
+
+    def __init__(self, core: _core.Producer, max_block: float) -> None:
+        self.lines: dict[str, _Line] = {}
+        self._core = core
+        self._max_block = max_block
+        self._loop = asyncio.get_running_loop()
+        self._thread = threading.get_ident()
+        self._descriptor: int | None = None
+        self._waiters = Waiters()
+        self._lookups: dict[str, asyncio.Future[int]] = {}
+        self._failed = weakref.WeakKeyDictionary[asyncio.Task[Any], DeliveryFuture]()
+        core.set_hook(self._watch)
+
+    async def send_in_turn(self, topic: str, value: object, **options: Any) -> DeliveryFuture:
+        """Send a record that has to wait for metadata, for room, or for earlier records."""
+        deadline = monotonic() + self._max_block
+        async with self._turn(topic) as line:
+            while True:
+                with suppress(BlockingIOError):
+                    return self._core.send_at_once(topic, value, **options)
+                count = await self._count_in_turn(topic, line, deadline)
+                with suppress(BlockingIOError):
+                    return self._core.send_at_once(topic, value, **options)
+                if (options["partition"] or 0) >= count:  # The topic may have grown.
+                    send = partial(self._core.send, topic, value, **options)
+                    return await outlast(in_thread(send), "sending a record")
+                if not time_until(deadline):
+                    full = "the producer's buffer (buffer_memory) stayed full for "
+                    full += f"{self._max_block * 1000:.0f} ms (max_block_ms)"
+                    raise TimeoutError(self._core.outages.explain(full))
+                await self._wait(deadline - self._max_block, deadline)
+
+    async def send_bulk(self, topic: str, send: Callable[[], T]) -> T:
+        """Make a call that sends many records. Encoding them would block the loop."""
+        async with self._turn(topic):
+            return await outlast(in_thread(send), "sending records")
+
+    async def partition_count(self, topic: str) -> int:
+        """Return the number of a topic's partitions."""
+        if topic not in self.lines:
+            with suppress(BlockingIOError):
+                return self._core.partitions(topic, wait=False)
+        deadline = monotonic() + self._max_block
+        async with self._turn(topic) as line:
+            return await self._count_in_turn(topic, line, deadline)
+
+    def awaitable(self, sent: DeliveryFuture) -> AwaitedDelivery:
+        """Return a future of the loop for a record of the running task."""
+        future = AwaitedDelivery(loop=self._loop)
+        future.sent = sent
+        sent.add_done_callback(partial(self._resolve, future, asyncio.current_task(self._loop)))
+        return future
+
+    async def await_deliveries(self, limit: float) -> bool:
+        """Wait for the records that were sent so far; False if the time is up first."""
+        mark, began = self._core.begin_flush(), monotonic()
+        while not self._core.has_flushed(mark):
+            if not time_until(began + limit):
+                return False
+            await self._wait(began, began + limit)
+        return True
+
+    def take_own_error(self) -> Exception | None:
+        """Return why a record of the running task has failed since its last call."""
+        self.drain()
+        task = asyncio.current_task()
+        failed = None if task is None else self._failed.pop(task, None)
+        return None if failed is None else failed.exception()
+
+    def drain(self) -> None:
+        """Resolve the futures of the deliveries that have ended."""
+        self._core.drain()
+        self._waiters.wake()
+
+    def unwatch(self) -> None:
+        """Let go of the producer's descriptor, before it is closed."""
+        if self._descriptor is not None and not self._loop.is_closed():
+            self._loop.remove_reader(self._descriptor)
+            self._descriptor = None
+            self.drain()
+
+    def _watch(self) -> None:
+        self._descriptor = self._core.descriptor
+        self._loop.add_reader(self._descriptor, self.drain)
+
+    async def _wait(self, began: float, deadline: float) -> None:
+        # Only records with futures wake the loop. For those of bulk sends, the pause grows.
+        await self._waiters.wait(min((monotonic() - began) / 2, LONGEST_WAIT, time_until(deadline)))
+        self._core.outages.warn()
+
+    @asynccontextmanager
+    async def _turn(self, topic: str) -> AsyncIterator[_Line]:
+        line = self.lines.setdefault(topic, _Line())
+        line.length += 1
+        try:
+            async with line.lock:
+                yield line
+        finally:
+            line.length -= 1
+            if not line.length:
+                del self.lines[topic]
+
+    async def _count_in_turn(self, topic: str, line: _Line, deadline: float) -> int:
+        with suppress(BlockingIOError):
+            return self._core.partitions(topic, wait=False)
+        if (lookup := self._lookups.get(topic)) is None:
+            lookup = self._lookups[topic] = in_thread(partial(self._core.partitions, topic))
+            lookup.add_done_callback(lambda _: self._lookups.pop(topic).exception())
+        # The time behind a send that has failed counts towards max_block_ms.
+        await asyncio.wait([lookup], timeout=None if line.error is None else time_until(deadline))
+        if line.error is not None and not lookup.done():
+            raise type(line.error)(str(line.error))
+        try:
+            return lookup.result()
+        except errors.KafkaError as error:
+            line.error = error
+            raise
+
+    def _resolve(
+        self, future: AwaitedDelivery, task: asyncio.Task[Any] | None, sent: DeliveryFuture
+    ) -> None:
+        if self._loop.is_closed():
+            return  # The future cannot be awaited any more.
+        # Closing the producer runs callbacks in the thread that closes it.
+        if threading.get_ident() != self._thread:
+            self._loop.call_soon_threadsafe(self._resolve, future, task, sent)
+        elif (error := sent.exception()) is None:
+            if not future.done():
+                future.set_result(sent.result())
+        else:
+            if task is not None:
+                self._failed.setdefault(task, sent)
+            if not future.done():
+                future.set_exception(error)
+                future.exception()  # The producer logs it, so asyncio need not for each record.

@@ -1,0 +1,44 @@
+"""A consumer's requests for the offsets of times and of the ends of logs."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from datetime import datetime
+
+from pabal import _core
+from pabal._base.arguments import LOG_END, LOG_START
+from pabal._base.positions import Bound, offsets_at, timestamp_of
+from pabal._client.steps import Steps, answer
+
+__all__ = ["Partition", "list_offsets", "offsets_of"]
+
+Partition = tuple[str, int]
+
+
+def list_offsets(
+    core: _core.Consumer,
+    partitions: Sequence[Partition],
+    what: int,
+    limit: float,
+    *,
+    includes_open: bool = False,
+) -> Steps[dict[Partition, int]]:
+    """Return ``LOG_START``, ``LOG_END`` or the offset of a timestamp, for each partition.
+
+    With ``includes_open``, the end lies behind open transactions, whatever the isolation level is.
+    """
+    queries = [(*partition, what) for partition in partitions]
+    offsets = yield from answer(core.list_offsets(queries, limit, includes_open))
+    return dict(zip(partitions, offsets, strict=True))
+
+
+def offsets_of(
+    core: _core.Consumer, partitions: Sequence[Partition], target: Bound, limit: float
+) -> Steps[dict[Partition, int]]:
+    """Return the offset that ``target`` stands for in each partition, within its log."""
+    starts = yield from list_offsets(core, partitions, LOG_START, limit)
+    ends = yield from list_offsets(core, partitions, LOG_END, limit)
+    by_time: dict[Partition, int] = {}
+    if isinstance(target, datetime):
+        by_time = yield from list_offsets(core, partitions, timestamp_of(target), limit)
+    return offsets_at(target, starts, ends, lambda _: by_time)

@@ -1,0 +1,182 @@
+"""What is fetched, handed out and finished: a model, and the limits of prefetching."""
+
+from __future__ import annotations
+
+import copy
+import pickle
+import random
+import re
+from itertools import islice
+
+import pytest
+
+import pabal
+from support.clients_world import eventually, fresh, read
+from support.seed import seeds
+
+
+class WorkError(Exception):
+    """Ends a ``with`` block."""
+
+
+def write_transactions(
+    cluster: pabal.Cluster, topic: str, choices: random.Random
+) -> list[list[int]]:
+    """Return the committed offsets of three partitions. Aborted records lie between them."""
+    visible: list[list[int]] = [[], [], []]
+    with cluster.producer(transactional_id=topic, compression="zstd") as producer:
+        for number in range(13):
+            producer.begin_transaction()
+            sent = [producer.send(topic, bytes(9000), partition=at % 3) for at in range(60)]
+            producer.flush()
+            if number < 12 and choices.random() < 0.3:
+                producer.abort_transaction()
+                continue
+            producer.commit_transaction()
+            for future in sent:
+                visible[future.partition].append(future.result().offset)
+    return visible
+
+
+@pytest.mark.parametrize("seed", seeds(6, of=100))
+def test_loops_polls_and_reads_share_one_position(cluster: pabal.Cluster, seed: int) -> None:
+    choices, topic = random.Random(seed), cluster.create_topic(fresh(), partitions=3).name
+    visible = write_transactions(cluster, topic, choices)
+    handed, finished = [0, 0, 0], [0, 0, 0]  # Indexes into `visible`.
+    paused: set[int] = set()
+    consumer = cluster.consumer(
+        topic,
+        group=topic,
+        since="earliest",
+        isolation_level="read_committed",
+        buffer_memory=choices.choice([1024, 400_000, 1 << 25]),
+        max_poll_records=choices.choice([1, 7, 500]),
+        auto_commit_interval_ms=choices.choice([0, 5000]),
+        fetch_max_wait_ms=20,
+    )
+    loop = iter(consumer)
+
+    def take(records: list[pabal.Record]) -> None:
+        assert records
+        finished[:] = handed
+        for record in records:
+            assert record.partition not in paused
+            assert record.offset == visible[record.partition][handed[record.partition]]
+            handed[record.partition] += 1
+
+    def work() -> None:
+        take([next(loop)])
+        for _ in range(60):
+            index, action = choices.randrange(3), choices.randrange(6)
+            left = sum(len(visible[at]) - handed[at] for at in range(3) if at not in paused)
+            count = min(left, choices.randrange(1, 30))
+            if action == 0:
+                (consumer.resume if index in paused else consumer.pause)((topic, index))
+                paused.symmetric_difference_update({index})
+            elif action == 1:
+                handed[index] = finished[index] = choices.randrange(len(visible[index]))
+                consumer.seek((topic, index), visible[index][handed[index]])
+            elif count and action == 2:
+                take(consumer.poll(20, max_records=count))
+            elif count:
+                records = consumer.read() if action == 3 else choices.choice([loop, consumer])
+                for record in islice(records, count):
+                    take([record])
+        raise WorkError
+
+    with pytest.raises(WorkError), consumer:
+        work()
+    with cluster.admin() as admin:
+        offsets = admin.list_group_offsets(topic)
+    assert [sum(at < offsets[topic, i] for at in visible[i]) for i in range(3)] == finished
+
+
+def test_a_compressed_backlog_stays_within_the_buffer(cluster: pabal.Cluster) -> None:
+    topic, limit = cluster.create_topic(fresh(), partitions=12).name, 1 << 20
+    with cluster.producer(compression="zstd", partitioner="round_robin") as producer:
+        producer.send_many(topic, [bytes(10_000)] * 2400)
+    with cluster.consumer(topic, since="earliest", buffer_memory=limit) as consumer:
+        eventually(lambda: consumer.metrics()["buffered_bytes"] > limit)
+        assert consumer.metrics()["lag"] == 2400
+        for _ in islice(consumer, 2400):
+            assert consumer.metrics()["buffered_bytes"] < 1.5 * limit
+        assert consumer.metrics()["records_total"] == 2400
+
+
+def test_a_pause_keeps_what_was_fetched(cluster: pabal.Cluster) -> None:
+    topic = cluster.create_topic(fresh(), partitions=1)
+    topic.write(["tea"] * 50)
+    with cluster.consumer(topic, since="earliest") as consumer:
+        for _ in islice(consumer, 50):
+            consumer.pause()
+            assert consumer.paused() == [(topic.name, 0)]
+            consumer.resume()
+    fetches = cluster.requests("Fetch", topic=topic.name)
+    assert {fetch.offsets[topic.name, 0] for fetch in fetches} <= {0, 50}
+
+
+def test_fetches_wait_longer_while_a_partition_stays_full(cluster: pabal.Cluster) -> None:
+    topic = cluster.create_topic(fresh(), partitions=2).name
+    with cluster.producer() as producer:
+        producer.send_many(topic, [bytes(1000)] * 100, partition=0)
+    with cluster.consumer(topic, since="earliest", client_id=topic, max_partition_fetch_bytes=1):
+        eventually(lambda: any(r.duration > 0.2 for r in cluster.requests(client_id=topic)))
+    assert len(cluster.requests("Fetch", client_id=topic)) < 20
+
+
+def test_a_partition_that_is_paused_before_its_first_record(cluster: pabal.Cluster) -> None:
+    topic = cluster.create_topic(fresh(), partitions=1)
+    topic.write(["tea"])
+
+    def assigned(_: object) -> None:
+        consumer.seek_to_beginning()
+        consumer.pause()
+
+    with cluster.consumer(topic, group=topic.name, on_assigned=assigned) as consumer:
+        for too_early in consumer.seek_to_end, consumer.pause, lambda: consumer.seek_to_time("1h"):
+            with pytest.raises(RuntimeError, match="in an on_assigned listener"):
+                too_early()
+        eventually(lambda: consumer.poll() or consumer.paused())
+        consumer.resume()
+        assert len(read(consumer, 1)) == 1
+
+
+def test_brokers_get_the_flags_of_a_pattern(cluster: pabal.Cluster) -> None:
+    topic = cluster.create_topic(fresh(), partitions=1)
+    topic.write(["tea"])
+    with cluster.consumer(group=topic.name, since="earliest") as consumer:
+        with pytest.raises(ValueError, match="VERBOSE"):
+            consumer.subscribe(pattern=re.compile("a b", re.VERBOSE))
+        consumer.subscribe(pattern=re.compile(topic.name.upper(), re.IGNORECASE))
+        assert len(read(consumer, 1)) == 1
+
+
+def test_lag_includes_open_transactions_by_default(cluster: pabal.Cluster) -> None:
+    topic = cluster.create_topic(fresh(), partitions=1).name
+    with cluster.producer(transactional_id=topic) as producer, producer.transaction():
+        producer.send_many(topic, ["tea"] * 5).result()
+        with cluster.consumer(topic, since="earliest") as consumer:
+            read(consumer, 1)
+            assert consumer.lag((topic, 0)) == 4
+
+
+def test_records_can_be_built_copied_and_pickled(cluster: pabal.Cluster) -> None:
+    def fields(record: pabal.Record) -> list[object]:
+        return [getattr(record, name) for name in dir(record) if not name.startswith("_")]
+
+    topic, headers = cluster.create_topic(fresh(), partitions=1).name, {"a": b"1", "b": None}
+    with cluster.producer() as producer:
+        time = producer.send(topic, {"cups": 2}, key=b"k", headers=headers).result().timestamp
+    with cluster.consumer(topic, value_deserializer="json") as consumer:
+        (record,) = consumer.read()
+    built = pabal.Record(
+        topic, {"cups": 2}, key=b"k", timestamp=time, headers=headers, leader_epoch=0
+    )
+    pickled = [pickle.loads(pickle.dumps(record, protocol)) for protocol in range(6)]
+    for other in built, copy.copy(built), copy.deepcopy(record), *pickled:
+        assert fields(other) == fields(record)
+    assert copy.deepcopy(record).value is not record.value
+    with pytest.raises(ValueError, match="partition"):
+        pabal.Record(topic, partition=-1)
+    with pytest.raises(TypeError, match=r"Record\(\).*topic"):
+        pabal.Record()
