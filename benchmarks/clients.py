@@ -3,14 +3,19 @@
 Producing is measured from the first send to the end of the flush, with the result of each record
 kept. Consuming is measured from the first poll to the last record, with each value read. Records
 have 100 bytes and no key, and go to one partition. Clients use their own defaults except for
-acks=all. The broker is a process of its own.
+acks=all. The broker is a process of its own. `send_and_wait` has one record in flight. The memory
+is what a new process gains while it is behind on compressed JSON in 480 partitions.
 """
 
 from __future__ import annotations
 
 import asyncio
+import json
+import subprocess
+import sys
 import time
 from collections.abc import Callable
+from itertools import islice
 from typing import Any
 
 import pabal
@@ -20,9 +25,23 @@ from benchmarks.servers import Server, cpu_seconds, makers
 VALUE = b"x" * 100
 PRODUCED = {"pabal": 2_000_000, "confluent-kafka": 500_000, "aiokafka": 100_000}
 PRODUCED["kafka-python"] = 30_000
+PRODUCED["pabal.aio"] = 200_000
 CONSUMED = 1_000_000
 CONSUMED_SLOWLY = {"kafka-python": 60_000, "aiokafka": 300_000}
 LONGEST = 120.0
+AWAITED = 5_000
+BACKLOG_PARTITIONS = 480
+_BEHIND = """
+import sys, time, psutil
+from pabal import Consumer
+before = peak = psutil.Process().memory_info().rss
+with Consumer(sys.argv[1], "backlog", since="earliest") as consumer:
+    for _ in range(300):
+        consumer.poll(60)
+        time.sleep(0.01)
+        peak = max(peak, psutil.Process().memory_info().rss)
+print((peak - before) / 1e6)
+"""
 
 
 def produce_pabal(address: str, topic: str, count: int) -> None:
@@ -37,6 +56,38 @@ def produce_pabal_many(address: str, topic: str, count: int) -> None:
     """One call for all records."""
     with pabal.Producer(address) as producer:
         assert producer.send_many(topic, [VALUE] * count).result() == count
+
+
+def produce_pabal_asyncio(address: str, topic: str, count: int) -> None:
+    """One await and one future per record."""
+
+    async def run() -> None:
+        async with pabal.aio.Producer(address) as producer:
+            for _ in range(count):
+                await producer.send(topic, VALUE)
+
+    asyncio.run(run())
+
+
+def _send_and_wait(make: Callable[..., Any], address: str, topic: str, count: int) -> None:
+    async def run() -> None:
+        async with make(bootstrap_servers=address, acks="all") as producer:
+            for _ in range(count):
+                await producer.send_and_wait(topic, VALUE)
+
+    asyncio.run(run())
+
+
+def await_pabal(address: str, topic: str, count: int) -> None:
+    """Each record is acknowledged before the next one is sent."""
+    _send_and_wait(pabal.aio.Producer, address, topic, count)
+
+
+def await_aiokafka(address: str, topic: str, count: int) -> None:
+    """The same with aiokafka."""
+    from aiokafka import AIOKafkaProducer
+
+    _send_and_wait(AIOKafkaProducer, address, topic, count)
 
 
 def produce_confluent(address: str, topic: str, count: int) -> None:
@@ -99,6 +150,42 @@ def consume_pabal(address: str, topic: str, count: int) -> None:
         while seen < count:
             for record in consumer.poll(timeout=LONGEST):
                 seen += len(record.value) > 0
+
+
+def consume_pabal_loop(address: str, topic: str, count: int) -> None:
+    """One step of a loop per record."""
+    with pabal.Consumer(address, topic, since="earliest") as consumer:
+        for record in islice(consumer, count):
+            assert record.value
+
+
+def consume_pabal_asyncio(address: str, topic: str, count: int) -> None:
+    """One step of ``async for`` per record."""
+
+    async def run() -> None:
+        seen = 0
+        async with pabal.aio.Consumer(address, topic, since="earliest") as consumer:
+            async for record in consumer:
+                seen += len(record.value) > 0
+                if seen == count:
+                    break
+
+    asyncio.run(run())
+
+
+def backlog_megabytes(address: str) -> float:
+    """Writes a backlog of 1 GB before compression, and returns a slow consumer's memory."""
+    line = {"product": "green tea", "currency": "EUR", "warehouse": "north", "status": "confirmed"}
+    orders = [
+        json.dumps([line | {"id": number * index * 7919 % 10**6} for index in range(10)])
+        for number in range(2000)
+    ]
+    with pabal.Admin(address) as admin:
+        admin.create_topic("backlog", BACKLOG_PARTITIONS)
+    with pabal.Producer(address, compression="zstd", compression_level=1) as producer:
+        for partition in range(BACKLOG_PARTITIONS):
+            producer.send_many("backlog", orders, partition=partition)
+    return float(subprocess.check_output([sys.executable, "-c", _BEHIND, address]))
 
 
 def consume_pabal_arrow(address: str, topic: str, count: int) -> None:
@@ -177,12 +264,15 @@ Work = Callable[[str, str, int], None]
 PRODUCERS: dict[str, Work] = {
     "pabal": produce_pabal,
     "pabal send_many": produce_pabal_many,
+    "pabal.aio": produce_pabal_asyncio,
     "confluent-kafka": produce_confluent,
     "aiokafka": produce_aiokafka,
     "kafka-python": produce_kafka_python,
 }
 CONSUMERS: dict[str, Work] = {
     "pabal": consume_pabal,
+    "pabal loop": consume_pabal_loop,
+    "pabal.aio loop": consume_pabal_asyncio,
     "pabal Arrow": consume_pabal_arrow,
     "confluent-kafka poll": consume_confluent_poll,
     "confluent-kafka batch": consume_confluent_batch,
@@ -224,6 +314,11 @@ def run(runs: int) -> None:
                 for name, work in CONSUMERS.items():
                     count = CONSUMED_SLOWLY.get(name, CONSUMED)
                     measure(report, server, f"consume, {name}", work, topic, count)
+                for name, work in ("pabal.aio", await_pabal), ("aiokafka", await_aiokafka):
+                    measure(report, server, f"send_and_wait, {name}", work, topic, AWAITED)
+        for server in servers:
+            grown = backlog_megabytes(f"127.0.0.1:{server.port}")
+            report.add("behind on 480 partitions, pabal's MB", server.name, grown)
     finally:
         for server in servers:
             server.close()
