@@ -131,6 +131,10 @@ IoStatus Recovery::run() {
     if (!notes_damage()) return {};
 
     if (!inventory_.list && !gaps_) PABAL_TRY(check_joins(log_, scan_start_));
+    // A disk that has lost both the list and the end is not believed about gaps either.
+    if (!inventory_.list && log_.tail.state == LogTail::State::lost) {
+        for (std::size_t i = 0; i + 1 < log_.segments.size(); ++i) log_.segments[i]->mark_cut();
+    }
     PABAL_TRY(check_suspects());
     if (log_.stale_from) {
         PABAL_TRY(log_.rebuild_from(*log_.stale_from));
