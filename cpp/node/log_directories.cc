@@ -10,6 +10,7 @@
 #include "node/node.h"
 #include "node/reserve.h"
 #include "raft/voters.h"
+#include "runtime/storage/partition_directory.h"
 
 namespace pabal::node {
 namespace {
@@ -31,6 +32,18 @@ bool holds_first_voters_alone(io::Disk& disk, const std::string& path) {
                return entry.name.starts_with(name);
            });
 }
+
+bool has_partition_folder(io::Disk& disk, const std::string& path) {
+    auto entries = disk.list(path);
+    return entries.ok() && std::any_of(entries->begin(), entries->end(), [](const auto& entry) {
+               return entry.is_directory && entry.name != metadata_log &&
+                      runtime::parse_partition_directory_name(entry.name);
+           });
+}
+
+constexpr char restore_properties[] =
+    "; restore the file, or write it with the lines version=1, node.id=ID and cluster.id=ID. If "
+    "other nodes have replicas of everything, you can use an empty directory instead";
 
 Error refused(ErrorCode code, const std::string& path, std::string why) {
     return Error{code, "log directory " + path + " " + std::move(why)};
@@ -103,7 +116,8 @@ Result<Claimed> claim(io::Disk& disk, const std::string& path, const NodeOptions
         auto parsed = MetaProperties::parse(*text);
         if (!parsed.ok()) {
             return refused(ErrorCode::invalid_config, path,
-                           "has a meta.properties that cannot be used: " + parsed.error().message);
+                           "has a meta.properties that cannot be used: " + parsed.error().message +
+                               restore_properties);
         }
         claimed.properties = std::move(*parsed);
         return claimed;
@@ -115,8 +129,8 @@ Result<Claimed> claim(io::Disk& disk, const std::string& path, const NodeOptions
         if (entry.name == metadata_log && holds_first_voters_alone(disk, path)) continue;
         return refused(ErrorCode::invalid_config, path,
                        "holds " + entry.name +
-                           " but no meta.properties, so its cluster and node are unknown; restore "
-                           "the file, or use an empty directory");
+                           " but no meta.properties, so its cluster and node are unknown" +
+                           restore_properties);
     }
     if (!options.format_empty_directories) {
         return refused(ErrorCode::invalid_config, path,
@@ -270,13 +284,15 @@ Result<LogDirectories> claim_log_directories(io::Disk& disk, const metadata::Bro
             if (cluster_id && properties.cluster_id != *cluster_id) {
                 return refused(ErrorCode::inconsistent_cluster_id, path,
                                "belongs to the cluster " + properties.cluster_id + ", not to " +
-                                   *cluster_id + ", " + said_by);
+                                   *cluster_id + ", " + said_by +
+                                   "; check log.dirs and cluster.id in its meta.properties");
             }
             if (properties.node_id != config.node_id()) {
                 return refused(ErrorCode::invalid_config, path,
                                "belongs to node.id " + std::to_string(properties.node_id.value()) +
                                    ", but this node has node.id " +
-                                   std::to_string(config.node_id().value()));
+                                   std::to_string(config.node_id().value()) +
+                                   "; check log.dirs and node.id in its meta.properties");
             }
             if (std::find(ids.begin(), ids.end(), properties.directory_id) != ids.end()) {
                 return refused(ErrorCode::invalid_config, path,
@@ -299,6 +315,11 @@ Result<LogDirectories> claim_log_directories(io::Disk& disk, const metadata::Bro
 
     LogDirectories result;
     result.cluster_id = cluster_id ? *cluster_id : Uuid::random(random).text();
+    const auto has_state =
+        disk.exists(metadata_path + "/" + std::string(metadata_log) + "/quorum-state");
+    if (has_state.ok() && !*has_state)
+        for (const std::string& path : paths)
+            result.holds_partitions |= has_partition_folder(disk, path);
     for (Claimed& claimed : all) {
         if (!claimed.failure.empty()) {
             result.directories.emplace_back();

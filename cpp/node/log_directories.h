@@ -25,6 +25,7 @@ struct LogDirectories {
     std::string cluster_id;
     bool formatted = false;     // At least one directory was formatted.
     bool ignores_case = false;  // The file system of at least one does.
+    bool holds_partitions = false;  // Only looked for if the metadata log has no quorum-state.
 };
 
 // Errors name the directory, the problem and the solution.

@@ -299,6 +299,7 @@ io::Task<Status> Node::Parts::start() {
     runtime::QuorumOptions quorum_options = runtime::QuorumOptions::of(config);
     quorum_options.cluster_id = directories.cluster_id;
     quorum_options.directory_id = directories.metadata_directory;
+    quorum_options.holds_partitions = directories.holds_partitions;
     quorum_options.joins = config.asks_other_controllers() ||
                            options.first_voters == NodeOptions::FirstVoters::nobody_yet;
     for (const metadata::Endpoint& each : controller_options.controller_endpoints)
@@ -608,8 +609,12 @@ io::Task<void> Node::Parts::apply_faults() {
 io::Task<std::string> Node::Parts::render_metrics() {
     io::Turnstile::Pass pass(&shards_in_use, &ports.clock);
     co_await pass.admitted();
-    if (starting || !telemetry) co_return std::string();
     Metrics sum;
+    const bool is_incomplete = quorum && !quorum->why_incomplete().empty();
+    sum.gauge("pabal_metadata_incomplete",
+              "1 while this node replaces metadata that it has lost or cannot read.")
+        .set(is_incomplete);
+    if (starting || !telemetry) co_return is_incomplete ? sum.render() : std::string();
     security.add_metrics(&sum);
     if (config.is_broker() || controller->active())
         runtime::NodeTime::add_metrics(time.get(), &sum);
@@ -658,6 +663,7 @@ io::Task<void> Node::Parts::add_directory_metrics(Metrics* metrics) {
 std::string Node::Parts::why_not_ready() const {
     if (stopping || killed || failure_told) return "this node is stopping";
     if (!link) return "this node is reading its log directories";
+    if (std::string why = quorum->why_incomplete(); !why.empty()) return why;
     if (!link->knows_controller()) {
         const std::string& failure = quorum->connection_failure();
         return "this node knows no active controller" + (failure.empty() ? "" : "; " + failure);

@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/error_code.h"
 #include "base/ids.h"
+#include "base/time.h"
 
 namespace pabal::raft {
 
@@ -69,6 +70,8 @@ struct Message {
     LeaderEpoch epoch{0};
     VoteAsk vote;                     // For kind vote.
     std::vector<BrokerId> preferred;  // For kind end_epoch: the preferred successors, best first.
+    // Set for a pre-vote with which an incomplete voter only asks for the epoch.
+    std::optional<Instant> inquired_at;
 };
 
 }  // namespace pabal::raft

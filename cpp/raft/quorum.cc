@@ -131,7 +131,10 @@ Status Quorum::start(Found found, std::vector<BrokerId> voters, Now now) {
         state_.voted_directory = may_have_voted ? directory_ : DirectoryId();
     }
     role_ = Role::unattached;
-    if (alone()) {
+    found_committed_ = std::min(found.committed, log_end_);
+    blank_ = found.is_blank && votes();
+    if (std::exchange(state_.incomplete, false)) become_incomplete(now);
+    if (alone() && stands()) {
         become_candidate(now);
         if (role_ != Role::leader)
             return Error{ErrorCode::unknown_server_error, "the quorum has no leader epochs left"};
@@ -180,6 +183,7 @@ void Quorum::become_follower(LeaderEpoch epoch, BrokerId leader, Now now) {
     ballots_.clear();
     replicas_.clear();
     timer_ = now.instant + settings_.fetch_timeout;
+    if (blank_) become_incomplete(now);
 }
 
 void Quorum::become_prospective(Now now) {
@@ -202,6 +206,7 @@ void Quorum::become_candidate(Now now) {
     // leaves this node, so one write covers both vote and election.
     enter(state_.epoch + 1, no_broker, alone() ? no_vote : Key(self_, directory_));
     role_ = Role::candidate;
+    blank_ = false;
     ballots_.clear();
     timer_ = now.instant +
              random_within(settings_.election_timeout, scaled(settings_.election_timeout, 2, 1));
@@ -302,6 +307,7 @@ void Quorum::lose_leader(Now now) {
 
 void Quorum::elapsed(Now now) {
     if (halted_) return;
+    inquire(now);
     switch (role_) {
         case Role::unattached:
         case Role::resigned:
@@ -349,6 +355,7 @@ Instant Quorum::next_timer() const {
     const bool asks =
         role_ == Role::prospective || role_ == Role::candidate || role_ == Role::leader;
     for (const Voter& voter : voters()) {
+        next = std::min(next, next_inquiry(voter.id));
         if (!asks || voter.id == self_) continue;
         const auto found = ballots_.find(voter.id);
         if (found == ballots_.end()) continue;
@@ -361,7 +368,7 @@ Instant Quorum::next_timer() const {
     if (role_ == Role::prospective) {
         std::size_t granted = votes() ? 1 : 0;
         for (const auto& [id, ballot] : ballots_) granted += ballot.granted ? 1 : 0;
-        if (granted >= majority()) next = std::min(next, yield_until_);
+        if (granted >= majority() && may_be_candidate()) next = std::min(next, yield_until_);
     }
     return next;
 }
@@ -421,7 +428,8 @@ void Quorum::ask_voters(Now now) {
 }
 
 bool Quorum::may_grant(const VoteAsk& ask) const {
-    if (!is_up_to_date(ask.log_end)) return false;
+    // An incomplete voter does not stand, so its longer log must not keep the other from leading.
+    if (!state_.incomplete && !is_up_to_date(ask.log_end)) return false;
     if (ask.pre_vote) {
         // A follower of a live leader refuses, so that the election does not disturb it (KIP-996).
         if (role_ == Role::follower) return !fetched_;
@@ -451,9 +459,13 @@ Reply Quorum::vote(const VoteAsk& ask, Now now) {
     if (knows_all ? !is_voter(ask.candidate) || !votes() : !settings_.eligible)
         return reply(ErrorCode::inconsistent_voter_set);
     if (ask.epoch > state_.epoch) become_unattached(ask.epoch, no_vote, now);
+    if (blank_ && ask.log_end.offset > Offset(0)) become_incomplete(now);
+    // Not a plain refusal, which would count as the answer to an inquiry.
+    if (state_.incomplete && !has_all_committed(ask)) return reply(ErrorCode::broker_not_available);
     if (!may_grant(ask)) return reply(ErrorCode::none);
     if (!ask.pre_vote) {
         REACHED("vote-is-granted");
+        blank_ = false;
         become_unattached(state_.epoch, {ask.candidate, ask.directory}, now);
         return reply(ErrorCode::none, true);
     }
@@ -468,6 +480,17 @@ Reply Quorum::vote(const VoteAsk& ask, Now now) {
 
 void Quorum::replied(const Message& message, const Reply& reply, Now now) {
     if (halted_) return;
+    if (message.inquired_at) return inquiry_ended(message.to, *message.inquired_at, reply, now);
+    if (blank_) {
+        // Only a voter that has records or a leader refuses a pre-vote for an empty log.
+        if (reply.error == ErrorCode::none && !reply.granted) become_incomplete(now);
+        if (reply.error == ErrorCode::fenced_leader_epoch ||
+            reply.error == ErrorCode::broker_not_available) {
+            without_objection_.erase(message.to);
+        } else {
+            without_objection_.insert(message.to);
+        }
+    }
     const bool current = message.epoch == state_.epoch;
     const auto found = ballots_.find(message.to);
     if (current && found != ballots_.end()) {
@@ -497,6 +520,8 @@ void Quorum::replied(const Message& message, const Reply& reply, Now now) {
 }
 
 void Quorum::unanswered(const Message& message, Now now) {
+    if (message.inquired_at) return replied(message, {ErrorCode::request_timed_out}, now);
+    if (blank_) without_objection_.insert(message.to);
     const auto found = ballots_.find(message.to);
     if (halted_ || message.epoch != state_.epoch || found == ballots_.end()) return;
     found->second.in_flight = false;
@@ -515,7 +540,7 @@ void Quorum::count_votes(Now now) {
     if (granted >= majority()) {
         if (role_ == Role::candidate) {
             become_leader(now);
-        } else if (yield_until_ <= now.instant) {
+        } else if (yield_until_ <= now.instant && may_be_candidate()) {
             become_candidate(now);
         }
     } else if (lost && role_ == Role::candidate) {
@@ -584,6 +609,7 @@ void Quorum::durable(Offset log_end) {
     ASSERT(log_end <= log_end_, "nothing beyond the log's end is durable");
     durable_end_ = std::max(durable_end_, log_end);
     count_fetches();
+    rejoin_if_durable();
 }
 
 void Quorum::refused(Offset log_end, Now now) {
@@ -614,7 +640,7 @@ void Quorum::halt() {
 
 Ready Quorum::take_ready() {
     Ready ready;
-    if (state_unsaved_) ready.state = state_;
+    if (state_unsaved_ && !blank_) ready.state = state_;
     state_unsaved_ = false;
     ready.truncate_to = std::exchange(truncate_to_, std::nullopt);
     ready.batches = std::exchange(batches_, {});

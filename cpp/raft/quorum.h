@@ -33,11 +33,18 @@
 // the leader has committed a record of its own epoch, so that any two majorities share a voter. A
 // removed voter can still be elected and lead, without a vote of its own, until it knows that its
 // removal is committed: nodes that lack that record may need it.
+//
+// A voter that may have lost records or votes is *incomplete*. It neither votes nor stands until it
+// has learned the epoch from the other voters and has fetched everything that is committed. A voter
+// with an empty disk is *blank*: it helps to elect a candidate with an empty log, which founds the
+// quorum, and becomes incomplete at any sign that the quorum exists already.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -84,6 +91,8 @@ struct Found {
     Offset log_end{0};  // Records below may not be durable before the first sync.
     std::optional<OffsetAndEpoch> snapshot;  // The newest one; it is durable.
     VoterHistory voters;                     // From the control records of snapshot and log.
+    Offset committed{0};                     // Records below are known to be committed.
+    bool is_blank = false;                   // There is no state, no record and no snapshot.
 };
 
 struct AppendedRecords {
@@ -190,6 +199,8 @@ public:
     // Reports that the last batches could not be written: the log ends at `log_end`. A leader
     // resigns if this includes the first record of its epoch.
     void refused(Offset log_end, Now now);
+    // Reports that log and snapshot were damaged and are gone. The high watermark returns to 0.
+    void log_lost(Now now);
     // Makes the leader step down and name successors. Does nothing on other nodes.
     void resign(Now now);
     // Stops all activity until the process ends.
@@ -206,6 +217,8 @@ public:
     Offset log_start() const { return log_start_; }
     Offset log_end() const { return log_end_; }
     Offset high_watermark() const { return high_watermark_; }
+    // Like the high watermark, but includes what the node knew before its start.
+    Offset committed() const { return std::max(high_watermark_, found_committed_); }
     // Returns true if this leader has committed a record of its own epoch, and thereby all earlier
     // ones.
     bool has_committed() const { return role_ == Role::leader && high_watermark_ > epoch_start_; }
@@ -236,6 +249,19 @@ private:
         bool rejected = false;
         bool in_flight = false;
         Instant again;  // The time of the next request.
+    };
+
+    // An incomplete voter's question to another voter for its epoch.
+    struct Inquiry {
+        Instant again;
+        bool answered = false;
+        bool is_final = false;  // Answered after all elections from before the loss had ended.
+    };
+    struct Rejoining {
+        Instant since;
+        std::map<BrokerId, Inquiry> inquiries;
+        bool knows_epoch = false;      // No forgotten vote has elected a leader of a later epoch.
+        std::optional<Offset> target;  // The voter is whole once this much is durable.
     };
 
     // Identifies a voter by id and directory; for static voters, the directory is ignored.
@@ -274,6 +300,19 @@ private:
     void voters_changed();
     Instant check_quorum_at() const;
     Status append_fetched(const Bytes& records);
+    Status may_drop_from(Offset offset) const;
+
+    // Blank and incomplete voters (quorum_rejoining.cc).
+    void become_incomplete(Now now);
+    bool may_be_candidate() const;
+    bool has_all_committed(const VoteAsk& ask) const;
+    Instant next_inquiry(BrokerId voter) const;
+    void inquire(Now now);
+    void inquiry_ended(BrokerId voter, Instant sent, const Reply& reply, Now now);
+    void count_inquiries();
+    bool hides_its_fetches() const;
+    void reached_high_watermark(const FetchAsk& ask);
+    void rejoin_if_durable();
 
     const BrokerId self_;
     const DirectoryId directory_;
@@ -284,6 +323,9 @@ private:
     bool halted_ = false;
     QuorumState state_;
     bool state_unsaved_ = false;
+    bool blank_ = false;  // The state is not saved meanwhile, so a restart finds the node blank.
+    std::set<BrokerId> without_objection_;  // Voters that a blank one found empty or unreachable.
+    Rejoining rejoining_;                   // Used while the state is incomplete.
 
     Offset log_start_{0};
     Offset log_end_{0};
@@ -293,6 +335,7 @@ private:
     VoterHistory history_;
     std::optional<OffsetAndEpoch> snapshot_;
     Offset high_watermark_{0};
+    Offset found_committed_{0};
 
     Instant timer_ = Instant::never();  // Belongs to the current role.
     Instant yield_until_;     // Until then, a prospective lets a better candidate go first.

@@ -105,7 +105,20 @@ std::optional<FetchAsk> Quorum::next_fetch() const {
     if ((votes() || settings_.eligible) && durable_end_ < log_end_ &&
         !SABOTAGED("fetch-vouches-for-what-is-not-durable"))
         return std::nullopt;
-    return FetchAsk{self_, directory_, state_.epoch, end(), high_watermark_};
+    if (hides_its_fetches()) return FetchAsk{no_broker, {}, state_.epoch, end(), high_watermark_};
+    // An incomplete voter needs a response even if the leader has nothing new.
+    return FetchAsk{self_, directory_, state_.epoch, end(),
+                    state_.incomplete ? Offset(-1) : high_watermark_};
+}
+
+// Invariant: metadata-never-lost.
+Status Quorum::may_drop_from(Offset offset) const {
+    if (offset >= committed()) return {};
+    return Error{ErrorCode::unknown_server_error,
+                 "the metadata log of the leader, node " + std::to_string(state_.leader.value()) +
+                     ", differs from this node's log at offset " + std::to_string(offset.value()) +
+                     ", although everything below offset " + std::to_string(committed().value()) +
+                     " is committed; check that both nodes belong to the same cluster"};
 }
 
 Status Quorum::fetched(const FetchAsk& ask, const FetchReply& reply, Now now) {
@@ -130,7 +143,8 @@ Status Quorum::fetched(const FetchAsk& ask, const FetchReply& reply, Now now) {
     fetched_ = true;
     timer_ = now.instant + settings_.fetch_timeout;
     // The log has changed since the request, so the response is outdated.
-    if (reply.snapshot || (ask.from != end() && !SABOTAGED("late-answers-are-believed"))) return {};
+    if (ask.from != end() && !SABOTAGED("late-answers-are-believed")) return {};
+    if (reply.snapshot) return may_drop_from(reply.snapshot->offset);
     if (reply.diverging) {
         REACHED("metadata-log-is-truncated");
         const OffsetAndEpoch ours = epochs_.end_of(reply.diverging->epoch, log_end_);
@@ -139,14 +153,7 @@ Status Quorum::fetched(const FetchAsk& ask, const FetchReply& reply, Now now) {
         const Offset cut = ours.epoch == reply.diverging->epoch
                                ? std::min(ours.offset, reply.diverging->offset)
                                : ours.offset;
-        if (cut < high_watermark_)
-            return Error{ErrorCode::unknown_server_error,
-                         "the metadata log of the leader, node " +
-                             std::to_string(reply.leader.value()) +
-                             ", differs from this node's log at offset " +
-                             std::to_string(cut.value()) + ", although everything below offset " +
-                             std::to_string(high_watermark_.value()) +
-                             " is committed; check that both nodes belong to the same cluster"};
+        PABAL_TRY(may_drop_from(cut));
         if (cut >= log_end_) return {};
         ASSERT(batches_.empty(), "fetched batches are appended before the next response is read");
         log_end_ = cut;
@@ -158,8 +165,9 @@ Status Quorum::fetched(const FetchAsk& ask, const FetchReply& reply, Now now) {
         return {};
     }
     PABAL_TRY(append_fetched(reply.records));
-    if (reply.high_watermark >= Offset(0))
-        high_watermark_ = std::max(high_watermark_, std::min(reply.high_watermark, log_end_));
+    if (reply.high_watermark < Offset(0)) return {};
+    high_watermark_ = std::max(high_watermark_, std::min(reply.high_watermark, log_end_));
+    if (reply.high_watermark <= log_end_) reached_high_watermark(ask);
     return {};
 }
 

@@ -18,6 +18,8 @@ struct QuorumState {
     std::vector<BrokerId> voters;  // In version 0 only.
     DirectoryId voted_directory;   // In version 1 only.
     int data_version = 0;
+    // The node may have lost records or votes. Kafka's JSON has no field for this.
+    bool incomplete = false;
 
     bool operator==(const QuorumState&) const = default;
     // Returns Kafka's JSON.

@@ -35,6 +35,7 @@ bool Quorum::is_voter(BrokerId id, DirectoryId directory) const {
 }
 
 bool Quorum::stands() const {
+    if (state_.incomplete) return false;
     if (votes()) return true;
     const Offset last = history_.voters_offset();
     const Voters* before = history_.voters_before(last);
@@ -174,7 +175,7 @@ Status Quorum::update_voter(const Voter& voter, Now now) {
 }
 
 std::optional<Voter> Quorum::update_due() const {
-    if (role_ != Role::follower || !votes()) return std::nullopt;
+    if (role_ != Role::follower || !votes() || state_.incomplete) return std::nullopt;
     const Voter own = self();
     if (!has_static_voters() && *find(voters(), self_) == own) return std::nullopt;
     return own;

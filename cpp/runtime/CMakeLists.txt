@@ -8,7 +8,8 @@ pabal_folder(runtime NO_EXCEPTIONS NO_UNWINDING
         membership/isr_changes.cc partitions/directory_moves.cc
         partitions/partitions_directories.cc quorum/follower.cc quorum/image_store.cc
         quorum/messages.cc quorum/metadata_publisher.cc quorum/quorum.cc quorum/requests.cc
-        quorum/stored_image.cc quorum/synced_mark.cc quorum/voters.cc
+        quorum/stored_image.cc quorum/synced_mark.cc quorum/voters.cc quorum/healing.cc
+        quorum/quorum_files.cc
         partitions/condition_reports.cc partitions/scrubber.cc replicas/healer.cc
         replicas/repair_fetch.cc storage/set_aside.cc
         shares/end_offsets.cc shares/share_offsets.cc)

@@ -48,6 +48,9 @@ io::Task<void> Quorum::follow() {
         co_await wait_for_save();
         // After stop() or a failure nothing would open the gate below.
         if (stopped_ || failed_) break;
+        // The state has changed again during the wait.
+        if (saved_version_ < state_version_) continue;
+        warn_while_incomplete();
         const std::optional<raft::FetchAsk> ask = machine_.next_fetch();
         if (!ask) {
             co_await fetch_wanted_.wait(&ports_.clock);
@@ -129,10 +132,12 @@ io::Task<bool> Quorum::connect(raft::FetchAsk ask, io::Address address) {
 io::Task<void> Quorum::fetch_once(raft::FetchAsk ask) {
     wire::FetchRequest request;
     if (!options_.cluster_id.empty()) request.cluster_id = options_.cluster_id;
-    request.replica_state.replica_id = options_.node_id;
+    request.replica_state.replica_id = ask.replica;
     // Short enough for leader and follower to see that the other is alive.
-    const Duration wait = std::min(
+    Duration wait = std::min(
         most_wait, Duration::milliseconds(options_.settings.fetch_timeout.to_milliseconds() / 3));
+    // An incomplete voter may fetch under its own id at any moment.
+    if (ask.replica == no_broker) wait = std::min(wait, options_.settings.retry_backoff);
     const bool searches = fetching_from_ == no_broker;
     request.max_wait_ms = searches ? 0 : static_cast<std::int32_t>(wait.to_milliseconds());
     request.max_bytes = fetch_bytes;
@@ -192,7 +197,9 @@ io::Task<void> Quorum::fetch_once(raft::FetchAsk ask) {
         caught_up_ = true;
     carry_out();
     if (!taken.ok()) {
-        fail(IoError{0, directory_ + ": " + taken.error().message});
+        fail(IoError{0, directory_ + ": " + taken.error().message +
+                            ". If the other voters have lost data, this folder may be the last "
+                            "copy. To give it up, move it out of the log directory and restart"});
         co_return;
     }
     if (reply.error != ErrorCode::none) {
@@ -214,7 +221,7 @@ io::Task<void> Quorum::load_snapshot(raft::FetchAsk ask, raft::OffsetAndEpoch id
     while (static_cast<std::int64_t>(content.size()) < size) {
         wire::FetchSnapshotRequest request;
         if (!options_.cluster_id.empty()) request.cluster_id = options_.cluster_id;
-        request.replica_id = options_.node_id;
+        request.replica_id = ask.replica;
         request.max_bytes = fetch_bytes;
         auto& topic = request.topics.emplace_back();
         topic.name = metadata_topic;
@@ -283,7 +290,7 @@ io::Task<void> Quorum::load_snapshot(raft::FetchAsk ask, raft::OffsetAndEpoch id
     const auto expected = machine_.next_fetch();
     if (written.ok() && (!expected || expected->from != ask.from || expected->epoch != ask.epoch))
         co_return;
-    if (written.ok()) written = mark_.lower(log_->log_start_offset());
+    if (written.ok()) written = mark_.lower(log_->log_start_offset(), notes());
     if (written.ok()) written = log_->truncate_fully_and_start_at(id.offset);
     if (!written.ok()) {
         fail(written.error());

@@ -10,7 +10,7 @@
 
 namespace pabal::runtime {
 
-ImageStore::ImageStore(io::Ports* ports, const Quorum* quorum, StoreAccess access,
+ImageStore::ImageStore(io::Ports* ports, Quorum* quorum, StoreAccess access,
                        const Logger* log)
     : ports_(ports), quorum_(quorum), access_(std::move(access)), log_(log), applied_(origin()) {}
 

@@ -30,7 +30,7 @@ public:
     static constexpr Duration save_delay = Duration::seconds(1);
 
     // The pointers outlive this object; `log` may be null. `quorum` is open.
-    ImageStore(io::Ports* ports, const Quorum* quorum, StoreAccess access, const Logger* log);
+    ImageStore(io::Ports* ports, Quorum* quorum, StoreAccess access, const Logger* log);
 
     // Reads the stored image. Returns false if there is no intact one.
     io::Task<bool> load();
@@ -59,7 +59,7 @@ private:
     void report(const IoStatus& status);
 
     io::Ports* ports_;
-    const Quorum* quorum_;
+    Quorum* quorum_;
     StoreAccess access_;
     const Logger* log_;
     std::optional<StoredImage> stored_;  // Nothing if the next write has to replace everything.

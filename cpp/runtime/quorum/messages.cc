@@ -192,6 +192,8 @@ io::Task<void> Quorum::deliver_vote(raft::Message message, io::Address address) 
         learn_address(node.node_id, node.host, node.port);
     raft::Reply reply{answer->error_code, answer->leader_id, answer->leader_epoch,
                       answer->vote_granted};
+    if (reply.error == ErrorCode::broker_not_available && leader() == no_broker)
+        connection_failed(address, {reply.error, "it does not vote, because it lacks metadata"});
     if (response->error_code != ErrorCode::none) reply.error = response->error_code;
     answered_for(message.to, address, reply.error);
     machine_.replied(message, reply, now());

@@ -72,6 +72,7 @@ MetadataPublisher::MetadataPublisher(io::Ports ports, const metadata::BrokerConf
       image_(std::make_shared<const ClusterImage>()),
       state_(std::make_unique<State>()) {
     quorum_->on_commit([this](Offset high_watermark) { committed(high_watermark); });
+    quorum_->on_snapshot_needed([this] { return replace_snapshot(); });
     quorum_->on_failure([this](IoError error) {
         if (log_) log_->error("metadata log failed", {{"reason", error.message}});
         fail(std::move(error));
@@ -217,11 +218,18 @@ bool MetadataPublisher::take_committed(ClusterDelta* delta, ImagePointer* image)
         }
     } else {
         if (state.next >= std::max(state.committed_end, quorum_->log_start_offset())) return false;
-        auto read = follow(&state.loader, &state.next, state.committed_end, delta);
+        // A damaged log was set aside, and is being fetched again.
+        if (state.committed_end > quorum_->high_watermark()) return false;
+        // On copies, so that a read that fails halfway can be repeated.
+        ImageLoader loader = state.loader;
+        Offset next = state.next;
+        auto read = follow(&loader, &next, state.committed_end, delta);
         if (!read.ok()) {
-            fail(read.error());
+            if (!quorum_->is_healing()) fail(read.error());
             return false;
         }
+        state.loader = std::move(loader);
+        state.next = next;
     }
     *image = std::make_shared<const ClusterImage>(state.loader.image());
     // The first image is published as a whole.
@@ -270,6 +278,17 @@ void MetadataPublisher::schedule_snapshot() {
                 io::detach(take_snapshot());
             schedule_snapshot();
         });
+}
+
+io::Task<void> MetadataPublisher::replace_snapshot() {
+    // The image that is being published may be the first to contain the damaged record.
+    if (state_->publishing) {
+        const Instant deadline = ports_.clock.now() + Duration::seconds(1);
+        co_await state_->idle.wait(&ports_.clock, deadline);
+    }
+    while (state_->snapshotting) co_await state_->idle.wait(&ports_.clock);
+    if (state_->stopping || !quorum_->is_running() || image_->offset() < Offset(0)) co_return;
+    co_await take_snapshot();
 }
 
 io::Task<void> MetadataPublisher::take_snapshot() {

@@ -99,6 +99,7 @@ private:
     bool snapshot_is_due() const;
     void schedule_snapshot();
     io::Task<void> take_snapshot();
+    io::Task<void> replace_snapshot();
 
     io::Ports ports_;
     const metadata::BrokerConfig& config_;

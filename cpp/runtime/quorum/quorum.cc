@@ -16,7 +16,7 @@ namespace pabal::runtime {
 namespace {
 
 constexpr std::int32_t read_bytes = 4 << 20;
-constexpr std::uint64_t state_limit_bytes = 1 << 20;
+constexpr Duration mark_delay = Duration::milliseconds(200);
 
 IoError at(const std::string& path, const Error& error) {
     return {0, path + ": " + error.message};
@@ -61,6 +61,7 @@ Quorum::Quorum(io::Ports ports, QuorumOptions options)
     : ports_(std::move(ports)),
       options_(std::move(options)),
       directory_(options_.directory + "/__cluster_metadata-0"),
+      files_(&ports_.disk, directory_),
       mark_(&ports_.disk, directory_),
       machine_(options_.node_id, options_.directory_id, options_.settings,
                ports_.random.fork("raft")),
@@ -73,6 +74,7 @@ Quorum::Quorum(io::Ports ports, QuorumOptions options)
 }
 
 Quorum::~Quorum() {
+    if (mark_timer_ != 0) ports_.clock.cancel(mark_timer_);
     if (timer_ != 0) ports_.clock.cancel(timer_);
 }
 
@@ -81,6 +83,9 @@ void Quorum::on_leader_change(std::function<void(BrokerId, LeaderEpoch)> action)
 }
 void Quorum::on_commit(std::function<void(Offset)> action) {
     commit_action_ = std::move(action);
+}
+void Quorum::on_snapshot_needed(std::function<io::Task<void>()> action) {
+    snapshot_action_ = std::move(action);
 }
 void Quorum::on_failure(std::function<void(IoError)> action) {
     failure_action_ = std::move(action);
@@ -122,40 +127,17 @@ Offset Quorum::log_end_offset() const {
     return log_->log_end_offset();
 }
 
-IoStatus Quorum::open() {
+bool Quorum::has_other_voters() const {
+    return voters().size() > 1 || !machine_.votes() || machine_.state().incomplete;
+}
+
+IoStatus Quorum::make_directory() {
     PABAL_TRY_ASSIGN(const bool existed, ports_.disk.exists(directory_));
-    std::optional<raft::QuorumState> saved;
-    if (existed) {
-        const std::string path = directory_ + "/quorum-state";
-        PABAL_TRY_ASSIGN(const bool has_state, ports_.disk.exists(path));
-        if (has_state) {
-            PABAL_TRY_ASSIGN(const std::string text,
-                             io::read_file(ports_.disk, path, state_limit_bytes));
-            auto state = raft::QuorumState::parse(text);
-            if (!state.ok()) return at(path, state.error());
-            saved = *state;
-        }
-        PABAL_TRY(find_snapshot());
-    } else {
-        PABAL_TRY(ports_.disk.make_directories(directory_));
-        new_directory_ = true;
-    }
+    if (!existed) PABAL_TRY(ports_.disk.make_directories(directory_));
     const std::string topic = directory_ + "/partition.metadata";
-    PABAL_TRY_ASSIGN(const bool has_topic, ports_.disk.exists(topic));
-    if (!has_topic) PABAL_TRY(io::replace_file_unsynced(ports_.disk, topic, partition_metadata));
-    PABAL_TRY(read_voters());
-    PABAL_TRY(open_log());
-    Offset first = log_->log_start_offset();
-    if (latest_snapshot_) first = std::max(first, latest_snapshot_->end_offset);
-    const Offset end = log_->log_end_offset();
-    PABAL_TRY(read(first, end, [this](const MetadataEntry& entry) -> Status {
-        bytes_since_snapshot_ += static_cast<std::int64_t>(entry.value.size());
-        if (!entry.control_type) return {};
-        return found_voters_.append(entry.offset, *entry.control_type, entry.value.view());
-    }));
-    fresh_ = !latest_snapshot_ && log_->log_end_offset() == Offset(0);
-    found_state_ = std::move(saved);
-    return {};
+    const auto content = io::read_file(ports_.disk, topic, read_bytes);
+    if (content.ok() && content->starts_with(partition_metadata)) return {};
+    return io::replace_file_unsynced(ports_.disk, topic, partition_metadata);
 }
 
 // Reads the voters from the newest snapshot, or else from the snapshot 0-0 with which the directory
@@ -200,6 +182,8 @@ IoStatus Quorum::open_log() {
     PABAL_TRY_ASSIGN(log_, log::PartitionLog::open(ports_.disk, directory_, config, checkpoint,
                                                    ports_.clock.wall_now()));
     Offset synced = mark ? mark->end : Offset(0);
+    SyncedMark::Notes noted = mark && mark->notes ? *mark->notes : SyncedMark::Notes();
+    found_committed_ = noted.committed;
     if (latest_snapshot_) {
         const Offset begin = latest_snapshot_->end_offset;
         // The snapshot was synced before the log was. It replaces the whole log.
@@ -207,10 +191,11 @@ IoStatus Quorum::open_log() {
         // The snapshot was fetched because this log had diverged from the leader's, and the node
         // ended before the log was truncated. What follows is not part of the leader's log.
         const bool parted =
-            log_->log_end_offset() > begin &&
+            log_->log_end_offset() > begin && found_committed_ <= begin &&
             log_->latest_epoch().value_or(no_leader_epoch) < latest_snapshot_->epoch;
         if (parted && synced > begin) {
-            PABAL_TRY(mark_.lower(begin));
+            noted.has_other_voters = true;
+            PABAL_TRY(mark_.lower(begin, noted));
             synced = begin;
         }
         if (ends_before || parted) PABAL_TRY(log_->truncate_fully_and_start_at(begin));
@@ -240,49 +225,71 @@ IoStatus Quorum::find_snapshot() {
     return {};
 }
 
-IoStatus Quorum::read_snapshot(const std::function<Status(const MetadataEntry&)>& visit) const {
+IoStatus Quorum::read_snapshot(const std::function<Status(const MetadataEntry&)>& visit) {
     if (!latest_snapshot_) return {};
     const std::string path = directory_ + "/" + latest_snapshot_->file_name();
-    PABAL_TRY_ASSIGN(const std::string content,
-                     io::read_file(ports_.disk, path, snapshot_limit_bytes));
+    const auto content = io::read_file(ports_.disk, path, snapshot_limit_bytes);
+    if (!content.ok()) return unreadable(Offset(0), content.error());
+    Status visited;
     MetadataEntry entry;
     entry.offset = latest_snapshot_->end_offset - 1;
     entry.epoch = latest_snapshot_->epoch;
-    auto header = metadata::read_snapshot(Bytes::copy_of(content), [&](Bytes value) -> Status {
+    auto header = metadata::read_snapshot(Bytes::copy_of(*content), [&](Bytes value) -> Status {
         entry.value = std::move(value);
-        return visit(entry);
+        visited = visit(entry);
+        return visited;
     });
-    if (!header.ok()) return at(path, header.error());
+    if (!visited.ok()) return at(path, visited.error());
+    if (!header.ok()) return unreadable(Offset(0), at(path, header.error()));
     entry.timestamp = header->last_contained;
     entry.control = true;
     entry.value = Bytes();
-    auto visited = visit(entry);
+    visited = visit(entry);
     if (!visited.ok()) return at(path, visited.error());
     return {};
 }
 
+IoError Quorum::damage_at(Offset offset, const std::string& reason) const {
+    return {0, log_->file_of(offset) + " is damaged at offset " + std::to_string(offset.value()) +
+                   ": " + reason};
+}
+
+// Returns at least one batch. All are checked, so that damage does not reach other nodes.
+IoResult<Bytes> Quorum::read_batches(Offset from, Offset to, std::int32_t max_bytes) {
+    if (from < log_start_offset() || from >= log_end_offset())
+        return IoError{0, directory_ + " has no offset " + std::to_string(from.value())};
+    Offset next = from;
+    const auto failed = [&](const std::string& reason) {
+        return unreadable(from, damage_at(next, reason));
+    };
+    auto read = log_->read(from, to, max_bytes, true);
+    if (!read.ok()) return failed(read.error().message);
+    Bytes bytes = read->records.flatten().value_or(Bytes());
+    record::BatchWalker walker(bytes);
+    do {
+        const auto batch = walker.next();
+        if (!batch.ok()) return failed(batch.error().message);
+        if (!*batch) return failed("its batch cannot be read");
+        if (const char* flaw = metadata_batch_flaw(**batch, next, *log_)) return failed(flaw);
+        if (next != from && (*batch)->base_offset() != next) return failed("batches overlap");
+        next = (*batch)->next_offset();
+    } while (walker.position() < bytes.size());
+    return bytes;
+}
+
 IoStatus Quorum::read(Offset from, Offset to,
-                      const std::function<Status(const MetadataEntry&)>& visit) const {
+                      const std::function<Status(const MetadataEntry&)>& visit) {
     Offset next = from;
     while (next < to) {
-        auto read = log_->read(next, to, read_bytes, true);
-        if (!read.ok()) return at(directory_, read.error());
-        const auto bytes = read->records.flatten();
-        if (!bytes || bytes->empty())
-            return IoError{0, directory_ + ": the log could not be read at offset " +
-                                  std::to_string(next.value())};
+        const auto bytes = read_batches(next, to, read_bytes);
+        if (!bytes.ok()) return bytes.error();
         record::BatchWalker walker(*bytes);
-        auto wrong = [&](const Error& error) {
-            return IoError{0, log_->file_of(next) + " is damaged at offset " +
-                                  std::to_string(next.value()) + ": " + error.message};
-        };
+        auto wrong = [&](const Error& error) { return damage_at(next, error.message); };
         for (;;) {
             auto batch = walker.next();
             if (!batch.ok()) return wrong(batch.error());
             if (!*batch) break;
             const record::RecordBatchView& view = **batch;
-            if (!view.crc_is_right())
-                return wrong({ErrorCode::corrupt_message, "the checksum of its batch is wrong"});
             if (view.compression() != record::Compression::none)
                 return wrong(
                     {ErrorCode::corrupt_message, "the batch is compressed; metadata never is"});
@@ -315,6 +322,12 @@ IoStatus Quorum::read(Offset from, Offset to,
 raft::Found Quorum::found_on_disk() {
     raft::Found found;
     found.state = std::move(found_state_);
+    if (marked_incomplete_) {
+        if (!found.state) found.state.emplace();
+        found.state->incomplete = true;
+    }
+    found.is_blank = fresh_ && !found.state;
+    found.committed = found_committed_;
     found.voters = std::move(found_voters_);
     found.log_start = log_->log_start_offset();
     found.log_end = log_->log_end_offset();
@@ -338,11 +351,15 @@ Status Quorum::start() {
     for (const QuorumOptions::Member& voter : options_.voters) voters.push_back(voter.id);
     // With this version of quorum-state, the voters are in the log.
     const bool dynamic = found_state_ && found_state_->data_version >= raft::dynamic_voters;
-    if (voters.empty() && options_.votes && !options_.joins && !dynamic)
+    if (voters.empty() && options_.votes && !options_.joins && !dynamic && !marked_incomplete_)
         voters.push_back(options_.node_id);
     started_ = true;
+    // The first sync, which covers the directory's name, also writes quorum-state.
+    new_directory_ = !found_state_;
+    if (found_state_) saved_epoch_ = found_state_->epoch;
     // The other nodes of a cluster may start a little later.
     next_connection_warning_ = ports_.clock.now() + Duration::seconds(10);
+    next_incomplete_warning_ = ports_.clock.now() + options_.settings.fetch_timeout;
     auto begun = machine_.start(found_on_disk(), std::move(voters), now());
     if (!begun.ok()) return Error{begun.error().code, directory_ + ": " + begun.error().message};
     if (!carry_out())
@@ -413,7 +430,7 @@ IoStatus Quorum::truncate(Offset end) {
                               {{"offset", end.value()},
                                {"dropped_records", log_->log_end_offset() - end},
                                {"leader", machine_.leader().value()}});
-    if (end < durable_end_) PABAL_TRY(mark_.lower(end));
+    if (end < durable_end_) PABAL_TRY(mark_.lower(end, notes()));
     durable_end_ = std::min(durable_end_, end);
     PABAL_TRY(log_->truncate_to(end));
     ASSERT(log_->log_end_offset() == end, "logs part between two batches");
@@ -440,11 +457,14 @@ void Quorum::report() {
     }
     wake_delayed_fetches();
     changed_.notify_all();
+    // A broker that has started can be relied on as a voter.
+    if (marked_incomplete_ || machine_.state().incomplete) return;
     if (caught_up_ || machine_.has_committed()) {
         const Offset high_watermark = machine_.high_watermark();
         if (high_watermark > reported_high_watermark_) {
             reported_high_watermark_ = high_watermark;
             caught_up_ = true;
+            sync_mark_soon();
             if (commit_action_) commit_action_(high_watermark);
         }
     }
@@ -470,41 +490,55 @@ struct Quorum::Sync {
     std::optional<raft::QuorumState> state;
     std::string parent;  // Empty if the entry of `directory` in it is durable already.
     Offset end{0};
+    std::optional<bool> incomplete;  // Set if the marker has to change.
+    SyncedMark::Notes notes;
+    bool with_mark = false;
     log::LogFlush flush;
     IoStatus outcome;
 };
 
 // One sync of the directory makes the names of quorum-state and of new segments durable.
 IoStatus Quorum::sync_all(io::Disk& disk, Sync& sync, SyncedMark& mark) {
-    if (sync.state && !SABOTAGED("vote-is-not-saved")) {
-        const std::string path = sync.directory + "/quorum-state";
-        const std::string text = sync.state->text();
-        PABAL_TRY(disk.remove(path + ".tmp"));
-        PABAL_TRY_ASSIGN(const auto file, disk.open(path + ".tmp", io::OpenMode::create_new));
-        const ByteView pieces[] = {as_bytes(text)};
-        PABAL_TRY(file->write(0, pieces));
-        PABAL_TRY(file->sync());
-        PABAL_TRY(disk.rename(path + ".tmp", path));
-    }
-    if (SABOTAGED("synced-mark-runs-ahead")) PABAL_TRY(mark.write(sync.end));
+    const QuorumFiles files(&disk, sync.directory);
+    if (sync.incomplete == true) PABAL_TRY(files.mark_incomplete(true));
+    if (sync.state && !SABOTAGED("vote-is-not-saved")) PABAL_TRY(files.write_state(*sync.state));
+    if (SABOTAGED("synced-mark-runs-ahead")) PABAL_TRY(mark.write(sync.end, sync.notes));
     if (!SABOTAGED("metadata-is-not-synced")) PABAL_TRY(sync.flush.run());
     if (sync.state) PABAL_TRY(disk.sync_directory(sync.directory));
     if (!sync.parent.empty()) PABAL_TRY(disk.sync_directory(sync.parent));
     // A failure is ignored: the mark may lag, and the records are durable.
-    static_cast<void>(mark.write(sync.end));
+    if (mark.write(sync.end, sync.notes).ok() && sync.with_mark) static_cast<void>(mark.sync());
+    if (sync.incomplete == false) PABAL_TRY(files.mark_incomplete(false));
     return {};
 }
 
+SyncedMark::Notes Quorum::notes() const {
+    return {machine_.committed(), saved_epoch_, has_other_voters()};
+}
+
+// After a loss of power, only a durable mark tells lost records from an unfinished write.
+void Quorum::sync_mark_soon() {
+    if (mark_timer_ != 0 || !is_running() || !has_other_voters()) return;
+    mark_timer_ = ports_.clock.at(ports_.clock.now() + mark_delay, [this] {
+        mark_timer_ = 0;
+        mark_is_due_ = true;
+        start_sync();
+    });
+}
+
+bool Quorum::needs_sync() const {
+    return unsaved_state_ || durable_end_ < machine_.log_end() || mark_is_due_;
+}
+
 void Quorum::start_sync() {
-    if (syncing_ || failed_ || stopped_) return;
-    if (!unsaved_state_ && durable_end_ >= machine_.log_end()) return;
+    if (syncing_ || failed_ || stopped_ || !needs_sync()) return;
     syncing_ = true;
     // In the next turn, so that everything proposed in this one shares the sync.
     ports_.clock.post([this] { io::detach(sync_until_done()); });
 }
 
 io::Task<void> Quorum::sync_until_done() {
-    while (!failed_ && (unsaved_state_ || durable_end_ < machine_.log_end())) {
+    while (!failed_ && needs_sync()) {
         auto prepared = log_->prepare_flush();
         if (!prepared.ok()) {
             fail(prepared.error());
@@ -515,6 +549,12 @@ io::Task<void> Quorum::sync_until_done() {
         sync.state = std::exchange(unsaved_state_, std::nullopt);
         if (std::exchange(new_directory_, false)) sync.parent = options_.directory;
         sync.end = machine_.log_end();
+        if (sync.state && sync.state->incomplete != marked_incomplete_)
+            sync.incomplete = sync.state->incomplete;
+        sync.notes = notes();
+        if (sync.state) sync.notes.epoch = sync.state->epoch;
+        sync.with_mark = std::exchange(mark_is_due_, false);
+        if (!sync.with_mark) sync_mark_soon();
         sync.flush = std::move(prepared).value();
         const std::uint64_t version = state_version_;
         io::Disk* disk = &ports_.disk;
@@ -531,6 +571,14 @@ io::Task<void> Quorum::sync_until_done() {
         log_->flushed(sync.flush);
         durable_end_ = sync.end;
         saved_version_ = version;
+        saved_epoch_ = sync.notes.epoch;
+        if (sync.incomplete) {
+            marked_incomplete_ = *sync.incomplete;
+            if (options_.log)
+                options_.log->info(marked_incomplete_
+                                       ? "this voter has no metadata; it votes once it has caught up"
+                                       : "this controller has caught up with the metadata");
+        }
         if (failed_) break;
         machine_.durable(sync.end);
         carry_out();
@@ -584,6 +632,17 @@ void Quorum::fail(IoError error) {
 
 io::Task<IoStatus> Quorum::snapshot(metadata::SnapshotId id, WallTime last_contained,
                                     std::function<std::vector<Bytes>()> records) {
+    if (id.end_offset > high_watermark())
+        co_return IoError{0, directory_ + ": the log is still being fetched again"};
+    ++snapshot_count_;
+    auto written = co_await write_snapshot(id, last_contained, std::move(records));
+    --snapshot_count_;
+    sync_ended_.notify_all();
+    co_return written;
+}
+
+io::Task<IoStatus> Quorum::write_snapshot(metadata::SnapshotId id, WallTime last_contained,
+                                          std::function<std::vector<Bytes>()> records) {
     const std::string path = directory_ + "/" + id.file_name();
     const std::string directory = directory_;
     const WallTime now = ports_.clock.wall_now();
@@ -654,6 +713,10 @@ io::Task<void> Quorum::stop() {
         // A node that receives this starts an election at once. The others find out by their
         // election timeout.
         co_await resignation_sent();
+    }
+    if (mark_timer_ != 0) {
+        mark_is_due_ = true;
+        start_sync();
     }
     co_await wait_for_sync();
     stopped_ = true;

@@ -24,6 +24,7 @@
 #include "raft/quorum.h"
 #include "record/attributes.h"
 #include "runtime/quorum/peers.h"
+#include "runtime/quorum/quorum_files.h"
 #include "runtime/quorum/synced_mark.h"
 
 namespace pabal {
@@ -85,8 +86,9 @@ struct QuorumOptions {
     Duration request_timeout = Duration::seconds(2);
     rpc::NodeCredentials credentials;
     const Logger* log = nullptr;  // Outlives the quorum. May be null.
+    bool holds_partitions = false;  // The node has partitions, so it once had metadata.
 
-    // All options but `cluster_id`, `directory_id` and `log`, which are not in the configuration.
+    // The options that are in the configuration.
     static QuorumOptions of(const metadata::BrokerConfig& config);
 };
 
@@ -100,26 +102,29 @@ struct MetadataEntry {
     Bytes value;
 };
 
-// No image needs more than this. A larger file or response is not a snapshot.
-inline constexpr std::int64_t snapshot_limit_bytes = std::int64_t{1} << 31;
-
 class Quorum {
 public:
     Quorum(io::Ports ports, QuorumOptions options);
     ~Quorum();
 
     // Reads quorum-state, the newest snapshot and the log after it, and checks every batch. Creates
-    // the files if there are none. Blocks (start-up). Errors name the file; committed records are
-    // never dropped silently.
+    // the files if there are none. Blocks (start-up). Damaged files are set aside if there are other
+    // voters to copy from; otherwise they are an error that names the file.
     IoStatus open();
     // Passes every record of the newest snapshot to `visit`, in order, then one control entry with
     // the timestamp of its last record. Does nothing if there is no snapshot. Blocks.
-    IoStatus read_snapshot(const std::function<Status(const MetadataEntry&)>& visit) const;
+    IoStatus read_snapshot(const std::function<Status(const MetadataEntry&)>& visit);
     // Passes the records of the log in [from, to) to `visit`, in order, whether committed or not.
     // Both offsets are bounds of batches. Blocks while it reads files. An error of `visit` is
     // returned with the file and the offset.
-    IoStatus read(Offset from, Offset to,
-                  const std::function<Status(const MetadataEntry&)>& visit) const;
+    IoStatus read(Offset from, Offset to, const std::function<Status(const MetadataEntry&)>& visit);
+    // True after either function could not read its files. The quorum then fails, or it replaces
+    // them and reports the high watermark again.
+    bool is_healing() const { return healing_; }
+    // Called to replace files that cannot be read: `action` takes a snapshot of what is in memory.
+    void on_snapshot_needed(std::function<io::Task<void>()> action);
+    // Why this node's metadata is not whole; empty if it is.
+    std::string why_incomplete() const;
     // True if open() found neither log nor snapshot. Then the caller proposes the bootstrap
     // records.
     bool fresh() const { return fresh_; }
@@ -220,12 +225,32 @@ private:
     struct DelayedFetch;
     struct SavedWait;
     raft::Now now() const;
+    IoStatus make_directory();
     IoStatus open_log();
     IoStatus find_snapshot();
     IoStatus read_voters();
     // The voters as a snapshot's file has them.
     static Result<raft::VoterHistory> voters_of(const std::string& snapshot, Offset last_contained);
     raft::Found found_on_disk();
+    IoResult<Bytes> read_batches(Offset from, Offset to, std::int32_t max_bytes);
+    IoError damage_at(Offset offset, const std::string& reason) const;
+    io::Task<IoStatus> write_snapshot(metadata::SnapshotId id, WallTime last_contained,
+                                      std::function<std::vector<Bytes>()> records);
+    bool has_other_voters() const;
+
+    // Damage (healing.cc).
+    IoStatus load_log();
+    bool found_other_voters(bool log_is_intact,
+                            const std::optional<SyncedMark::Notes>& notes) const;
+    IoStatus set_aside(const std::string& log_damage, const std::string& state_damage);
+    void warn_while_incomplete();
+    // Starts to heal after a failed read at `offset`, and returns `error`.
+    IoError unreadable(Offset offset, IoError error);
+    io::Task<void> heal(Offset offset, std::string reason);
+    io::Task<void> wait_for_writes();
+    IoResult<std::string> damaged_file() const;
+    IoStatus keep_damaged_file() const;
+    IoStatus start_over_if_unreadable(Offset offset, const std::string& reason);
 
     // Carries out what the state machine wants. Follows every call of it. False if the log could
     // not be written.
@@ -234,6 +259,9 @@ private:
     void report();
     void arm();
     static IoStatus sync_all(io::Disk& disk, Sync& sync, SyncedMark& mark);
+    SyncedMark::Notes notes() const;
+    void sync_mark_soon();
+    bool needs_sync() const;
     void start_sync();
     io::Task<void> sync_until_done();
     io::Task<void> wait_for_sync();
@@ -288,11 +316,13 @@ private:
     io::Ports ports_;
     QuorumOptions options_;
     std::string directory_;
+    QuorumFiles files_;
     SyncedMark mark_;  // Written on the disk pool, by one sync at a time.
     raft::Quorum machine_;
     Prng random_;
     std::optional<raft::QuorumState> found_state_;  // As open() found it.
     raft::VoterHistory found_voters_;
+    Offset found_committed_{0};
     std::unique_ptr<log::PartitionLog> log_;
     bool fresh_ = false;
     std::optional<metadata::SnapshotId> latest_snapshot_;
@@ -314,7 +344,16 @@ private:
     bool new_directory_ = false;  // The directory's own name is not durable yet.
     Offset durable_end_{0};
     bool syncing_ = false;
-    io::Condition sync_ended_;
+    io::Condition sync_ended_;  // Also notified when a snapshot is written.
+    std::size_t snapshot_count_ = 0;  // Snapshots that are being written.
+    LeaderEpoch saved_epoch_{0};
+    io::TimerId mark_timer_ = 0;
+    bool mark_is_due_ = false;  // The next sync includes the mark.
+
+    bool marked_incomplete_ = false;  // The marker is on the disk.
+    Instant next_incomplete_warning_;
+    bool healing_ = false;
+    std::function<io::Task<void>()> snapshot_action_;
 
     Peers peers_;
     std::string connection_failure_;

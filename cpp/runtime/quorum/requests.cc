@@ -228,11 +228,12 @@ io::Task<wire::FetchResponse> Quorum::fetch(wire::FetchRequest request, int vers
     if (!has_records || failed_ || machine_.log_end() <= ask.from.offset) co_return response;
     const std::int32_t limit =
         std::min({most_fetched_bytes, request.max_bytes, asked.partition_max_bytes});
-    auto read = log_->read(ask.from.offset, machine_.log_end(), limit, true);
+    auto read = read_batches(ask.from.offset, machine_.log_end(), limit);
     if (read.ok()) {
-        partition.records = std::move(read->records);
+        partition.records = Rope(std::move(*read));
     } else {
-        partition.error_code = read.error().code;
+        partition.error_code =
+            healing_ ? ErrorCode::kafka_storage_error : ErrorCode::offset_out_of_range;
     }
     co_return response;
 }
@@ -276,6 +277,13 @@ io::Task<wire::FetchSnapshotResponse> Quorum::fetch_snapshot(wire::FetchSnapshot
             return;
         }
         size = static_cast<std::int64_t>(*length);
+        if (position == 0) {
+            const auto damaged = files_.damaged_snapshot(id);
+            if (!damaged.ok() || !damaged->empty()) {
+                error = ErrorCode::kafka_storage_error;
+                return;
+            }
+        }
         if (position < 0 || position >= size) {
             error = ErrorCode::position_out_of_range;
             return;
@@ -288,6 +296,11 @@ io::Task<wire::FetchSnapshotResponse> Quorum::fetch_snapshot(wire::FetchSnapshot
         }
     };
     co_await ports_.disk.run(work);
+    const bool is_unreadable =
+        error == ErrorCode::snapshot_not_found || error == ErrorCode::kafka_storage_error;
+    // A snapshot that is being written deletes the one before it.
+    if (is_unreadable && latest_snapshot_ == id && snapshot_count_ == 0)
+        unreadable(Offset(0), {0, path + " is missing or damaged"});
     // Counts as a fetch: a voter that loads a large snapshot is alive.
     raft::FetchAsk contact;
     contact.replica = request.replica_id;

@@ -1,7 +1,8 @@
 // Notes up to where the metadata log was synced, in the file `pabal-synced` next to it: the offset
-// and the machine's boot id in one line, with a checksum. It is overwritten after each sync of the
-// log and never synced itself, so it may lag but never claims too much: all records below its
-// offset must exist. Owned by the Quorum; all functions block.
+// and the machine's boot id in one line, the `Notes` in another, each with a checksum. It is
+// overwritten after each sync of the log, and no response waits for its own sync. So it may lag but
+// never claims too much: all records below its offset must exist. Owned by the Quorum; all
+// functions block.
 #pragma once
 
 #include <memory>
@@ -22,17 +23,25 @@ class SyncedMark {
 public:
     SyncedMark(io::Disk* disk, const std::string& directory);
 
+    // What the next start needs to judge the other files.
+    struct Notes {
+        Offset committed{0};
+        LeaderEpoch epoch{0};  // quorum-state is durable with at least this epoch.
+        bool has_other_voters = false;
+    };
     struct Content {
         Offset end;      // Everything below it was synced.
         bool stayed_up;  // The machine has not restarted since.
+        std::optional<Notes> notes;
     };
     // Nothing if there is no mark, or if a loss of power damaged it.
     IoResult<std::optional<Content>> read() const;
     // Notes that the log was synced up to `end`, in this boot.
-    IoStatus write(Offset end);
+    IoStatus write(Offset end, const Notes& notes);
     // To be called before the log is truncated to `end`. Synced, because after a loss of power the
     // old mark would demand the truncated records.
-    IoStatus lower(Offset end);
+    IoStatus lower(Offset end, const Notes& notes);
+    IoStatus sync();
 
     const std::string& path() const { return path_; }
 
@@ -41,6 +50,7 @@ private:
     std::string path_;
     std::string boot_;
     std::shared_ptr<io::File> file_;  // Null until the first write.
+    bool has_durable_name_ = false;
 };
 
 }  // namespace pabal::runtime

@@ -71,6 +71,7 @@ struct QuorumWorld::Node {
     std::vector<std::function<void()>> after_sync;
     std::vector<std::function<bool()>> parked;  // Return true once the response was sent.
     std::uint64_t fetch_id = 0;
+    std::uint64_t first_fetch_id = 0;  // Earlier fetches went over a connection that is closed.
     bool fetching = false;
     Instant armed = Instant::never();
     Offset checked{0};
@@ -86,11 +87,7 @@ QuorumWorld::QuorumWorld(WorldOptions options)
     for (int i = 0; i < options.voters + options.observers; ++i) {
         nodes_.push_back(std::make_unique<Node>());
         nodes_.back()->id = i;
-        if (options.dynamic && i < options.voters) {
-            VoterHistory& voters = nodes_.back()->before.voters;
-            voters.append_level(VoterHistory::before_the_log, dynamic_voters);
-            voters.append_voters(VoterHistory::before_the_log, committed_voters_);
-        }
+        wipe(i);
         at(Duration::milliseconds(random_.between(0, 30)), [this, i] { start(i); });
     }
     if (faults_) chaos();
@@ -147,6 +144,7 @@ void QuorumWorld::start(int id) {
         random_.fork("machine").fork(std::to_string(id) + "-" + std::to_string(node.life)));
     Found found;
     found.state = node.saved;
+    found.is_blank = !node.saved && node.log_end() == Offset(0);
     found.log_start = node.log_start;
     node.known_synced = node.log_start;
     found.log_end = node.log_end();
@@ -175,6 +173,7 @@ void QuorumWorld::kill(int id) {
     ++node.life;
     node.machine.reset();
     node.syncing = node.fetching = false;
+    node.first_fetch_id = node.fetch_id + 1;
     node.gated.clear();
     node.after_sync.clear();
     node.parked.clear();
@@ -193,6 +192,56 @@ void QuorumWorld::kill(int id) {
     node.cut_off.clear();
     node.synced_end = std::min(node.synced_end, node.log_end());
     node.checked = std::min(node.checked, node.log_end());
+}
+
+void QuorumWorld::forget_log(Node& node) {
+    node.before = Content();
+    node.snapshot.reset();
+    node.log.clear();
+    node.cut_off.clear();
+    node.log_start = node.synced_end = node.known_synced = Offset(0);
+    node.checked = node.high_watermark = Offset(0);
+}
+
+void QuorumWorld::wipe(int id) {
+    kill(id);
+    Node& node = *nodes_[static_cast<std::size_t>(id)];
+    forget_log(node);
+    node.saved.reset();
+    if (!options_.dynamic || id >= options_.voters) return;
+    Voters first;
+    for (int i = 0; i < options_.voters; ++i) first.push_back(voter_of(i));
+    node.before.voters.append_level(VoterHistory::before_the_log, dynamic_voters);
+    node.before.voters.append_voters(VoterHistory::before_the_log, first);
+}
+
+bool QuorumWorld::is_whole(int id) const {
+    const Node& node = *nodes_[static_cast<std::size_t>(id)];
+    return node.saved && !node.saved->incomplete && node.synced_end > Offset(0);
+}
+
+bool QuorumWorld::everybody_is_whole() const {
+    return std::all_of(nodes_.begin(), nodes_.end(),
+                       [this](const auto& node) { return is_whole(node->id); });
+}
+
+// Does to a node what its runtime does after each kind of damage.
+void QuorumWorld::lose_data(Node& node) {
+    if (node.id >= options_.voters || committed_.empty() || !everybody_is_whole()) return;
+    ++losses_;
+    const std::uint64_t kind = random_.below(4);
+    if (kind == 0 && node.up && !node.syncing) {
+        node.saved->incomplete = true;
+        node.first_fetch_id = node.fetch_id + 1;
+        forget_log(node);
+        return step(node, [&] { node.machine->log_lost(both()); });
+    }
+    kill(node.id);
+    if (kind == 1) forget_log(node);
+    if (kind == 2) node.saved = QuorumState();
+    node.saved->incomplete = true;
+    if (kind == 3) wipe(node.id);
+    at(Duration::milliseconds(random_.between(1, 100)), [this, id = node.id] { start(id); });
 }
 
 void QuorumWorld::heal() {
@@ -402,6 +451,8 @@ void QuorumWorld::fetch(Node& node) {
     when_saved(node, [this, at_node = &node, life = node.life, id, ask = *ask, to] {
         Node* server = nodes_[static_cast<std::size_t>(to)].get();
         post(at_node->id, to, [this, server, ask, from = at_node->id, id] {
+            if (options_.losses && id < nodes_[static_cast<std::size_t>(from)]->first_fetch_id)
+                return;
             if (server->up) serve(*server, ask, from, id, now_ + long_poll);
         });
         at(long_poll + call_timeout, [this, at_node, life, id] {
@@ -455,6 +506,7 @@ void QuorumWorld::serve(Node& node, FetchAsk ask, int from, std::uint64_t id, In
 
 void QuorumWorld::take_answer(Node& node, std::uint64_t id, FetchAsk ask, FetchReply reply,
                               Content snapshot) {
+    if (options_.losses && id < node.first_fetch_id) return;
     // The log may be truncated only while none of its records are being synced.
     if (node.syncing) {
         node.after_sync.push_back(
@@ -515,6 +567,8 @@ void QuorumWorld::change_voters() {
     const int other = static_cast<int>(random_.below(nodes_.size()));
     step(node, [&] {
         const bool votes = node.machine->is_voter(BrokerId(other));
+        // The whole voters must stay a majority.
+        if (options_.losses && votes && node.machine->voters().size() <= 3) return;
         const auto changed =
             votes ? node.machine->remove_voter(BrokerId(other), directory_of(other), both())
                   : node.machine->add_voter(voter_of(other), both());
@@ -546,6 +600,8 @@ void QuorumWorld::chaos() {
             take_snapshot(node);
         } else if (choice < 40 && options_.dynamic) {
             change_voters();
+        } else if (choice >= 85 && options_.losses) {
+            lose_data(node);
         } else {
             // Any node that considers itself the leader may get the request.
             if (node.up && node.machine->role() == Role::leader) {

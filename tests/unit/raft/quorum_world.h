@@ -27,6 +27,8 @@ struct WorldOptions {
     // The first `voters` nodes start as voters. If `dynamic` is set, voters are added and removed
     // among them and the `observers`.
     bool dynamic = false;
+    // One voter at a time loses its disk, its log or its state.
+    bool losses = false;
 };
 
 class QuorumWorld {
@@ -41,6 +43,9 @@ public:
     void heal();
     void kill(int node);
     void start(int node);
+    // Kills the node, and leaves its disk as it was formatted.
+    void wipe(int node);
+    void cut(int from, int to, bool is_cut) { cut_[{from, to}] = cut_[{to, from}] = is_cut; }
     // Shuts the leader down cleanly; returns -1 if there is none.
     int resign_leader();
     // Followers of a killed leader notice that its connections are reset.
@@ -57,6 +62,8 @@ public:
     Instant now() const { return now_; }
     const Quorum& machine(int node) const;
     int changes_of_voters() const { return changes_; }
+    int losses() const { return losses_; }
+    bool is_whole(int node) const;
 
 private:
     struct Entry {
@@ -98,6 +105,9 @@ private:
     void take_answer(Node& node, std::uint64_t id, FetchAsk ask, FetchReply reply,
                      Content snapshot);
     void take_snapshot(Node& node);
+    void forget_log(Node& node);
+    bool everybody_is_whole() const;
+    void lose_data(Node& node);
     void change_voters();
     void check_change(const Voters& before, const Voters& after);
     void arm(Node& node);
@@ -119,6 +129,7 @@ private:
     std::vector<Entry> committed_;
     Voters committed_voters_;
     int changes_ = 0;
+    int losses_ = 0;
     std::string violation_;
     int proposed_ = 0;
     bool faults_;

@@ -18,6 +18,8 @@ std::string live(WorldOptions options, Duration duration) {
     const bool goes_on = world.run_until(
         [&] {
             if (world.leader() >= 0 && world.committed() <= before + 5) world.propose();
+            for (int node = 0; node < options.voters && options.losses; ++node)
+                if (!world.is_whole(node)) return false;
             return world.committed() > before + 5 && world.everybody_has(world.committed());
         },
         Duration::seconds(10));
@@ -63,6 +65,67 @@ TEST(RandomQuorum, changes_its_voters_often) {
 TEST(RandomQuorum, keeps_its_invariants_during_faults) {
     for (std::uint64_t seed = 1; seed <= 150; ++seed)
         ASSERT_EQ(live(options(seed), Duration::seconds(20)), "") << "seed " << seed;
+}
+
+WorldOptions losing(std::uint64_t seed) {
+    WorldOptions options;
+    options.seed = seed;
+    options.dynamic = seed % 3 == 0;
+    options.voters = options.dynamic ? 3 : 2 + static_cast<int>(seed % 4);
+    options.observers = options.dynamic ? 2 : 0;
+    options.snapshots = seed % 5 < 2;
+    options.losses = true;
+    return options;
+}
+
+TEST(RandomQuorum, keeps_its_invariants_while_voters_lose_data) {
+    for (std::uint64_t seed = 1; seed <= 300; ++seed)
+        ASSERT_EQ(live(losing(seed), Duration::seconds(20)), "") << "seed " << seed;
+}
+
+TEST(RandomQuorum, loses_data_often) {
+    int losses = 0;
+    for (std::uint64_t seed = 1; seed <= 12; ++seed) {
+        QuorumWorld world(losing(seed));
+        world.run_for(Duration::seconds(20));
+        losses += world.losses();
+    }
+    EXPECT_GT(losses, 50);
+}
+
+TEST(RandomQuorum, detects_a_voter_that_ignores_its_loss) {
+    probe::begin("voter-ignores-its-loss");
+    std::string noticed;
+    for (std::uint64_t seed = 1; seed <= 400 && !noticed.starts_with("leader-completeness"); ++seed)
+        noticed = live(losing(seed), Duration::seconds(20));
+    probe::end();
+    EXPECT_TRUE(noticed.starts_with("leader-completeness"));
+}
+
+// A voter helps to replace a leader that is cut off, loses its disk, and meets only that leader.
+std::string meet_deposed_leader() {
+    QuorumWorld world({1, 3, 0, false, false});
+    world.run_for(Duration::seconds(1));
+    const int deposed = world.leader();
+    const Offset before = world.committed();
+    for (int node = 0; node < 3; ++node) world.cut(deposed, node, true);
+    world.propose();
+    world.tell_of_death(deposed);
+    EXPECT_TRUE(world.run_until([&] { return world.committed() > before; }, Duration::seconds(1)));
+    const int wiped = 3 - deposed - world.leader();
+    world.wipe(wiped);
+    world.cut(wiped, world.leader(), true);
+    world.cut(wiped, deposed, false);
+    world.start(wiped);
+    world.run_for(Duration::seconds(5));
+    return world.violation();
+}
+
+TEST(WipedVoter, does_not_help_a_deposed_leader_to_commit) {
+    EXPECT_EQ(meet_deposed_leader(), "");
+    probe::begin("incomplete-voter-trusts-any-leader");
+    EXPECT_NE(meet_deposed_leader(), "");
+    probe::end();
 }
 
 TEST(RandomQuorum, detects_each_sabotage) {

@@ -73,7 +73,7 @@ public:
             return entry.control ? Status()
                                  : replayed.replay(*metadata::decode(entry.value), nullptr);
         };
-        const Quorum& quorum = controller().quorum();
+        Quorum& quorum = this->quorum();
         ASSERT_TRUE(quorum.read_snapshot(visit).ok());
         ASSERT_TRUE(quorum.read(quorum.log_start_offset(), image().offset() + 1, visit).ok());
         EXPECT_TRUE(records_of(image(), level_of(image())) ==

@@ -37,6 +37,7 @@ public:
     sim::Process& process() { return *process_; }
     const metadata::BrokerConfig& config() const { return config_; }
     Controller& controller() { return *controller_; }
+    Quorum& quorum() { return *quorum_; }
     MetadataPublisher& publisher() { return *publisher_; }
     const metadata::ClusterImage& image() { return *controller_->image(); }
 

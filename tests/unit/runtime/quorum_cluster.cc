@@ -230,16 +230,23 @@ void QuorumCluster::replace_disk(int id) {
                                                      1ull << 30, sim::Skew());
 }
 
-void QuorumCluster::format_standalone(int id) {
-    Node& first = node(id);
-    auto process = first.machine->boot();
+void QuorumCluster::use_disk(int id, const std::function<void(io::Disk&)>& action) {
+    auto process = node(id).machine->boot();
+    action(process->ports().disk);
+    process->die(sim::Death::killed);
+}
+
+void QuorumCluster::format(int id, const std::vector<int>& initial_voters) {
+    auto process = node(id).machine->boot();
     io::Ports ports = process->ports();
-    raft::Voter self{first.options.node_id, first.options.directory_id,
-                     first.options.settings.endpoints, raft::static_voters, raft::dynamic_voters};
+    raft::Voters first;
+    for (const int voter : initial_voters)
+        first.push_back({BrokerId(voter), directory(voter), node(voter).options.settings.endpoints,
+                         raft::static_voters, raft::dynamic_voters});
     const metadata::QuorumRecords records{
         {record::ControlRecordType::kraft_version,
          raft::kraft_version_record(raft::dynamic_voters)},
-        {record::ControlRecordType::kraft_voters, raft::voters_record({self})}};
+        {record::ControlRecordType::kraft_voters, raft::voters_record(first)}};
     std::string content;
     const WallTime time{1000};
     for (const Bytes& batch : metadata::snapshot_batches({}, LeaderEpoch(0), time, time, records))
@@ -303,7 +310,7 @@ void QuorumCluster::kill(int id, sim::Death death) {
 void QuorumCluster::end(Node& node) {
     Node* ended = &node;
     run(node, [ended]() -> io::Task<void> {
-        ended->listener->close();
+        if (ended->listener) ended->listener->close();
         for (io::Stream* stream : std::vector<io::Stream*>(ended->streams)) stream->close();
         co_return;
     });

@@ -26,7 +26,10 @@ public:
     // Adds a machine with an empty disk; `change` may modify the node's options.
     void add_node(int id, std::function<void(QuorumOptions&)> change = {});
     // Formats the node as the only initial voter, like kafka-storage.
-    void format_standalone(int id);
+    void format_standalone(int id) { format(id, {id}); }
+    void format(int id, const std::vector<int>& initial_voters);
+    // Gives access to the files of a node that does not run.
+    void use_disk(int id, const std::function<void(io::Disk&)>& action);
     // Replaces the disk with an empty one, with another directory id.
     void replace_disk(int id);
     // The node uses another port from its next start on.
