@@ -315,8 +315,8 @@ Result<LogDirectories> claim_log_directories(io::Disk& disk, const metadata::Bro
 
     LogDirectories result;
     result.cluster_id = cluster_id ? *cluster_id : Uuid::random(random).text();
-    const auto has_state =
-        disk.exists(metadata_path + "/" + std::string(metadata_log) + "/quorum-state");
+    const std::string metadata_folder = metadata_path + "/" + std::string(metadata_log);
+    const auto has_state = disk.exists(metadata_folder + "/quorum-state");
     if (has_state.ok() && !*has_state)
         for (const std::string& path : paths)
             result.holds_partitions |= has_partition_folder(disk, path);
@@ -357,6 +357,11 @@ Result<LogDirectories> claim_log_directories(io::Disk& disk, const metadata::Bro
         }
         result.ignores_case |= claimed.ignores_case;
         result.locks.push_back(std::move(claimed.lock));
+    }
+    if (result.holds_partitions) {
+        // Their recovery opens the store in that folder, before the quorum could create it.
+        auto made = disk.make_directories(metadata_folder);
+        if (!made.ok()) return failed(metadata_path, made.error());
     }
     return result;
 }

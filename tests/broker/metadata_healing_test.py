@@ -10,6 +10,8 @@ import pabal
 from support.clients_world import eventually
 from support.server_processes import Servers, start
 
+pytestmark = pytest.mark.slow
+
 BOTH = "broker,controller"
 FOLDER = "__cluster_metadata-0"
 
@@ -72,10 +74,10 @@ def test_a_leader_replaces_the_damaged_file_that_a_wiped_voter_asks_for(tmp_path
         folder = tmp_path / str(leader) / FOLDER
         create_topic(servers[leader], "orders", replication_factor=3)
         if suffix == "checkpoint":
-            long_value = {"leader.replication.throttled.replicas": ",".join(["0:9"] * 6000)}
+            replicas = ",".join(f"{partition}:9" for partition in range(4000))
+            long_value = {"leader.replication.throttled.replicas": replicas}
             create_topic(servers[leader], "long", replication_factor=3, config=long_value)
-            eventually(lambda: len(list(folder.glob(f"{0:020}*.checkpoint"))) == 0)
-            eventually(lambda: list(folder.glob("*.checkpoint")))
+            eventually(lambda: "snapshot written" in servers[leader].process.log_tail(1 << 20))
         wiped = (leader + 1) % 3
         servers[wiped].stop()
         shutil.rmtree(tmp_path / str(wiped))
@@ -93,21 +95,22 @@ def test_a_leader_replaces_the_damaged_file_that_a_wiped_voter_asks_for(tmp_path
         assert not (folder / "damaged-2").exists()
 
 
-def test_a_running_voter_whose_segment_is_emptied_fetches_the_log_again(tmp_path):
+def test_a_running_voter_fetches_the_log_again_if_unapplied_records_are_damaged(tmp_path):
     with Servers(tmp_path) as world:
-        servers = world.cluster(BOTH, BOTH, BOTH)
+        damaged, *others = servers = world.cluster(BOTH, BOTH, BOTH)
         start(*servers)
-        leader = leader_of(servers)
-        create_topic(servers[leader], "before")
-        damaged = (leader + 1) % 3
-        folder = tmp_path / str(damaged) / FOLDER
-        (folder / f"{0:020}.log").write_bytes(b"")
-        create_topic(servers[leader], "after", replicas=[[damaged]])
+        create_topic(damaged, "orders")
+        for server in servers:
+            server.kill()
+        # The start checks the log, but nothing is applied without a leader.
+        damaged.begin()
+        eventually(lambda: "refused" in damaged.get("/ready")[1])
+        flip(tmp_path / "0" / FOLDER / f"{0:020}.log")
 
-        with pabal.Producer(servers[damaged].address) as producer:
-            assert producer.send("after", b"value").result().offset == 0
+        start(*others)
         wait_until_ready(*servers)
-        assert (folder / "damaged-1").exists()
+        assert "orders" in topics(damaged)
+        assert (tmp_path / "0" / FOLDER / "damaged-1").exists()
 
 
 def test_an_only_voter_does_not_start_without_its_metadata(tmp_path):
@@ -120,6 +123,6 @@ def test_an_only_voter_does_not_start_without_its_metadata(tmp_path):
         server.stop()
         shutil.rmtree(tmp_path / "0" / FOLDER)
         for _ in range(2):
-            with pytest.raises(Exception, match="no other voter.*from a backup"):
+            with pytest.raises(pabal.errors.PabalError, match=r"no other voter.*from a backup"):
                 start(server)
         assert (tmp_path / "0/orders-0").exists()

@@ -576,7 +576,7 @@ io::Task<void> Quorum::sync_until_done() {
             marked_incomplete_ = *sync.incomplete;
             if (options_.log)
                 options_.log->info(marked_incomplete_
-                                       ? "this voter has no metadata; it votes once it has caught up"
+                                       ? "this voter has no metadata and must catch up to vote"
                                        : "this controller has caught up with the metadata");
         }
         if (failed_) break;

@@ -108,8 +108,8 @@ public:
     ~Quorum();
 
     // Reads quorum-state, the newest snapshot and the log after it, and checks every batch. Creates
-    // the files if there are none. Blocks (start-up). Damaged files are set aside if there are other
-    // voters to copy from; otherwise they are an error that names the file.
+    // the files if there are none. Blocks (start-up). Damaged files are set aside if there are
+    // other voters to copy from; otherwise they are an error that names the file.
     IoStatus open();
     // Passes every record of the newest snapshot to `visit`, in order, then one control entry with
     // the timestamp of its last record. Does nothing if there is no snapshot. Blocks.

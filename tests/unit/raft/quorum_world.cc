@@ -584,6 +584,8 @@ void QuorumWorld::chaos() {
         const int id = static_cast<int>(any);
         Node& node = *nodes_[any];
         const std::uint64_t choice = random_.below(100);
+        // With fewer crashes, voters are whole again sooner, and more of them lose data.
+        if (choice < 8 && options_.losses) return chaos();
         if (choice < 12) {
             kill(id);
             if (random_.chance(1, 3)) tell_of_death(id);

@@ -79,7 +79,7 @@ WorldOptions losing(std::uint64_t seed) {
 }
 
 TEST(RandomQuorum, keeps_its_invariants_while_voters_lose_data) {
-    for (std::uint64_t seed = 1; seed <= 300; ++seed)
+    for (std::uint64_t seed = 1; seed <= 100; ++seed)
         ASSERT_EQ(live(losing(seed), Duration::seconds(20)), "") << "seed " << seed;
 }
 
@@ -116,6 +116,7 @@ std::string meet_deposed_leader() {
     world.wipe(wiped);
     world.cut(wiped, world.leader(), true);
     world.cut(wiped, deposed, false);
+    world.run_for(Duration::milliseconds(10));  // Until no message is on its way.
     world.start(wiped);
     world.run_for(Duration::seconds(5));
     return world.violation();

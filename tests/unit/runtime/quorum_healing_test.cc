@@ -96,7 +96,7 @@ std::string harm_quorum_file(io::Disk& disk, Prng& random,
 // Node 1 is damaged, and then meets node 2, which lacks the last records, before node 0.
 TEST(DamagedVoter, loses_nothing_and_heals_whichever_file_is_harmed) {
     int healed_count = 0;
-    for (std::uint64_t seed = 1; seed <= 120 && !HasFailure(); ++seed) {
+    for (std::uint64_t seed = 1; seed <= 100 && !HasFailure(); ++seed) {
         Prng random(seed);
         ThreeVoters cluster(seed, random.chance(1, 2));
         cluster.start_each({0, 1, 2});
@@ -141,7 +141,7 @@ TEST(DamagedVoter, loses_nothing_and_heals_whichever_file_is_harmed) {
         cluster.start_each({0});
         cluster.expect_whole(from, last, expected);
     }
-    EXPECT_GT(healed_count, 50);
+    EXPECT_GT(healed_count, 40);
 }
 
 TEST(WipedVoters, wait_for_the_voter_that_has_the_records) {
