@@ -198,7 +198,9 @@ Result<std::vector<Record>> plan_incremental(
             base = found->second;
         else if (resource.type == ResourceType::topic)
             base = view.topic_value(resource.name, change.name).value_or("");
-        else
+        else if (resource.type == ResourceType::group)
+            base = view.group_value(resource.name, change.name).value_or("");
+        else if (resource.type == ResourceType::broker)
             base = config.value(change.name).value_or("");
         changes[change.name] = edit_list(base, *change.value, operation == Operation::append);
     }
