@@ -102,13 +102,12 @@ function(pabal_link_map target)
     endif()
 endfunction()
 
-# pabal_folder(NAME [NO_EXCEPTIONS [NO_UNWINDING]] [LINKS other folders] [USES external targets]
+# pabal_folder(NAME [NO_EXCEPTIONS] [LINKS other folders] [USES external targets]
 # [COLD files]): the sources of cpp/NAME. NO_EXCEPTIONS is for the code of a broker's threads, where
-# an exception ends the process: it leaves out the code that would clean up after one. NO_UNWINDING
-# is for folders that no other thread enters: an installation also leaves out the tables with which
-# an exception would pass them. Debuggers and profilers follow the frame pointers.
+# an exception ends the process: it leaves out the code that would clean up after one. The unwind
+# tables stay, for the stack in a crash report and for cpp/base/mistake.h.
 function(pabal_folder name)
-    cmake_parse_arguments(arg "NO_EXCEPTIONS;NO_UNWINDING" "" "LINKS;USES;COLD" ${ARGN})
+    cmake_parse_arguments(arg "NO_EXCEPTIONS" "" "LINKS;USES;COLD" ${ARGN})
     file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
     set(targets pabal_${name})
     if(arg_COLD)
@@ -124,11 +123,8 @@ function(pabal_folder name)
             ${CMAKE_SOURCE_DIR}/cpp ${CMAKE_BINARY_DIR}/generated)
         target_link_libraries(${target} PUBLIC pabal_flags ${arg_USES} ${arg_LINKS})
         if(arg_NO_EXCEPTIONS)
-            target_compile_options(${target} PRIVATE -fno-exceptions)
-        endif()
-        if(arg_NO_UNWINDING AND PABAL_SHARED)
-            target_compile_options(${target} PRIVATE
-                "$<$<CONFIG:Release>:-fno-asynchronous-unwind-tables;-fno-unwind-tables>")
+            target_compile_options(${target} PRIVATE -fno-exceptions
+                $<$<PLATFORM_ID:Darwin>:-funwind-tables>)
         endif()
     endforeach()
 

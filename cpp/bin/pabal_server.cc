@@ -23,6 +23,7 @@
 #include "embedded/fault_file.h"
 #include "embedded/security.h"
 #include "metadata/properties.h"
+#include "os/crash_report.h"
 #include "security/text.h"
 
 namespace {
@@ -168,6 +169,7 @@ int main(int argument_count, char** arguments) try {
     if (faults_path) sigaddset(&awaited, SIGUSR1);
     pthread_sigmask(SIG_BLOCK, &awaited, nullptr);
     signal(SIGPIPE, SIG_IGN);
+    pabal::os::report_crashes({});
 
     const std::map<std::string, LogLevel> levels = {{"debug", LogLevel::debug},
                                                     {"info", LogLevel::info},

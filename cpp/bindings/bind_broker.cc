@@ -11,6 +11,7 @@
 #include "embedded/broker.h"
 #include "embedded/fault_file.h"
 #include "embedded/producer.h"
+#include "os/crash_report.h"
 #include "os/policy_time.h"
 
 namespace py = pybind11;
@@ -184,6 +185,9 @@ private:
 
 void bind_broker(py::module_& module) {
     module.def("unknown_setting", &embedded::unknown_setting, py::arg("name"));
+    module.def("report_crashes", [](int descriptor, std::string directory, std::string advice) {
+        os::report_crashes({descriptor, std::move(directory), std::move(advice)});
+    });
     module.def("begin_interpreter_end", &begin_interpreter_end);
     module.def("is_left_behind", &is_left_behind);
     py::class_<os::PolicyTime, std::shared_ptr<os::PolicyTime>>(module, "PolicyTime")

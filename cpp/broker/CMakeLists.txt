@@ -1,4 +1,4 @@
-pabal_folder(broker NO_EXCEPTIONS NO_UNWINDING
+pabal_folder(broker NO_EXCEPTIONS
     LINKS runtime rpc log io metadata controller group share replication record wire security base
     COLD
         internal_replicas.cc listener_security.cc metrics_endpoint.cc refusals.cc security.cc

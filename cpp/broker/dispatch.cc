@@ -41,7 +41,13 @@ Rope encoded(const Dispatch::Call& call) {
     return writer.take();
 }
 
+void note_for_crash(const Dispatch::Call& call) {
+    crash_notes::note_request(call.row->api->name.data(), call.request.version,
+                              call.request.correlation_id, call.request.client_id);
+}
+
 Status decode_body(Dispatch::Call* call) {
+    note_for_crash(*call);
     call->exchange = call->row->make_exchange(&call->request);
     wire::Reader reader(call->frame.slice(call->body_position));
     // From here on, only the message's slices keep the frame's memory.
@@ -60,6 +66,7 @@ io::Task<Dispatch::Answer> Dispatch::handle(Call* call) {
     }
     Visit visit(context_, &call->request, exchange->shard(*context_));
     co_await visit.begin();
+    if (visit.context() != context_) note_for_crash(*call);
     if (call->row->forwarded) {
         Authorizer* authorizer = visit.context()->authorizer;
         if (authorizer) co_await authorizer->catch_up(call->request.peer);
@@ -123,6 +130,7 @@ Dispatch::Dispatch(Context* context) : context_(context) {
 #define PABAL_SERVED_API(Name, name)  \
     add(wire::Name##Request::api_key, \
         &make_exchange<ExchangeOf<wire::Name##Request, wire::Name##Response, &handle_##name>>);
+#include "base/crash_notes.h"
 #include "wire/served_apis.inc"
 #undef PABAL_SERVED_API
 }

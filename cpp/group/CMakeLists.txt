@@ -1,4 +1,4 @@
-pabal_folder(group NO_EXCEPTIONS NO_UNWINDING
+pabal_folder(group
     LINKS metadata record wire base USES xxhash::xxhash
     COLD
         shard_shares.cc shard_streams.cc share/assignor.cc share/group.cc share/group_records.cc

@@ -1,4 +1,4 @@
-pabal_folder(links NO_EXCEPTIONS NO_UNWINDING
+pabal_folder(links NO_EXCEPTIONS
     LINKS runtime client rpc log io metadata controller replication share wire security base
     COLD
         cluster_reader.cc group_copy.cc group_reader.cc group_settings.cc inventory.cc links.cc

@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "os/crash_report.h"
 #include "os/system_error.h"
 
 namespace pabal::os {
@@ -53,6 +54,7 @@ void* run_thread(void* argument) {
     pthread_setname_np(start->name.c_str());
 #endif
     program_mask = start->program_mask;
+    const ReportingThread reporting(start->name.c_str());
     start->main();
     return nullptr;
 }

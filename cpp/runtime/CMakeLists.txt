@@ -1,4 +1,4 @@
-pabal_folder(runtime NO_EXCEPTIONS NO_UNWINDING
+pabal_folder(runtime NO_EXCEPTIONS
     LINKS rpc log io raft metadata controller group share transaction replication record wire
         security base
     COLD

@@ -1,1 +1,1 @@
-pabal_folder(share NO_EXCEPTIONS NO_UNWINDING LINKS metadata record wire base)
+pabal_folder(share LINKS metadata record wire base)

@@ -231,11 +231,13 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     """Register the markers, and the plugins that keep the shared clusters and search for faults."""
+    from pabal._base.crashes import keep_standard_error
     from pabal.fixtures.fault_search import FaultSearch
     from pabal.fixtures.forgotten_awaits import ForgottenAwaits
     from pabal.fixtures.options import MARKERS
     from pabal.fixtures.sharing import SharedClusters
 
+    keep_standard_error()  # Pytest does not capture during this hook.
     for name, (arguments, purpose) in MARKERS.items():
         config.addinivalue_line("markers", f"{name}({'=, '.join(arguments)}=): {purpose}")
     pytest_load_initial_conftests(config)  # Pytest skips it if a conftest.py loads this plugin.

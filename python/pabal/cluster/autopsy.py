@@ -87,6 +87,8 @@ def _brokers(cluster: Cluster) -> Iterator[str]:
         return
     for broker in cluster.brokers:
         state = "running" if broker.is_running else "NOT RUNNING"
+        if end := broker._unasked_end():
+            state += f", {end.summary}"
         yield f"broker {broker.id} {broker.address}: {state}"
 
 

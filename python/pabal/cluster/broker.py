@@ -13,7 +13,8 @@ from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.real_time import monotonic, since_1970, time_until
 from pabal.cluster.listeners import LOOPBACK_HOSTS, Listeners
-from pabal.cluster.process import ServerProcess
+from pabal.cluster.process import ServerProcess, UnaskedEnd
+from pabal.errors import PabalError
 
 __all__ = ["Broker", "BrokerRun", "start_brokers"]
 
@@ -74,6 +75,7 @@ class Broker(Connected):
         # With an empty directory the broker joins the existing quorum as an observer.
         self._joins = False
         self._run: BrokerRun | None = None
+        self._processes: list[ServerProcess] = []  # The latest one, and those that have crashed.
         self._is_paused = False
         self._listeners = listeners or Listeners.on_free_ports(is_secured=is_secured)
         # What was done to the broker, and when, in seconds since 1970.
@@ -164,6 +166,8 @@ class Broker(Connected):
             self._wait(limit)
 
     def _begin(self) -> None:
+        if isinstance(self._run, ServerProcess):
+            self._run.kill()  # It has ended by itself, and its files are still open.
         self._is_paused = False
         self._run = self._start_run(
             {
@@ -176,6 +180,11 @@ class Broker(Connected):
             },
             self._joins,
         )
+        if isinstance(self._run, ServerProcess):
+            self._processes = [*filter(_has_crashed, self._processes), self._run]
+
+    def _unasked_end(self) -> UnaskedEnd | None:
+        return self._processes[-1].unasked_end if self._processes else None
 
     def _wait(self, timeout: float) -> None:
         """Return when the broker serves clients. If it fails to, it counts as not running."""
@@ -259,7 +268,10 @@ class Broker(Connected):
         self.start(timeout=timeout)
 
     def log_tail(self, lines: int = 20) -> list[str]:
-        """The last lines of the broker's own log, oldest first. Empty if it is not running."""
+        """The last lines of the broker's own log, oldest first.
+
+        Empty after `stop` and `kill`. A process that has ended in another way keeps its last lines.
+        """
         wanted = whole(lines, "lines")
         if wanted == 0:
             return []
@@ -267,7 +279,7 @@ class Broker(Connected):
             return self._run.log_lines()[-wanted:]
         if isinstance(self._run, ServerProcess) and self._run.running:
             return self._run.log_tail(wanted * 200).splitlines()[-wanted:]
-        return []
+        return end.lines[-wanted:] if (end := self._unasked_end()) else []
 
     def metrics(self) -> str:
         """The broker's metrics since its start, in the Prometheus text format.
@@ -290,7 +302,7 @@ class Broker(Connected):
 
     def _state(self) -> str:
         if not self.is_running:
-            return "not running"
+            return f"not running: {end.summary}" if (end := self._unasked_end()) else "not running"
         return "paused" if self._is_paused else "running"
 
     def _apply_faults(self) -> None:
@@ -311,6 +323,17 @@ class Broker(Connected):
         hosts = {*LOOPBACK_HOSTS, *(port.host for port in self._listeners.ports())}
         places = (server.rpartition("/")[2].rpartition(":") for server in servers.split(","))
         return any(host.strip() in hosts and port.strip() in ports for host, _, port in places)
+
+
+def _has_crashed(process: ServerProcess) -> bool:
+    return process.unasked_end is not None and process.unasked_end.is_crash
+
+
+def raise_crashes(brokers: Iterable[Broker]) -> None:
+    """Raise an error if a process of these brokers has crashed, even if it was started again."""
+    processes = (process for broker in brokers for process in broker._processes)
+    if reports := [str(process.unasked_end) for process in processes if _has_crashed(process)]:
+        raise PabalError("\n".join(reports))
 
 
 def start_brokers(brokers: Iterable[Broker], timeout: float) -> None:

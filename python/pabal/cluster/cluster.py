@@ -166,6 +166,11 @@ class Cluster:
 
         A second call does nothing. Neither does a call in a forked child, since the brokers belong
         to the parent.
+
+        Raises
+        ------
+        pabal.errors.PabalError
+            After closing, if a broker's process has crashed. The message has its last output.
         """
         reruns.forget(self)
         self._parts.close()

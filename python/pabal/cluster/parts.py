@@ -11,11 +11,12 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 from pabal import _core
 from pabal._base import ending
 from pabal._base.arguments import INT32, mapping_of
+from pabal._base.crashes import report_crashes
 from pabal._base.local_clusters import open_clusters, start_watchers
 from pabal._base.properties import broker_properties
 from pabal._base.real_time import time_until
 from pabal._requests import Client
-from pabal.cluster.broker import Broker, BrokerRun, Isolation, start_brokers
+from pabal.cluster.broker import Broker, BrokerRun, Isolation, raise_crashes, start_brokers
 from pabal.cluster.broker_changes import Roster
 from pabal.cluster.clock import Clock
 from pabal.cluster.defaults import default_properties
@@ -185,6 +186,7 @@ class Parts:
             arguments = ("--no-initial-controllers",) if joins else ()
             faults = self._fault_file.fileno()
             return ServerProcess(dict(properties), self.stored_id, arguments, faults=faults)
+        report_crashes()
         is_temporary, file = self._directory.is_temporary, self.fault_table.file
         return _core.Broker(
             dict(properties), self._world, is_temporary, self.stored_id, joins, file
@@ -369,6 +371,7 @@ class Parts:
             self._fault_file.close()
             self.logins.remove_client_files()
             self._directory.remove()
+        raise_crashes(self.brokers)
 
     def _abandon(self) -> None:
         """Kill all brokers instead of stopping them."""

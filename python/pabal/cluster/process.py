@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import contextlib
+import logging
 import os
 import signal
 import subprocess
 import tempfile
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import IO
+from typing import IO, NamedTuple
 
 from pabal._base import watchdog
 from pabal._base.programs import native_program
@@ -19,6 +20,36 @@ from pabal.errors import PabalError
 __all__ = ["ServerProcess", "properties_text", "server_program", "start_server"]
 
 READY = "ready "
+_KEPT_BYTES = 1 << 16
+_REPORTED_LINES = 100
+_CRASHES = (signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGSEGV)
+
+_log = logging.getLogger("pabal")
+
+
+class UnaskedEnd(NamedTuple):
+    """An end of a server that did not come from `ServerProcess.stop` or `ServerProcess.kill`."""
+
+    node_id: str
+    exit_code: int
+    lines: list[str]
+
+    @property
+    def is_crash(self) -> bool:
+        """Whether the signal is one that a bug raises."""
+        return -self.exit_code in _CRASHES
+
+    @property
+    def summary(self) -> str:
+        """For example "ended by SIGSEGV"."""
+        if self.exit_code >= 0:
+            return f"exited with {self.exit_code}"
+        names = {-known.value: known.name for known in signal.Signals}
+        return f"ended by {names.get(self.exit_code, f'signal {-self.exit_code}')}"
+
+    def __str__(self) -> str:
+        head = f"broker {self.node_id} {self.summary}; its last output:"
+        return "\n  ".join([head, *self.lines[-_REPORTED_LINES:]])
 
 
 def server_program() -> Path:
@@ -102,6 +133,9 @@ class ServerProcess:
         config = properties_text(properties).encode()
         self._log = tempfile.TemporaryFile("w+b")  # noqa: SIM115 - open until the server ends
         self._port = 0
+        self._node_id = properties.get("node.id", "")
+        self._is_asked_to_end = False
+        self._unasked_end: UnaskedEnd | None = None
         self._cluster_id = ""
         inherited = [] if faults is None else [faults]
         arguments = [*arguments, *(f"--faults=/dev/fd/{one}" for one in inherited)]
@@ -151,12 +185,24 @@ class ServerProcess:
     @property
     def running(self) -> bool:
         """Whether the process is alive."""
-        return self._process.poll() is None
+        return self.exit_code is None
 
     @property
     def exit_code(self) -> int | None:
         """Exit code of the process, negative for a signal; None while it runs."""
-        return self._process.poll()
+        code = self._process.poll()
+        # Until the server is ready, `wait` reports its end.
+        is_news = self._cluster_id and self._unasked_end is None
+        if code is not None and is_news and (not self._is_asked_to_end or -code in _CRASHES):
+            lines = self.log_tail(_KEPT_BYTES).splitlines()
+            self._unasked_end = UnaskedEnd(self._node_id, code, lines)
+            _log.error("%s", self._unasked_end)
+        return code
+
+    @property
+    def unasked_end(self) -> UnaskedEnd | None:
+        """How the process has ended by itself, or has crashed while it was stopping."""
+        return None if self.running else self._unasked_end
 
     def pause(self) -> None:
         """Send SIGSTOP."""
@@ -188,6 +234,7 @@ class ServerProcess:
 
     def _end(self, sent: signal.Signals, timeout: float) -> None:
         if self.running:
+            self._is_asked_to_end = True
             self._process.send_signal(sent)
         # Not with Popen.wait(), whose time-out never ends while a test freezes the time.
         if not is_true_by(monotonic() + timeout, lambda: not self.running):
