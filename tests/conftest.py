@@ -81,6 +81,9 @@ def pytest_sessionfinish(session: pytest.Session) -> Generator[None, None, None]
     if terminal and suite_of(session.config) == "short":
         terminal.write_line(suites.LONG_SUITE_ADDS)
 
+# A broker survives the mistakes of its coordinators, but no test may pass in spite of one.
+os.environ["PABAL_ABORT_ON_MISTAKE"] = "1"
+
 
 def pytest_configure() -> None:
     """Keeps temporary clusters in memory, which halves the cost of a short-lived one.

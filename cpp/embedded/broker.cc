@@ -2,8 +2,10 @@
 
 #include <chrono>
 #include <condition_variable>
+#include <cstdlib>
 #include <mutex>
 
+#include "base/mistake.h"
 #include "embedded/fault_file.h"
 #include "embedded/wires.h"
 #include "kv/rocks_store.h"
@@ -169,6 +171,7 @@ Result<std::unique_ptr<Broker>> Broker::make(const std::map<std::string, std::st
     PABAL_TRY_ASSIGN(auto config, metadata::BrokerConfig::parse(properties, &warnings));
     for (const auto& warning : warnings) log.warning(warning);
     os::raise_descriptor_limit();
+    survive_mistakes(std::getenv("PABAL_ABORT_ON_MISTAKE") == nullptr);
     return std::unique_ptr<Broker>(new Broker(std::make_unique<Parts>(
         std::move(config), std::move(log), node_options_of(options), options)));
 }

@@ -162,6 +162,9 @@ void BrokerShard::add_metrics(Metrics* sum) {
     }
     gauge("pabal_transactional_ids", "Transactional ids that this broker coordinates.",
           transactions->transactional_id_count());
+    total("pabal_coordinator_mistakes_total", "Failed checks in coordinators, which are bugs.",
+          groups->mistake_count() + transactions->mistake_count() +
+              shares->coordinator.mistake_count());
     gauge("pabal_share_sessions", "Members of share groups that fetch from this broker.",
           share_sessions->size());
     shares->partitions.add_metrics(sum);

@@ -5,6 +5,7 @@
 #include <string>
 #include <tuple>
 
+#include "base/mistake.h"
 #include "base/probe.h"
 
 namespace pabal::share {
@@ -166,12 +167,12 @@ std::optional<std::int64_t> Deliveries::throttle(const Claim& claim, const Run& 
 
 const Deliveries::Run* Deliveries::next_free(const Claim& claim) const {
     if (const auto held = held_.lower_bound(claim.from); held != held_.end()) {
-        const Run& run = runs_.at(*held);
+        const Run& run = must_find(runs_, *held);
         if (run.holder != claim.holder && SABOTAGED("held-records-are-offered")) return &run;
     }
     // Invariant: one-holder-per-record.
     const auto found = free_.lower_bound(claim.from);
-    return found == free_.end() ? nullptr : &runs_.at(*found);
+    return found == free_.end() ? nullptr : &must_find(runs_, *found);
 }
 
 std::optional<Span> Deliveries::wanted(const Claim& claim, Offset readable_end) const {
@@ -355,7 +356,7 @@ void Deliveries::give_up(Run run) {
 void Deliveries::release_all(Holder holder) {
     std::vector<Offset> own;
     for (const Offset last : held_) {
-        if (runs_.at(last).holder == holder) own.push_back(last);
+        if (must_find(runs_, last).holder == holder) own.push_back(last);
     }
     for (const Offset last : own) abandon(remove(runs_.find(last)));
 }
@@ -433,7 +434,7 @@ StoredState Deliveries::describe() const {
 
 std::optional<DeadLetters> Deliveries::dead_letters() const {
     if (letters_.empty()) return std::nullopt;
-    const Run& run = runs_.at(*letters_.begin());
+    const Run& run = must_find(runs_, *letters_.begin());
     return DeadLetters{run.offsets, run.delivery_count, run.was_rejected};
 }
 

@@ -1,1 +1,1 @@
-pabal_folder(transaction NO_EXCEPTIONS LINKS record wire base)
+pabal_folder(transaction LINKS record wire base)

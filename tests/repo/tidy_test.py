@@ -49,6 +49,7 @@ SIMULATOR = {
     "sim/client": {"wire", "record"},
     "sim/cluster": set(),
     "sim/faults": set(),
+    "sim/misbehaving": {"wire", "record"},
     "sim/workloads": {"application", "streams", "client", "wire", "record"},
     "sim/checkers": set(),
     "sim/node": {"controller", "metadata", "node"},
@@ -252,6 +253,7 @@ def test_the_core_throws_no_exceptions(folder: str) -> None:
     wrong = [
         place(path, number)
         for path in sources(folder)
+        if path.name != "mistake.cc"  # It throws and catches the failed checks of coordinators.
         for number, line in code_lines(path)
         if re.search(r"\bthrow\b|\bcatch\s*\(", line)
     ]

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "base/assert.h"
+#include "base/mistake.h"
 #include "base/probe.h"
 #include "group/group_record.h"
 #include "group/member_id.h"
@@ -185,7 +185,7 @@ void ClassicGroup::rejoin(const wire::JoinGroupRequest& request, const Joiner& j
         refuse_join(joiner.call, request.member_id, error, effects);
         return;
     }
-    Member* member = &members_.at(request.member_id);
+    Member* member = &must_find(members_, request.member_id);
     const bool same =
         std::equal(member->protocols.begin(), member->protocols.end(), request.protocols.begin(),
                    request.protocols.end(), [](const Protocol& held, const auto& sent) {
@@ -210,9 +210,10 @@ void ClassicGroup::rejoin(const wire::JoinGroupRequest& request, const Joiner& j
 void ClassicGroup::replace_static_member(const wire::JoinGroupRequest& request,
                                          const Joiner& joiner, const std::string& new_id,
                                          Moment moment, Effects* effects) {
-    const std::string old_id = static_members_.at(*request.group_instance_id);
+    const std::string old_id = must_find(static_members_, *request.group_instance_id);
     const std::optional<std::string> old_leader = leader_;
     auto node = members_.extract(old_id);
+    CHECK_STATE(node, "an instance id belongs to a member");
     Member& old = node.mapped();
     // Only one member at a time can have a group instance id (KIP-345).
     if (old.delayed_join != 0)
@@ -342,7 +343,7 @@ void ClassicGroup::complete_if_all_joined(Moment moment, Effects* effects) {
 
 bool ClassicGroup::elect_joined_leader() {
     if (!leader_) return false;
-    if (members_.at(*leader_).delayed_join != 0) return true;
+    if (must_find(members_, *leader_).delayed_join != 0) return true;
     for (const auto& [id, member] : members_) {
         if (member.delayed_join == 0) continue;
         leader_ = id;
@@ -387,7 +388,7 @@ void ClassicGroup::complete_join(Moment moment, Effects* effects) {
 }
 
 std::string ClassicGroup::select_protocol() const {
-    ASSERT(!members_.empty(), "a protocol is selected by at least one member");
+    CHECK_STATE(!members_.empty(), "a protocol is selected by at least one member");
     const auto by_all = [&](const std::string& name) {
         return std::all_of(members_.begin(), members_.end(),
                            [&](const auto& member) { return member.second.supports(name); });
@@ -474,7 +475,7 @@ void ClassicGroup::sync(const wire::SyncGroupRequest& request, CallId call, Mome
         refuse_sync(call, error, effects);
         return;
     }
-    Member* member = &members_.at(request.member_id);
+    Member* member = &must_find(members_, request.member_id);
     member->must_sync = false;
     if (state_ == GroupState::stable) {
         answer_sync(call, member->assignment, effects);
@@ -521,7 +522,7 @@ ErrorCode ClassicGroup::heartbeat(const wire::HeartbeatRequest& request, Moment 
     if (error != ErrorCode::none && SABOTAGED("fenced-member-is-served")) return ErrorCode::none;
     if (error != ErrorCode::none) return error;
     if (request.generation_id != generation_) return ErrorCode::illegal_generation;
-    begin_session(&members_.at(request.member_id), moment);
+    begin_session(&must_find(members_, request.member_id), moment);
     return state_ == GroupState::preparing_rebalance ? ErrorCode::rebalance_in_progress
                                                      : ErrorCode::none;
 }
@@ -599,7 +600,7 @@ ErrorCode ClassicGroup::commit(const std::string& member,
     // A producer may commit during a rebalance, and does not keep the member's session alive.
     if (in_transaction) return ErrorCode::none;
     if (state_ == GroupState::completing_rebalance) return ErrorCode::rebalance_in_progress;
-    begin_session(&members_.at(member), moment);
+    begin_session(&must_find(members_, member), moment);
     return ErrorCode::none;
 }
 

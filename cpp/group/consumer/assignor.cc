@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <numeric>
 
+#include "base/mistake.h"
+
 namespace pabal::group {
 namespace {
 
@@ -176,7 +178,7 @@ Targets assign_uniform(const AssignorInput& input) {
 Targets assign_range(const AssignorInput& input) {
     Targets targets(input.members.size());
     for (const auto& [topic, members] : subscribers(input)) {
-        const auto count = static_cast<std::size_t>(input.partition_counts.at(topic));
+        const auto count = static_cast<std::size_t>(must_find(input.partition_counts, topic));
         std::size_t next = 0;
         for (std::size_t i = 0; i < members.size(); ++i) {
             const std::size_t share = count / members.size() + (i < count % members.size() ? 1 : 0);

@@ -1,6 +1,7 @@
 // Writes and replays the records of a ConsumerGroup.
 #include <algorithm>
 
+#include "base/mistake.h"
 #include "group/consumer/assignment_wire.h"
 #include "group/consumer/group.h"
 #include "group/consumer/member.h"
@@ -19,7 +20,7 @@ std::vector<CurrentValue::TopicPartitions> held(const Assignment& assignment,
     for (auto& topic : topics) {
         auto& epochs = topic.assignment_epochs.emplace();
         for (const PartitionIndex partition : topic.partitions)
-            epochs.push_back(member.assignment_epochs.at({topic.topic_id, partition}));
+            epochs.push_back(must_find(member.assignment_epochs, {topic.topic_id, partition}));
     }
     return topics;
 }

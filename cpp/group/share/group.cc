@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "base/mistake.h"
 #include "group/consumer/assignment_wire.h"
 #include "group/consumer/metadata_hash.h"
 #include "group/share/assignor.h"
@@ -163,7 +164,7 @@ void ShareGroup::refuse(CallId call, const Error& error, Effects* effects) {
 }
 
 void ShareGroup::remove_member(const std::string& id, Effects* effects) {
-    refuse(members_.at(id).delayed_heartbeat, unknown_member(id, id_), effects);
+    refuse(must_find(members_, id).delayed_heartbeat, unknown_member(id, id_), effects);
     effects->records.push_back(to_record(ShareCurrent{id_, id, std::nullopt}));
     effects->records.push_back(to_record(ShareTarget{id_, id, std::nullopt}));
     effects->records.push_back(to_record(ShareMemberMetadata{id_, id, std::nullopt}));
@@ -205,7 +206,8 @@ void ShareGroup::next_epoch(const Image& image, Moment moment, Effects* effects)
 
     bool has_changed = forget_deleted_topics(image);
     for (const TopicId& topic : topics) {
-        const auto count = static_cast<std::int32_t>(image.topic(topic)->partitions.size());
+        const auto count =
+            static_cast<std::int32_t>(must_exist(image.topic(topic))->partitions.size());
         for (std::int32_t i = 0; i < count; ++i)
             has_changed |= want_state({topic, PartitionIndex(i)}, image);
     }
@@ -231,9 +233,11 @@ void ShareGroup::compute_target(const Image& image, Moment moment, Effects* effe
     }
     std::size_t total_count = 0;
     for (const auto& [topic, partitions] : initialized_)
-        total_count += subscribers[image.topic(topic)->name].empty() ? 0 : partitions.size();
+        total_count +=
+            subscribers[must_exist(image.topic(topic))->name].empty() ? 0 : partitions.size();
     for (const auto& [topic, partitions] : initialized_)
-        assign_shared(topic, partitions, total_count, subscribers[image.topic(topic)->name]);
+        assign_shared(topic, partitions, total_count,
+                      subscribers[must_exist(image.topic(topic))->name]);
     for (auto& [id, member] : members_) {
         if (member.target == targets[id] && member.epoch != join_epoch) continue;
         member.target = std::move(targets[id]);
@@ -272,7 +276,7 @@ std::optional<Duration> ShareGroup::time_to_reconnect(const LastHeartbeat& last,
 }
 
 void ShareGroup::end_session(const std::string& member, Moment moment) {
-    members_.at(member).expires = moment.now;
+    must_find(members_, member).expires = moment.now;
 }
 
 ShareGroup::Described ShareGroup::describe(const Image& image) const {

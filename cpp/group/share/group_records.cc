@@ -1,6 +1,7 @@
 // Writes and replays the records of a ShareGroup.
 #include <algorithm>
 
+#include "base/mistake.h"
 #include "group/consumer/assignment_wire.h"
 #include "group/share/group.h"
 
@@ -17,12 +18,12 @@ void ShareGroup::write_target_epoch(Effects* effects) const {
 void ShareGroup::write_target(const std::string& member, Effects* effects) const {
     wire::ShareGroupTargetAssignmentMemberValue value;
     value.topic_partitions =
-        to_wire<decltype(value.topic_partitions)::value_type>(members_.at(member).target);
+        to_wire<decltype(value.topic_partitions)::value_type>(must_find(members_, member).target);
     effects->records.push_back(to_record(ShareTarget{id_, member, std::move(value)}));
 }
 
 void ShareGroup::write_current(const std::string& id, Effects* effects) const {
-    const Member& member = members_.at(id);
+    const Member& member = must_find(members_, id);
     wire::ShareGroupCurrentMemberAssignmentValue value;
     value.member_epoch = member.epoch;
     value.previous_member_epoch = member.previous_epoch;
@@ -37,13 +38,13 @@ void ShareGroup::write_partitions(Effects* effects) const {
     const auto list = [this](const Assignment& assignment, auto* topics) {
         for (const auto& [topic, partitions] : assignment) {
             topics->push_back(
-                {topic, topic_names_.at(topic), {partitions.begin(), partitions.end()}});
+                {topic, must_find(topic_names_, topic), {partitions.begin(), partitions.end()}});
         }
     };
     list(initializing_, &value.initializing_topics);
     list(initialized_, &value.initialized_topics);
     for (const TopicId& topic : deleting_)
-        value.deleting_topics.push_back({topic, topic_names_.at(topic)});
+        value.deleting_topics.push_back({topic, must_find(topic_names_, topic)});
     effects->records.push_back(to_record(SharePartitions{id_, std::move(value)}));
 }
 

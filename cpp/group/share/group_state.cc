@@ -1,5 +1,6 @@
 // The partitions for which the share coordinators hold the state of a ShareGroup. Each intention is
 // in the log before they are asked, so that the next coordinator of the group can complete it.
+#include "base/mistake.h"
 #include "group/share/group.h"
 #include "metadata/cluster_image.h"
 
@@ -17,7 +18,7 @@ bool ShareGroup::want_state(const TopicPartition& partition, const Image& image)
         deleting_.contains(partition.topic))
         return false;
     add(&initializing_, partition);
-    topic_names_[partition.topic] = image.topic(partition.topic)->name;
+    topic_names_[partition.topic] = must_exist(image.topic(partition.topic))->name;
     return true;
 }
 

@@ -7,6 +7,7 @@
 #include <ranges>
 #include <tuple>
 
+#include "base/mistake.h"
 #include "group/group_record.h"
 #include "group/streams/assignor.h"
 #include "metadata/cluster_image.h"
@@ -148,7 +149,7 @@ Result<StreamsReply> StreamsGroup::heartbeat(const Request& request, int version
     const Config config = read_config(image);
     if (members_.empty())
         assign_from_ = moment.now + Duration::milliseconds(config.initial_delay_ms);
-    Member* member = joins ? join(request, effects) : &members_.at(request.member_id);
+    Member* member = joins ? join(request, effects) : &must_find(members_, request.member_id);
     if (request.shutdown_application && !shutdown_requester_)
         shutdown_requester_ = request.member_id;
     refresh_epoch(update(member, request, caller, effects), config, effects);
@@ -332,7 +333,7 @@ void StreamsGroup::leave(const Request& request, Effects* effects) {
         shutdown_requester_ = request.member_id;
     if (request.member_epoch == leave_epoch) return remove_member(request.member_id, effects);
     // A static member keeps its tasks until its session ends.
-    Member& member = members_.at(request.member_id);
+    Member& member = must_find(members_, request.member_id);
     Member::Progress& current = member.current;
     current.epoch = leave_static_epoch;
     current.state = MemberState::stable;
@@ -346,7 +347,7 @@ void StreamsGroup::leave(const Request& request, Effects* effects) {
 
 void StreamsGroup::remove_member(const std::string& id, Effects* effects) {
     write_removal(id, effects);
-    if (members_.at(id).metadata.user_endpoint) ++endpoint_epoch_;
+    if (must_find(members_, id).metadata.user_endpoint) ++endpoint_epoch_;
     members_.erase(id);
     ++epochs_.epoch;
     write_epoch(effects);
@@ -382,7 +383,7 @@ void StreamsGroup::compute_target(const Config& config, Moment moment, Effects* 
     for (const auto& each : topology_->subtopologies) {
         if (layout_->problem) break;
         input.subtopologies.push_back({each.subtopology_id,
-                                       layout_->task_counts.at(each.subtopology_id),
+                                       must_find(layout_->task_counts, each.subtopology_id),
                                        !each.state_changelog_topics.empty()});
     }
     for (const auto& [id, member] : members_) {
@@ -518,7 +519,7 @@ ErrorCode StreamsGroup::check_commit(const std::string& member, std::int32_t epo
 ErrorCode StreamsGroup::check_partition_commit(const std::string& member, std::int32_t epoch,
                                                const std::string& topic,
                                                PartitionIndex partition) const {
-    const auto& epochs = members_.at(member).current.assignment_epochs;
+    const auto& epochs = must_find(members_, member).current.assignment_epochs;
     for (auto [reader, end] = readers_.equal_range(topic); reader != end; ++reader) {
         const auto since = epochs.find({reader->second, partition});
         if (since != epochs.end() && epoch >= since->second) return ErrorCode::none;

@@ -2,6 +2,7 @@
 // interactive queries.
 #include <algorithm>
 
+#include "base/mistake.h"
 #include "group/streams/group.h"
 
 namespace pabal::group {
@@ -25,7 +26,7 @@ std::vector<StreamsDescription::TopicInfo> describe_topics(
         auto& each = described.emplace_back();
         each.name = topic.name;
         each.partitions =
-            layout.problem ? topic.partitions : layout.partition_counts.at(topic.name);
+            layout.problem ? topic.partitions : must_find(layout.partition_counts, topic.name);
         each.replication_factor = topic.replication_factor;
         for (const auto& [key, value] : topic.topic_configs)
             each.topic_configs.push_back({key, value});
@@ -132,7 +133,7 @@ std::vector<wire::StreamsGroupHeartbeatResponse::EndpointToPartitions> StreamsGr
         if (layout_->problem) continue;
         const Tasks& tasks = member.current.assigned;
         for (const auto& [topic, subtopology] : readers_) {
-            const PartitionIndex count(layout_->partition_counts.at(topic));
+            const PartitionIndex count(must_find(layout_->partition_counts, topic));
             const auto end = tasks.lower_bound({subtopology, count});
             for (auto task = tasks.lower_bound({subtopology, PartitionIndex(0)}); task != end;
                  ++task) {

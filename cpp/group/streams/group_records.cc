@@ -1,6 +1,7 @@
 // Writes and replays the records of a StreamsGroup.
 #include <algorithm>
 
+#include "base/mistake.h"
 #include "group/group_record.h"
 #include "group/streams/group.h"
 
@@ -22,18 +23,18 @@ void StreamsGroup::write_target_epoch(Effects* effects) const {
 
 void StreamsGroup::write_metadata(const std::string& member, Effects* effects) const {
     effects->records.push_back(
-        to_record(StreamsMemberMetadata{id_, member, members_.at(member).metadata}));
+        to_record(StreamsMemberMetadata{id_, member, must_find(members_, member).metadata}));
 }
 
 void StreamsGroup::write_target(const std::string& member, Effects* effects) const {
     wire::StreamsGroupTargetAssignmentMemberValue value;
-    tasks_to_wire(members_.at(member).target, &value.active_tasks, &value.standby_tasks,
+    tasks_to_wire(must_find(members_, member).target, &value.active_tasks, &value.standby_tasks,
                   &value.warmup_tasks);
     effects->records.push_back(to_record(StreamsTarget{id_, member, std::move(value)}));
 }
 
 void StreamsGroup::write_current(const std::string& member, Effects* effects) const {
-    const Member::Progress& current = members_.at(member).current;
+    const Member::Progress& current = must_find(members_, member).current;
     wire::StreamsGroupCurrentMemberAssignmentValue value;
     value.member_epoch = current.epoch;
     value.previous_member_epoch = current.previous_epoch;
@@ -45,7 +46,8 @@ void StreamsGroup::write_current(const std::string& member, Effects* effects) co
         for (auto& ids : *list) {
             auto& epochs = ids.assignment_epochs.emplace();
             for (const PartitionIndex partition : ids.partitions)
-                epochs.push_back(current.assignment_epochs.at({ids.subtopology_id, partition}));
+                epochs.push_back(
+                    must_find(current.assignment_epochs, {ids.subtopology_id, partition}));
         }
     }
     effects->records.push_back(to_record(StreamsCurrent{id_, member, std::move(value)}));

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <queue>
 
+#include "base/mistake.h"
 #include "group/consumer/metadata_hash.h"
 #include "metadata/cluster_image.h"
 
@@ -71,15 +72,17 @@ std::optional<std::string> copartition(const Topology::Subtopology& subtopology,
     PartitionCounts fixed;
     std::vector<std::string> flexible;
     std::int32_t count = 0;
-    for (const std::int16_t index : joined.source_topics)
-        fixed.insert(*counts->find(subtopology.source_topics[index]));
+    for (const std::int16_t index : joined.source_topics) {
+        const std::string& name = subtopology.source_topics[index];
+        fixed[name] = must_find(*counts, name);
+    }
     for (const std::int16_t index : joined.repartition_source_topics) {
         const auto& topic = subtopology.repartition_source_topics[index];
         if (topic.partitions > 0) {
             fixed[topic.name] = topic.partitions;
         } else {
             flexible.push_back(topic.name);
-            count = std::max(count, counts->at(topic.name));
+            count = std::max(count, must_find(*counts, topic.name));
         }
     }
     if (!fixed.empty()) count = fixed.begin()->second;
@@ -144,10 +147,10 @@ std::optional<StreamsStatus> size_topics(const Topology& topology,
         const auto existing = image.topic(name);
         if (!existing) {
             missing.insert(name);
-            to_create.emplace_back(*topic).partitions = counts.at(name);
-        } else if (std::ssize(existing->partitions) != counts.at(name)) {
+            to_create.emplace_back(*topic).partitions = must_find(counts, name);
+        } else if (std::ssize(existing->partitions) != must_find(counts, name)) {
             return mismatch(fmt::format("Internal topic {} has {} partitions, but needs {}.", name,
-                                        existing->partitions.size(), counts.at(name)));
+                                        existing->partitions.size(), must_find(counts, name)));
         }
     }
     if (!missing.empty()) {

@@ -13,6 +13,8 @@ namespace {
 
 // Fifty logs of this size are replayed in some tens of milliseconds.
 constexpr std::int64_t max_small_log_bytes = 128 << 10;
+// Keeps a mistake that recurs with each load from occupying the shard.
+constexpr Duration pause_before_reload = Duration::seconds(1);
 
 std::vector<std::string> changed_ids(const std::vector<record::KeyValue>& records) {
     std::vector<std::string> ids;
@@ -115,6 +117,7 @@ void CoordinatedTopic::unload(const Pointer& partition, ErrorCode error) {
     // Responses that wait for the log come first, in the order of their requests.
     partition->log_->close(error);
     partition->abandon(error);
+    partition->deferred_.clear();
     partition->load_ended_.notify_all();
 }
 
@@ -156,6 +159,7 @@ void CoordinatedTopic::reload(const Pointer& failed) {
 void CoordinatedTopic::stop() {
     stopped_ = true;
     ports_->clock.cancel(expiry_timer_);
+    ports_->clock.cancel(reload_timer_);
     while (!held_.empty()) {
         const Pointer first = held_.begin()->second;
         unload(first, ErrorCode::not_coordinator);
@@ -217,12 +221,70 @@ io::Task<Result<CoordinatedTopic::Pointer>> CoordinatedTopic::serving(PartitionI
 }
 
 io::Task<ErrorCode> CoordinatedTopic::loaded(Pointer partition) {
-    if (!partition->loaded_) {
+    const auto is_whole = [&] { return partition->loaded_ && partition->restoring_count_ == 0; };
+    if (!is_whole()) {
         const Instant deadline = ports_->clock.now() + options_.load_patience;
         co_await partition->load_ended_.wait(&ports_->clock, deadline);
     }
     if (partition->log_->closed()) co_return ErrorCode::not_coordinator;
-    co_return partition->loaded_ ? ErrorCode::none : ErrorCode::coordinator_load_in_progress;
+    co_return is_whole() ? ErrorCode::none : ErrorCode::coordinator_load_in_progress;
+}
+
+// --- mistakes of the machines
+
+// Invariant: every-request-is-answered.
+void CoordinatedTopic::recover(const Pointer& partition, const std::string* id,
+                               const std::string& mistake) {
+    ++mistake_count_;
+    (id ? log_->with({{"id", *id}}) : *log_)
+        .error("a coordinator made a mistake and loads its committed state again; report this bug",
+               {{"topic", options_.topic}, {"partition", partition->index_}, {"check", mistake}});
+    if (find(partition->index_) != partition) return;
+    if (id) {
+        partition->discard(*id);
+        partition->resident_->withdraw(*id);
+        ++partition->restoring_count_;
+        context_.start(restore(partition, *id));
+        return;
+    }
+    for (const std::string& each : partition->resident_->resident()) partition->discard(each);
+    unload(partition, ErrorCode::not_coordinator);
+    if (reload_timer_ != 0) return;
+    reload_timer_ = ports_->clock.at(ports_->clock.now() + pause_before_reload, [this] {
+        reload_timer_ = 0;
+        follow();
+    });
+}
+
+io::Task<void> CoordinatedTopic::restore(Pointer partition, std::string id) {
+    io::Turn turn(ports_->clock);
+    co_await turn;
+    // The records of earlier requests are valid, and may still be on their way.
+    io::Task<ErrorCode> earlier = written(partition, {}, nullptr);
+    const ErrorCode error = co_await earlier;
+    Status status = Error{error, "its records were not committed in time"};
+    if (error == ErrorCode::none) {
+        status = co_await partition->resident_->restore(id);
+    }
+    if (find(partition->index_) != partition) co_return;
+    if (!status.ok()) {
+        log_->warning("cannot restore an id of a coordinator; loading its whole partition again",
+                      {{"topic", options_.topic}, {"id", id}, {"reason", status.error().message}});
+        reload(partition);
+        co_return;
+    }
+    partition->restored();
+    arm(partition);
+    if (--partition->restoring_count_ > 0) co_return;
+    for (auto& action : std::exchange(partition->deferred_, {}))
+        when_whole(partition.get(), std::move(action));
+    partition->load_ended_.notify_all();
+}
+
+void CoordinatedTopic::when_whole(CoordinatedPartition* partition, std::function<void()> action) {
+    if (partition->log_->closed()) return;
+    if (partition->restoring_count_ == 0) return action();
+    partition->deferred_.push_back(std::move(action));
 }
 
 // --- evicted ids
@@ -330,7 +392,7 @@ io::Task<void> CoordinatedTopic::expire() {
     std::size_t visited = 0;
     const std::vector<Pointer> partitions = held();
     for (Pointer each : partitions) {
-        if (!each->loaded_ || each->log_->closed()) continue;
+        if (!each->loaded_ || each->restoring_count_ > 0 || each->log_->closed()) continue;
         visited += each->id_count();
         if (partitions_->allows_expiry()) each->expire();
         each->resident_->review_busy();

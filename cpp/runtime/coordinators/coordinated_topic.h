@@ -2,7 +2,8 @@
 // __share_group_state) that this broker holds. Each has a copy of its state in the store
 // (StateCopy). Those that the broker leads also have a state machine with the ids that are in use
 // (ResidentIds). If records cannot be written or the copy is lost, the machine is dropped and
-// loaded again. Owned by the coordinator; lives on the shard.
+// loaded again; after a mistake of the machine, only the id that it concerns. Owned by the
+// coordinator; lives on the shard.
 //
 //   absent ──becomes leader──▶ loading ─────loaded─────▶ active ──append failed──▶ loading
 //      ▲                         │                         │
@@ -19,6 +20,8 @@
 
 #include "base/ids.h"
 #include "base/log.h"
+#include "base/mistake.h"
+#include "base/probe.h"
 #include "base/result.h"
 #include "base/time.h"
 #include "io/condition.h"
@@ -58,6 +61,10 @@ private:
     virtual void begin() = 0;
     // The log is closed: requests that wait for the machine end with `error`.
     virtual void abandon(ErrorCode error) = 0;
+    // Forgets an id after a mistake, even a busy one, and ends the requests that wait for it.
+    virtual void discard(const std::string& id) = 0;
+    // A discarded id was adopted again, and may have missed changes of the metadata.
+    virtual void restored() = 0;
     // The machine's next deadline, in policy time.
     virtual Instant deadline() const = 0;
     virtual void elapsed() = 0;
@@ -70,6 +77,8 @@ private:
     std::shared_ptr<CoordinatorLog> log_;
     std::optional<ResidentIds> resident_;  // Set by CoordinatedTopic.
     bool loaded_ = false;
+    int restoring_count_ = 0;                      // Ids that were discarded.
+    std::vector<std::function<void()>> deferred_;  // Until they are restored.
     io::Condition load_ended_;  // Awaited by requests while the partition is being loaded.
     io::TimerId timer_ = 0;
     Instant timer_due_ = Instant::never();
@@ -120,6 +129,7 @@ public:
     io::Task<Result<Pointer>> serving(std::string id);
     // The same for a topic in which the id alone does not decide the partition.
     io::Task<Result<Pointer>> serving(PartitionIndex index, std::string id);
+    // Waits until the machine has all busy ids.
     io::Task<ErrorCode> loaded(Pointer partition);
     // All partitions at this moment, loaded or not.
     std::vector<Pointer> held() const;
@@ -131,6 +141,22 @@ public:
     io::Task<ErrorCode> visit_evicted(Pointer partition, StoredIds::Visit visit);
     // Changes those ids in the background.
     void sweep(const Pointer& partition, ResidentIds::Sweep sweep);
+
+    // Runs `work`, which uses the machine for one id. Returns false after a mistake (see
+    // base/mistake.h): the caller drops the work's effects, and the id is loaded again.
+    template <class Work>
+    [[nodiscard]] bool attempt(CoordinatedPartition* partition, const std::string& id,
+                               const Work& work) {
+        return guard(partition, &id, work);
+    }
+    // The same for work on any ids. After a mistake, the whole partition is loaded again.
+    template <class Work>
+    [[nodiscard]] bool attempt(CoordinatedPartition* partition, const Work& work) {
+        return guard(partition, nullptr, work);
+    }
+    // Calls `action` as soon as no id is being restored, unless the partition is unloaded by then.
+    static void when_whole(CoordinatedPartition* partition, std::function<void()> action);
+    std::uint64_t mistake_count() const { return mistake_count_; }
 
     // Writes the records. `done` may be empty. After an error it is called before the machine is
     // loaded again.
@@ -153,6 +179,18 @@ private:
         ErrorCode error = ErrorCode::none;
         bool known = false;
     };
+
+    template <class Work>
+    bool guard(CoordinatedPartition* partition, const std::string* id, const Work& work) {
+        const std::optional<std::string> mistake = find_mistake([&] {
+            work();
+            CHECK_STATE(!SABOTAGED("coordinator-makes-mistakes"), "a test has planted no mistake");
+        });
+        if (mistake) recover(partition->shared_from_this(), id, *mistake);
+        return !mistake;
+    }
+    void recover(const Pointer& partition, const std::string* id, const std::string& mistake);
+    io::Task<void> restore(Pointer partition, std::string id);
 
     void share_cache(const Topic& topic);
     void follow(PartitionIndex index, const std::shared_ptr<Partition>& partition);
@@ -180,6 +218,8 @@ private:
     std::map<PartitionIndex, Pointer> held_;
     std::int32_t partition_count_ = 0;  // Of the topic; 0 until it exists.
     io::TimerId expiry_timer_ = 0;
+    io::TimerId reload_timer_ = 0;
+    std::uint64_t mistake_count_ = 0;
     bool stopped_ = false;
 };
 

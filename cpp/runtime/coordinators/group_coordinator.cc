@@ -1,5 +1,6 @@
 #include "runtime/coordinators/group_coordinator.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -51,6 +52,8 @@ group::ShareSettings share_settings_of(const metadata::BrokerConfig& config) {
 // The failure of a call whose result has no field for an error.
 template <class Outcome>
 constexpr auto fail_as = [](const auto&, ErrorCode error) -> Outcome {
+    if (error == ErrorCode::unknown_server_error)
+        return Error{error, "The group coordinator has failed; see the broker's log."};
     return Error{error, "The group coordinator has moved or is not ready; try again."};
 };
 
@@ -118,48 +121,47 @@ struct GroupCoordinator::Active final : CoordinatedPartition {
         machine.abandon(error, &effects);
         owner->answer(&effects.replies, error);
     }
+    void discard(const std::string& id) override {
+        machine.evict(id);
+        owner->end_calls(id, ErrorCode::coordinator_not_available);
+    }
+    void restored() override { learn(); }
     Instant deadline() const override { return machine.deadline(); }
     void elapsed() override {
-        group::Effects effects;
-        machine.elapsed(owner->moment(), &effects);
-        carry_out(std::move(effects));
+        maintain([&](auto* effects) { machine.elapsed(owner->moment(), effects); });
     }
     void expire() override {
-        group::Effects effects;
-        machine.expire_offsets(owner->moment(), &effects);
-        carry_out(std::move(effects));
+        maintain([&](auto* effects) { machine.expire_offsets(owner->moment(), effects); });
         const WallTime now = owner->moment().wall;
         const Duration retention = owner->settings_.offsets_retention;
         const auto selects = [now, retention](const std::string&, const Bytes& summary) {
             return group::Summary::decode(summary).may_expire(now, retention);
         };
         const auto change = [this](const std::string& id) {
-            group::Effects removals;
-            machine.expire_offsets(id, owner->moment(), &removals);
-            carry_out(std::move(removals));
+            maintain([&](auto* effects) { machine.expire_offsets(id, owner->moment(), effects); });
         };
         owner->topic_.sweep(shared_from_this(), {selects, change});
     }
     std::size_t id_count() const override { return machine.group_count(); }
 
     void topic_deleted(const std::string& topic, TopicId topic_id) {
-        group::Effects effects;
-        machine.topic_deleted(topic, topic_id, &effects);
-        carry_out(std::move(effects));
+        maintain([&](auto* effects) { machine.topic_deleted(topic, topic_id, effects); });
         const auto selects = [topic](const std::string&, const Bytes& summary) {
             return group::Summary::decode(summary).topics.contains(topic);
         };
         const auto change = [this, topic, topic_id](const std::string& id) {
-            group::Effects removals;
-            machine.topic_deleted(id, topic, topic_id, &removals);
-            carry_out(std::move(removals));
+            maintain([&](auto* effects) { machine.topic_deleted(id, topic, topic_id, effects); });
         };
         owner->topic_.sweep(shared_from_this(), {selects, change});
     }
     void learn() {
+        maintain([&](auto* effects) { machine.learn(owner->image_, owner->moment(), effects); });
+    }
+    // Does work that no request has asked for.
+    template <class Work>
+    void maintain(const Work& work) {
         group::Effects effects;
-        machine.learn(owner->image_, owner->moment(), &effects);
-        carry_out(std::move(effects));
+        if (owner->topic_.attempt(this, [&] { work(&effects); })) carry_out(std::move(effects));
     }
     void carry_out(group::Effects effects) { owner->carry_out(this, std::move(effects)); }
 
@@ -169,8 +171,13 @@ struct GroupCoordinator::Active final : CoordinatedPartition {
 
 // A request that waits for the state machine's response.
 struct GroupCoordinator::Call {
-    explicit Call(io::Clock& clock) : gate(clock) {}
+    // `blank` gives the response its type.
+    template <class Response>
+    Call(io::Clock& clock, std::string_view id, Response blank)
+        : gate(clock), group_id(id), response(std::move(blank)) {}
+
     io::Gate gate;
+    std::string_view group_id;  // Part of the request.
     decltype(group::Reply::response) response;
 };
 
@@ -214,7 +221,10 @@ void GroupCoordinator::apply(const metadata::ClusterDelta& delta,
         if (!change.deleted || !change.before) continue;
         for (const CoordinatedTopic::Pointer& each : topic_.held()) {
             if (!each->is_loaded()) continue;
-            static_cast<Active&>(*each).topic_deleted(change.before->name, id);
+            auto* active = static_cast<Active*>(each.get());
+            CoordinatedTopic::when_whole(active, [active, topic = change.before] {
+                active->topic_deleted(topic->name, topic->id);
+            });
         }
     }
 }
@@ -283,6 +293,15 @@ void GroupCoordinator::answer(std::vector<group::Reply>* replies, ErrorCode erro
     }
 }
 
+void GroupCoordinator::end_calls(const std::string& group, ErrorCode error) {
+    std::vector<group::Reply> replies;
+    for (const auto& [id, call] : calls_) {
+        if (call->group_id == group) replies.push_back({id, call->response});
+    }
+    std::ranges::sort(replies, {}, &group::Reply::call);
+    answer(&replies, error);
+}
+
 // --- members whose connection was closed
 
 void GroupCoordinator::connection_lost(const group::LastHeartbeat& last) {
@@ -295,7 +314,7 @@ void GroupCoordinator::connection_lost(const group::LastHeartbeat& last) {
 void GroupCoordinator::reconnect_timed_out(const group::LastHeartbeat& last) {
     const ActivePointer active = find(last.group_id);
     if (!active || !active->is_loaded()) return;
-    active->machine.reconnect_timed_out(last, moment());
+    active->maintain([&](auto*) { active->machine.reconnect_timed_out(last, moment()); });
     topic_.arm(active);
 }
 
@@ -310,11 +329,15 @@ io::Task<wire::JoinGroupResponse> GroupCoordinator::join(wire::JoinGroupRequest 
         response.member_id = request.member_id;
         co_return response;
     }
-    Call call(ports_->clock);
     joiner.call = ++last_call_;
-    calls_[joiner.call] = &call;
     group::Effects effects;
-    (*active)->machine.join(request, joiner, moment(), &effects);
+    const auto work = [&] { (*active)->machine.join(request, joiner, moment(), &effects); };
+    if (!topic_.attempt(active->get(), request.group_id, work)) {
+        response.error_code = ErrorCode::unknown_server_error;
+        co_return response;
+    }
+    Call call(ports_->clock, request.group_id, response);
+    calls_[joiner.call] = &call;
     (*active)->carry_out(std::move(effects));
     topic_.arm(*active);
     // The state machine responds or removes the member within its rebalance timeout.
@@ -329,11 +352,15 @@ io::Task<wire::SyncGroupResponse> GroupCoordinator::sync(wire::SyncGroupRequest 
         response.error_code = active.error().code;
         co_return response;
     }
-    Call call(ports_->clock);
     const group::CallId id = ++last_call_;
-    calls_[id] = &call;
     group::Effects effects;
-    (*active)->machine.sync(request, id, moment(), &effects);
+    const auto work = [&] { (*active)->machine.sync(request, id, moment(), &effects); };
+    if (!topic_.attempt(active->get(), request.group_id, work)) {
+        response.error_code = ErrorCode::unknown_server_error;
+        co_return response;
+    }
+    Call call(ports_->clock, request.group_id, response);
+    calls_[id] = &call;
     (*active)->carry_out(std::move(effects));
     topic_.arm(*active);
     co_await call.gate.opened(Instant::never());
@@ -348,18 +375,24 @@ io::Task<wire::HeartbeatResponse> GroupCoordinator::heartbeat(wire::HeartbeatReq
     // A request that had to wait for the group to load gets no second delay.
     const bool at_once = !delayed || !known || !known->is_loaded();
     Result<ActivePointer> active = co_await serving(request.group_id);
-    response.error_code =
-        active.ok() ? (*active)->machine.heartbeat(request, moment()) : active.error().code;
+    const auto work = [&] {
+        response.error_code = (*active)->machine.heartbeat(request, moment());
+    };
+    if (!active.ok()) {
+        response.error_code = active.error().code;
+    } else if (!topic_.attempt(active->get(), request.group_id, work)) {
+        response.error_code = ErrorCode::unknown_server_error;
+    }
     // As in Kafka, a heartbeat succeeds while the group is being loaded.
     if (response.error_code == ErrorCode::coordinator_load_in_progress)
         response.error_code = ErrorCode::none;
     // A member that is told to join again has a deadline for it.
     if (active.ok()) topic_.arm(*active);
-    if (at_once || response.error_code != ErrorCode::none) co_return response;
+    if (at_once || !active.ok() || response.error_code != ErrorCode::none) co_return response;
     const group::CallId id = ++last_call_;
     const Duration patience = (*active)->machine.delay_heartbeat(request, id);
     if (patience <= Duration()) co_return response;
-    Call call(ports_->clock);
+    Call call(ports_->clock, request.group_id, response);
     calls_[id] = &call;
     *delayed = &call.gate;
     Instant deadline = ports_->clock.now() + patience;
@@ -381,12 +414,19 @@ io::Task<Response> GroupCoordinator::delayed_heartbeat(Request request, group::C
         failed.error_code = active.error().code;
         co_return failed;
     }
-    Call call(ports_->clock);
     caller.call = ++last_call_;
-    calls_[caller.call] = &call;
     group::Effects effects;
     (*active)->machine.log_ends_at((*active)->log()->bounds().second);
-    const Duration patience = ((*active)->machine.*beat)(request, caller, moment(), &effects);
+    Duration patience;
+    const auto work = [&] {
+        patience = ((*active)->machine.*beat)(request, caller, moment(), &effects);
+    };
+    if (!topic_.attempt(active->get(), request.group_id, work)) {
+        failed.error_code = ErrorCode::unknown_server_error;
+        co_return failed;
+    }
+    Call call(ports_->clock, request.group_id, failed);
+    calls_[caller.call] = &call;
     (*active)->carry_out(std::move(effects));
     topic_.arm(*active);
     Instant deadline = Instant::never();
@@ -443,11 +483,16 @@ auto GroupCoordinator::ask(std::string group, Request request, Work work, Fail f
     }
     group::Effects effects;
     active->machine.log_ends_at(active->log()->bounds().second);
-    auto response = work(active->machine, request, moment(), &effects);
+    std::optional<std::invoke_result_t<Fail, const Request&, ErrorCode>> response;
+    const auto respond = [&] {
+        response.emplace(work(active->machine, request, moment(), &effects));
+    };
+    if (!topic_.attempt(active.get(), group, respond))
+        co_return fail(request, ErrorCode::unknown_server_error);
     topic_.arm(active);
     ErrorCode error = co_await written(active, std::move(effects));
     if (error != ErrorCode::none) co_return fail(request, error);
-    co_return response;
+    co_return std::move(*response);
 }
 
 io::Task<wire::ConsumerGroupDescribeResponse::DescribedGroup> GroupCoordinator::describe_consumer(
@@ -587,8 +632,13 @@ io::Task<wire::TxnOffsetCommitResponse> GroupCoordinator::commit_in_transaction(
     wire::TxnOffsetCommitResponse response;
     if (error == ErrorCode::none) {
         group::Effects effects;
-        response = (*active)->machine.commit_in_transaction(request, moment(), &effects);
-        error = co_await written(*active, std::move(effects), producer);
+        const auto work = [&] {
+            response = (*active)->machine.commit_in_transaction(request, moment(), &effects);
+        };
+        error = ErrorCode::unknown_server_error;
+        if (topic_.attempt(active->get(), request.group_id, work)) {
+            error = co_await written(*active, std::move(effects), producer);
+        }
         if (error == ErrorCode::none) co_return response;
         response = {};
     }
@@ -608,8 +658,12 @@ io::Task<ErrorCode> GroupCoordinator::end_transaction(PartitionIndex partition,
     ErrorCode error = co_await topic_.loaded(found);
     if (error == ErrorCode::none) error = found->log()->check(marker);
     if (error == ErrorCode::none) {
-        std::vector<std::string> changed =
-            static_cast<Active&>(*found).machine.end_transaction(marker.producer.id, marker.commit);
+        group::Shard& machine = static_cast<Active&>(*found).machine;
+        std::vector<std::string> changed;
+        const auto work = [&] {
+            changed = machine.end_transaction(marker.producer.id, marker.commit);
+        };
+        if (!topic_.attempt(found.get(), work)) co_return ErrorCode::not_leader_or_follower;
         error = co_await topic_.marker_written(found, marker, std::move(changed));
     }
     // Senders of markers expect the errors of partition leaders.

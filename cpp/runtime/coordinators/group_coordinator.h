@@ -4,7 +4,7 @@
 //
 // Errors of every call: NOT_COORDINATOR if another broker leads the group's partition,
 // COORDINATOR_LOAD_IN_PROGRESS if loading it takes longer than a second, COORDINATOR_NOT_AVAILABLE
-// if its records are not committed in time.
+// if its records are not committed in time, UNKNOWN_SERVER_ERROR after a mistake of the machine.
 #pragma once
 
 #include <cstdint>
@@ -117,6 +117,7 @@ public:
 
     const group::Settings& settings() const { return settings_; }
     std::size_t group_count() const { return topic_.id_count(); }
+    std::uint64_t mistake_count() const { return topic_.mistake_count(); }
     // Returns how many streams groups with members are in each state.
     std::map<std::string_view, std::size_t> streams_group_counts() const;
     // The estimated memory of idle groups.
@@ -148,6 +149,7 @@ private:
     CoordinatorLog::Done answering(std::vector<group::Reply> replies);
     void announce_chores(const group::Effects& effects) const;
     void answer(std::vector<group::Reply>* replies, ErrorCode error);
+    void end_calls(const std::string& group, ErrorCode error);
 
     io::Ports* ports_;
     group::Settings settings_;

@@ -159,6 +159,38 @@ io::Task<void> ResidentIds::load_id(std::string id) {
     changed_.notify_all();
 }
 
+void ResidentIds::withdraw(const std::string& id) {
+    Entry& entry = entries_[id];
+    entry.loaded = false;
+    ++entry.pin_count;
+}
+
+// Invariant: live-state-equals-replayed.
+io::Task<Status> ResidentIds::restore(std::string id) {
+    const std::unique_ptr<ReplayedState> state = context_->make_state();
+    bool is_stored = false;
+    if (copy_->is_kept()) {
+        is_stored = co_await copy_->catch_up(Urgency::urgent);
+    }
+    Status read;
+    if (is_stored) {
+        StateCopy::Read work = [&](const StoredIds& ids) { return ids.load(id, state.get()); };
+        read = co_await copy_->read(work);
+    } else {
+        const std::unique_ptr<ReplayedState> all = context_->make_state();
+        read = co_await replay_log(all.get());
+        if (const auto snapshot = all->take(id)) state->replay_all(snapshot->changes);
+    }
+    if (!read.ok() || closed_) co_return read;
+    machine_->adopt(state.get());
+    const auto entry = entries_.find(id);
+    entry->second.loaded = true;
+    --entry->second.pin_count;
+    refresh(entry);
+    changed_.notify_all();
+    co_return Status();
+}
+
 // --- eviction
 
 void ResidentIds::begin_write(const std::string& id) {

@@ -95,6 +95,12 @@ public:
     bool use(std::string_view id);
     // Makes the id resident.
     io::Task<bool> fetch(std::string id);
+    // The machine has discarded the id. Requests for it wait until `restore` has ended.
+    void withdraw(const std::string& id);
+    // Loads a withdrawn id, all of whose records are committed.
+    io::Task<Status> restore(std::string id);
+    std::set<std::string> resident() const;
+
     // A change of the id is on its way to the log, and has been committed.
     void begin_write(const std::string& id);
     void end_write(const std::string& id);
@@ -126,7 +132,6 @@ private:
     io::Task<Status> replay_log(ReplayedState* state);
     io::Task<void> load_id(std::string id);
     io::Task<bool> visit_stored(StoredIds::Visit visit);
-    std::set<std::string> resident() const;
     // Measures the id again and makes it the most recently used one.
     void refresh(Entries::iterator entry);
     void uncount(Entry* entry);

@@ -63,6 +63,8 @@ struct ShareCoordinator::Active final : CoordinatedPartition {
     bool evict(const std::string&) override { return false; }
     void begin() override { forget_deleted_topics(); }
     void abandon(ErrorCode) override {}
+    void discard(const std::string& id) override { machine.evict(id); }
+    void restored() override { forget_deleted_topics(); }
     Instant deadline() const override { return Instant::never(); }
     void elapsed() override {}
     std::size_t id_count() const override { return machine.state_count(); }
@@ -89,7 +91,8 @@ struct ShareCoordinator::Active final : CoordinatedPartition {
 
     void forget_deleted_topics() {
         share::Shard::Records records;
-        machine.forget_deleted_topics(*owner->image_, &records);
+        const auto work = [&] { machine.forget_deleted_topics(*owner->image_, &records); };
+        if (!owner->topic_.attempt(this, work)) return;
         if (!records.empty()) owner->topic_.write(shared_from_this(), std::move(records), nullptr);
     }
 
@@ -174,8 +177,15 @@ io::Task<void> ShareCoordinator::serve_here(std::vector<Routed> calls) {
             continue;
         }
         share::Shard::Records records;
-        static_cast<Active&>(**served).machine.handle(call, *image_, ports_->clock.wall_now(),
-                                                      &records);
+        share::Shard& machine = static_cast<Active&>(**served).machine;
+        const auto work = [&] {
+            machine.handle(call, *image_, ports_->clock.wall_now(), &records);
+        };
+        if (!topic_.attempt(served->get(), call->key.group, work)) {
+            call->outcome = Error{ErrorCode::unknown_server_error,
+                                  "The share coordinator has failed; see the broker's log."};
+            continue;
+        }
         commits.push_back({call, topic_.written(*served, std::move(records), nullptr)});
     }
     // Once one commit is late, the others are not awaited one after the other.

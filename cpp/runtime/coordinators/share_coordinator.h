@@ -44,8 +44,9 @@ public:
 
     // Carries out the calls on their shards, and ends when their records are committed. Errors
     // beside those of share::Shard: NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS,
-    // COORDINATOR_NOT_AVAILABLE.
+    // COORDINATOR_NOT_AVAILABLE, and UNKNOWN_SERVER_ERROR after a mistake of the machine.
     io::Task<void> serve(Calls calls);
+    std::uint64_t mistake_count() const { return topic_.mistake_count(); }
 
     io::Siblings<ShareCoordinator> siblings{this};
 

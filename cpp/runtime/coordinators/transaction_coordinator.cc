@@ -51,15 +51,17 @@ struct TransactionCoordinator::Active final : CoordinatedPartition {
     }
     bool evict(const std::string& id) override { return machine.evict(id); }
     void begin() override {
-        transaction::Effects effects;
-        machine.loaded(&effects);
-        carry_out(std::move(effects));
+        maintain([&](auto* effects) { machine.loaded(effects); });
     }
     void abandon(ErrorCode) override { end_waits(awaiting_end.begin(), awaiting_end.end()); }
+    void discard(const std::string& id) override { machine.evict(id); }
+    // The markers of a committed decision are on their way already.
+    void restored() override {}
     Instant deadline() const override { return machine.deadline(); }
     void elapsed() override {
         transaction::Effects effects;
-        machine.elapsed(owner->moment(), &effects);
+        if (!owner->topic_.attempt(this, [&] { machine.elapsed(owner->moment(), &effects); }))
+            return;
         for (const transaction::Markers& each : effects.markers) {
             owner->log_->info("aborted a transaction that exceeded its timeout",
                               {{"transactional_id", each.producer.transactional_id}});
@@ -67,9 +69,7 @@ struct TransactionCoordinator::Active final : CoordinatedPartition {
         carry_out(std::move(effects));
     }
     void expire() override {
-        transaction::Effects effects;
-        machine.expire_ids(owner->moment(), &effects);
-        carry_out(std::move(effects));
+        maintain([&](auto* effects) { machine.expire_ids(owner->moment(), effects); });
         const transaction::Moment now = owner->moment();
         const auto selects = [this, now](const std::string& id, const Bytes& summary) {
             ReplayedTransactions stored(&owner->settings_, now);
@@ -77,14 +77,18 @@ struct TransactionCoordinator::Active final : CoordinatedPartition {
             return stored.machine()->has_expired(id, now);
         };
         const auto change = [this, now](const std::string& id) {
-            transaction::Effects removal;
-            machine.expire(id, now, &removal);
-            carry_out(std::move(removal));
+            maintain([&](auto* effects) { machine.expire(id, now, effects); });
         };
         owner->topic_.sweep(shared_from_this(), {selects, change});
     }
     std::size_t id_count() const override { return machine.transactional_id_count(); }
 
+    // Does work that no request has asked for.
+    template <class Work>
+    void maintain(const Work& work) {
+        transaction::Effects effects;
+        if (owner->topic_.attempt(this, [&] { work(&effects); })) carry_out(std::move(effects));
+    }
     void carry_out(transaction::Effects effects) {
         owner->carry_out(std::static_pointer_cast<Active>(shared_from_this()), std::move(effects));
     }
@@ -169,10 +173,17 @@ void TransactionCoordinator::carry_out(const ActivePointer& active, transaction:
     topic_.write(active, std::move(effects.records), sending(active, std::move(effects.markers)));
 }
 
-io::Task<ErrorCode> TransactionCoordinator::written(ActivePointer active,
-                                                    transaction::Effects effects) {
-    return topic_.written(active, std::move(effects.records),
-                          sending(active, std::move(effects.markers)));
+template <class Work>
+io::Task<ErrorCode> TransactionCoordinator::decided(ActivePointer active,
+                                                    const std::string* transactional_id,
+                                                    Work work) {
+    transaction::Effects effects;
+    if (!topic_.attempt(active.get(), *transactional_id, [&] { work(&effects); }))
+        co_return ErrorCode::unknown_server_error;
+    topic_.arm(active);
+    io::Task<ErrorCode> committed = topic_.written(active, std::move(effects.records),
+                                                   sending(active, std::move(effects.markers)));
+    co_return co_await committed;
 }
 
 CoordinatorLog::Done TransactionCoordinator::sending(const ActivePointer& active,
@@ -190,13 +201,13 @@ CoordinatorLog::Done TransactionCoordinator::sending(const ActivePointer& active
 
 void TransactionCoordinator::marked(const ActivePointer& active,
                                     const transaction::Markers& markers) {
-    if (active->log()->closed()) return;
-    transaction::Effects effects;
-    active->machine.marked(markers, moment(), &effects);
-    active->carry_out(std::move(effects));
-    const auto range = active->awaiting_end.equal_range(markers.producer.transactional_id);
-    active->end_waits(range.first, range.second);
-    topic_.arm(active);
+    CoordinatedTopic::when_whole(active.get(), [this, active, markers] {
+        active->maintain(
+            [&](auto* effects) { active->machine.marked(markers, moment(), effects); });
+        const auto range = active->awaiting_end.equal_range(markers.producer.transactional_id);
+        active->end_waits(range.first, range.second);
+        topic_.arm(active);
+    });
 }
 
 // --- requests
@@ -248,10 +259,10 @@ io::Task<wire::InitProducerIdResponse> TransactionCoordinator::init_producer_id(
             response.error_code = fresh.error().code;
             co_return response;
         }
-        transaction::Effects effects;
-        response = (*active)->machine.init_producer_id(request, *fresh, moment(), &effects);
-        topic_.arm(*active);
-        ErrorCode error = co_await written(*active, std::move(effects));
+        const auto work = [&](transaction::Effects* effects) {
+            response = (*active)->machine.init_producer_id(request, *fresh, moment(), effects);
+        };
+        ErrorCode error = co_await decided(*active, &*request.transactional_id, work);
         if (error != ErrorCode::none) {
             response = {};
             response.producer_epoch = no_producer_epoch;
@@ -274,19 +285,19 @@ io::Task<TransactionCoordinator::PartitionErrors> TransactionCoordinator::add_pa
         Result<ActivePointer> active = co_await serving(std::move(id));
         if (!active.ok()) co_return for_all(partitions, active.error().code);
         transaction::Shard& machine = (*active)->machine;
-        transaction::Effects effects;
         PartitionErrors errors;
-        if (verify_only) {
-            for (const auto& [topic, indexes] : partitions)
-                for (const PartitionIndex index : indexes)
-                    errors[{topic, index}] = machine.verify(producer, topic, index);
-        } else {
-            errors = for_all(
-                partitions, machine.add_partitions(producer, partitions, client_transaction_version,
-                                                   moment(), &effects));
-            topic_.arm(*active);
-        }
-        ErrorCode error = co_await written(*active, std::move(effects));
+        const auto work = [&](transaction::Effects* effects) {
+            if (verify_only) {
+                for (const auto& [topic, indexes] : partitions)
+                    for (const PartitionIndex index : indexes)
+                        errors[{topic, index}] = machine.verify(producer, topic, index);
+            } else {
+                errors = for_all(partitions, machine.add_partitions(producer, partitions,
+                                                                    client_transaction_version,
+                                                                    moment(), effects));
+            }
+        };
+        ErrorCode error = co_await decided(*active, &producer.transactional_id, work);
         if (error != ErrorCode::none) co_return for_all(partitions, error);
         if (!any_is(errors, ErrorCode::concurrent_transactions)) co_return errors;
         // From transaction version 2 on, Kafka's brokers wait as well (KIP-890).
@@ -318,10 +329,10 @@ io::Task<wire::EndTxnResponse> TransactionCoordinator::end(wire::EndTxnRequest r
             response.error_code = fresh.error().code;
             co_return response;
         }
-        transaction::Effects effects;
-        response = (*active)->machine.end(request, version, *fresh, moment(), &effects);
-        topic_.arm(*active);
-        ErrorCode error = co_await written(*active, std::move(effects));
+        const auto work = [&](transaction::Effects* effects) {
+            response = (*active)->machine.end(request, version, *fresh, moment(), effects);
+        };
+        ErrorCode error = co_await decided(*active, &request.transactional_id, work);
         if (error != ErrorCode::none) {
             response = {};
             response.error_code = error;
@@ -336,11 +347,12 @@ io::Task<wire::EndTxnResponse> TransactionCoordinator::end(wire::EndTxnRequest r
 io::Task<ErrorCode> TransactionCoordinator::time_out(std::string transactional_id) {
     Result<ActivePointer> active = co_await serving(transactional_id);
     if (!active.ok()) co_return active.error().code;
-    transaction::Effects effects;
-    const ErrorCode refusal = (*active)->machine.time_out(transactional_id, moment(), &effects);
+    ErrorCode refusal = ErrorCode::none;
+    const auto work = [&](transaction::Effects* effects) {
+        refusal = (*active)->machine.time_out(transactional_id, moment(), effects);
+    };
+    const ErrorCode error = co_await decided(*active, &transactional_id, work);
     if (refusal != ErrorCode::none) co_return refusal;
-    topic_.arm(*active);
-    const ErrorCode error = co_await written(*active, std::move(effects));
     const Instant patience = ports_->clock.now() + end_patience;
     if (error == ErrorCode::none) co_await ended_by(*active, transactional_id, patience);
     co_return error;
@@ -356,10 +368,11 @@ io::Task<wire::DescribeTransactionsResponse::TransactionState> TransactionCoordi
         described.error_code = active.error().code;
         co_return described;
     }
-    wire::DescribeTransactionsResponse::TransactionState known =
-        (*active)->machine.describe(transactional_id);
-    transaction::Effects nothing;
-    ErrorCode error = co_await written(*active, std::move(nothing));
+    wire::DescribeTransactionsResponse::TransactionState known;
+    const auto work = [&](transaction::Effects*) {
+        known = (*active)->machine.describe(transactional_id);
+    };
+    ErrorCode error = co_await decided(*active, &transactional_id, work);
     if (error == ErrorCode::none) co_return known;
     described.error_code = error;
     co_return described;

@@ -5,7 +5,7 @@
 // Errors of every call: NOT_COORDINATOR if another broker leads the transactional id's partition,
 // COORDINATOR_LOAD_IN_PROGRESS if loading it takes longer than a second, COORDINATOR_NOT_AVAILABLE
 // if its records are not committed in time, CONCURRENT_TRANSACTIONS if an earlier transaction takes
-// longer than `end_patience` to end.
+// longer than `end_patience` to end, UNKNOWN_SERVER_ERROR after a mistake of the machine.
 #pragma once
 
 #include <cstdint>
@@ -78,6 +78,7 @@ public:
     bool verifies() const { return verifies_; }
 
     std::size_t transactional_id_count() const { return topic_.id_count(); }
+    std::uint64_t mistake_count() const { return topic_.mistake_count(); }
 
     io::Siblings<TransactionCoordinator> siblings{this};
 
@@ -94,7 +95,10 @@ private:
 
     transaction::Moment moment() const;
     void carry_out(const ActivePointer& active, transaction::Effects effects);
-    io::Task<ErrorCode> written(ActivePointer active, transaction::Effects effects);
+    // Lets `work` use the machine for one id, and waits until its records are committed.
+    template <class Work>
+    io::Task<ErrorCode> decided(ActivePointer active, const std::string* transactional_id,
+                                Work work);
     // Sends the markers once the decision is committed.
     CoordinatorLog::Done sending(const ActivePointer& active,
                                  std::vector<transaction::Markers> markers);

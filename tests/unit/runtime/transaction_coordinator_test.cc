@@ -10,6 +10,7 @@
 #include "runtime/coordinators/group_coordinator.h"
 #include "runtime/quorum/peers.h"
 #include "tests/unit/runtime/data_world.h"
+#include "tests/unit/runtime/planted_mistakes.h"
 
 namespace pabal::runtime {
 namespace {
@@ -159,6 +160,28 @@ protected:
     std::unique_ptr<Peers> peers;
     std::unique_ptr<TransactionCoordinator> transactions;
 };
+
+TEST_F(TransactionCoordinatorTest, a_transaction_outlasts_mistakes_of_both_coordinators) {
+    transaction::Producer producer = init("shop");
+    ASSERT_EQ(commit_offset(producer, 7), ErrorCode::none);
+    {
+        const PlantedMistakes planted;
+        EXPECT_EQ(end_transaction(&producer, false).error_code, ErrorCode::unknown_server_error);
+    }
+    EXPECT_EQ(state_of("shop"), "Ongoing");
+    ASSERT_EQ(end_transaction(&producer, true).error_code, ErrorCode::none);
+    {
+        // The marker is on its way.
+        const PlantedMistakes planted;
+        const auto ignore = [](auto task) -> io::Task<void> { co_await task; };
+        io::detach(ignore(transactions->describe("shop")));
+        io::detach(ignore(groups->describe("g")));
+    }
+    await_state("shop", "CompleteCommit");
+    EXPECT_EQ(committed_offset("g"), 7);
+    EXPECT_EQ(transactions->mistake_count(), 2U);
+    EXPECT_EQ(groups->mistake_count(), 1U);
+}
 
 TEST_F(TransactionCoordinatorTest, a_commit_moves_the_last_stable_offset_of_every_partition) {
     auto producer = init("t");
