@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "base/mistake.h"
 #include "base/probe.h"
 
 namespace pabal::transaction {
@@ -12,7 +13,7 @@ constexpr int first_end_version_with_bump = 5;
 constexpr Duration overdue_pause = Duration::milliseconds(100);
 
 ProducerEpoch epoch_after(ProducerEpoch epoch) {
-    ASSERT(epoch.value() < INT16_MAX, "one epoch is left for fencing");
+    CHECK_STATE(epoch.value() < INT16_MAX, "one epoch is left for fencing");
     return ProducerEpoch(static_cast<std::int16_t>(epoch.value() + 1));
 }
 
@@ -155,7 +156,8 @@ void Shard::adopt(Shard* other) {
 }
 
 record::KeyValue Shard::snapshot(const std::string& transactional_id) const {
-    return transaction_record(transactional_id, *find(transactional_id), version_with_epoch_bump);
+    return transaction_record(transactional_id, *must_exist(find(transactional_id)),
+                              version_with_epoch_bump);
 }
 
 // --- producers
@@ -207,7 +209,7 @@ wire::InitProducerIdResponse Shard::init_producer_id(const wire::InitProducerIdR
         const bool rotates =
             is_current ? current->is_epoch_exhausted() : is_for_fencing(current->producer_epoch);
         if (rotates) {
-            ASSERT(fresh, "a new producer id is available when one is needed");
+            CHECK_STATE(fresh, "a new producer id is available when one is needed");
             next.producer_id = *fresh;
             next.producer_epoch = ProducerEpoch(0);
             next.last_producer_epoch = goes_on ? had : no_producer_epoch;
@@ -219,7 +221,7 @@ wire::InitProducerIdResponse Shard::init_producer_id(const wire::InitProducerIdR
             next.last_producer_epoch = goes_on ? current->producer_epoch : no_producer_epoch;
         }
     } else {
-        ASSERT(fresh, "a new producer id is available when one is needed");
+        CHECK_STATE(fresh, "a new producer id is available when one is needed");
         next.producer_id = *fresh;
         next.producer_epoch = ProducerEpoch(0);
     }
@@ -236,10 +238,12 @@ wire::InitProducerIdResponse Shard::init_producer_id(const wire::InitProducerIdR
 // Fences the producer with a new epoch before its transaction is aborted. No producer ever gets
 // that epoch.
 void Shard::fence(const std::string& transactional_id, Moment moment, Effects* effects) {
-    Transaction next = *find(transactional_id);
+    Transaction next = *must_exist(find(transactional_id));
     const bool bumps = transaction_version_ >= version_with_epoch_bump;
     next.last_producer_epoch = bumps ? next.producer_epoch : no_producer_epoch;
-    next.producer_epoch = epoch_after(next.producer_epoch);
+    // Earlier versions of pabal and Kafka let a transaction begin in the last epoch.
+    if (!is_for_fencing(next.producer_epoch))
+        next.producer_epoch = epoch_after(next.producer_epoch);
     next.next_producer_id = no_producer_id;
     next.client_transaction_version = bumps ? transaction_version_ : std::int16_t{0};
     begin_end(transactional_id, std::move(next), false, moment, effects);
@@ -257,7 +261,8 @@ ErrorCode Shard::add_partitions(const Producer& producer, const Partitions& part
     // after that end is complete.
     if (is_prepared(current->state)) return ErrorCode::concurrent_transactions;
     if (current->producer_id != producer.id) return ErrorCode::invalid_producer_id_mapping;
-    if (current->producer_epoch != producer.epoch) return ErrorCode::producer_fenced;
+    if (current->producer_epoch != producer.epoch || is_for_fencing(producer.epoch))
+        return ErrorCode::producer_fenced;
     if (current->state == State::ongoing && holds(current->partitions, partitions))
         return ErrorCode::none;
     Transaction next = *current;
@@ -317,7 +322,8 @@ wire::EndTxnResponse Shard::end(const wire::EndTxnRequest& request, int version,
                             current->producer_id == request.producer_id;
     const bool may_be_retry =
         bumps && current->state != State::empty && current->state != State::ongoing && is_retry;
-    if (!is_current && !may_be_retry) return refuse(ErrorCode::producer_fenced);
+    if ((!is_current && !may_be_retry) || is_for_fencing(request.producer_epoch))
+        return refuse(ErrorCode::producer_fenced);
 
     const bool is_again = bumps ? may_be_retry : true;  // If the state confirms it.
     // With KIP-890, a producer may abort a transaction without partitions.
@@ -337,12 +343,20 @@ wire::EndTxnResponse Shard::end(const wire::EndTxnRequest& request, int version,
         case State::prepare_abort: return refuse(ErrorCode::concurrent_transactions);
         case State::complete_commit:
         case State::complete_abort:
-            if (is_again && request.committed == (current->state == State::complete_commit))
+            if (is_again && request.committed == (current->state == State::complete_commit)) {
+                // The coordinator's own abort has used up the epochs, and the producer goes on.
+                if (is_for_fencing(current->producer_epoch)) {
+                    Transaction rotated = *current;
+                    rotated.producer_id = *must_exist(fresh);
+                    rotated.producer_epoch = ProducerEpoch(0);
+                    write(id, std::move(rotated), moment, effects);
+                }
                 return respond(*current);
+            }
             if (may_abort_nothing) break;
             return refuse(ErrorCode::invalid_txn_state);
         case State::dead:
-        case State::prepare_epoch_fence: ASSERT(false, "no record holds this state");
+        case State::prepare_epoch_fence: CHECK_STATE(false, "no record holds this state");
     }
     Transaction next = *current;
     next.client_transaction_version = bumps ? version_with_epoch_bump : std::int16_t{0};
@@ -352,7 +366,7 @@ wire::EndTxnResponse Shard::end(const wire::EndTxnRequest& request, int version,
     }
     if (bumps) {
         if (current->is_epoch_exhausted()) {
-            ASSERT(fresh, "a new producer id is available when one is needed");
+            CHECK_STATE(fresh, "a new producer id is available when one is needed");
             REACHED("producer-gets-another-id");
             next.next_producer_id = *fresh;
         }
@@ -368,7 +382,7 @@ void Shard::begin_end(const std::string& transactional_id, Transaction next, boo
                       Moment moment, Effects* effects) {
     next.state = commit ? State::prepare_commit : State::prepare_abort;
     write(transactional_id, std::move(next), moment, effects);
-    const Transaction& begun = *find(transactional_id);
+    const Transaction& begun = *must_exist(find(transactional_id));
     const bool is_marked = begun.partitions.empty();
     if (!is_marked) effects->markers.push_back(markers_of(transactional_id, begun));
     if (is_marked || SABOTAGED("completes-before-the-markers"))
@@ -376,7 +390,7 @@ void Shard::begin_end(const std::string& transactional_id, Transaction next, boo
 }
 
 void Shard::complete(const std::string& transactional_id, Moment moment, Effects* effects) {
-    Transaction next = *find(transactional_id);
+    Transaction next = *must_exist(find(transactional_id));
     next.state =
         next.state == State::prepare_commit ? State::complete_commit : State::complete_abort;
     if (next.next_producer_id != no_producer_id) {
