@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/mistake.h"
 #include "base/probe.h"
 #include "group/group_record.h"
 #include "metadata/cluster_image.h"
@@ -251,9 +252,9 @@ Duration Shard::upgrade(Group* group, const wire::ConsumerGroupHeartbeatRequest&
     const bool allowed = settings_->may_upgrade && classic.is_consumer_group() &&
                          classic.member_count() <= settings_->consumer_max_size;
     const Status adopted =
-        allowed
-            ? consumer->adopt(classic.generation(), classic.migrating_members(), *image_, moment)
-            : Error{ErrorCode::group_id_not_found, "Group " + id + " is not a consumer group."};
+        allowed ? consumer->adopt(classic.generation(), classic.state() == GroupState::stable,
+                                  classic.migrating_members(), *image_, moment)
+                : Error{ErrorCode::group_id_not_found, "Group " + id + " is not a consumer group."};
     if (!adopted.ok()) {
         wire::ConsumerGroupHeartbeatResponse response;
         response.error_code = adopted.error().code;
@@ -506,7 +507,7 @@ ErrorCode Shard::delete_group(const std::string& id, Effects* effects) {
 }
 
 void Shard::remove_group(const std::string& id, Effects* effects) {
-    Group* group = find(id);
+    Group* group = must_exist(find(id));
     group->visit([&](const auto& modern) { modern.write_tombstones(effects); });
     if (group->is_classic()) effects->records.push_back(group_tombstone(id));
     remove(id);
@@ -534,7 +535,7 @@ void Shard::reconnect_timed_out(const LastHeartbeat& last, Moment moment) {
 void Shard::elapsed(Moment moment, Effects* effects) {
     while (!timers_.empty() && timers_.begin()->first <= moment.now) {
         const std::string id = timers_.begin()->second;
-        Group* group = find(id);
+        Group* group = must_exist(find(id));
         const std::size_t first = effects->records.size();
         if (group->streams()) {
             group->streams()->elapsed(moment, effects);

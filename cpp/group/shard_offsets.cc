@@ -89,7 +89,9 @@ Response Shard::write_commits(const Request& request, ErrorCode error, ProducerI
             offset.commit_timestamp = moment.wall.milliseconds;
             if constexpr (requires { request.retention_time_ms; }) {
                 if (request.retention_time_ms >= 0)
-                    offset.expire_timestamp = moment.wall.milliseconds + request.retention_time_ms;
+                    offset.expire_timestamp =
+                        moment.wall.milliseconds +
+                        std::min(request.retention_time_ms, INT64_MAX - moment.wall.milliseconds);
             }
             offset.topic_id = topic.topic_id;
             effects->records.push_back(

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import pytest
+
+from pabal import Cluster
+from support.share_member import alter_group
 from support.wire import Wire
 from support.wire_requests import create, settled
 
-from pabal import Cluster
-
 JOIN, LEAVE, LEAVE_FOR_A_WHILE, CLASSIC_JOIN = 0, -1, -2, None
+APPEND, SUBTRACT = 2, 3
 SUBSCRIPTION = b"\0\0\0\0\0\1\0\6orders\xff\xff\xff\xff"
 # Each step has a member id, an epoch and an instance id.
 SECOND_INSTANCE_ID = [("a", JOIN, "i"), ("c", JOIN, None), ("a", JOIN, "j"), ("a", LEAVE, None)]
@@ -69,3 +71,18 @@ def test_a_member_may_change_its_instance_id(wire, steps, instance_ids):
         for partition in topic["partitions"]
     ]
     assert sorted(targets) == [0, 1, 2, 3]
+
+
+@pytest.mark.parametrize(("operation", "expected"), [(APPEND, "zone"), (SUBTRACT, "")])
+def test_a_list_that_a_group_has_not_set_can_be_edited(wire, operation, expected):
+    name = "streams.rack.aware.assignment.tags"
+    alter_group(wire, "g", {name: "zone"}, operation)
+    asked = {"resource_type": 32, "resource_name": "g", "configuration_keys": [name]}
+    (described,) = wire.ask("describe_configs", 4, resources=[asked])["results"]
+    assert described["configs"][0]["value"] == expected
+
+
+def test_the_longest_instance_id_gets_a_member_id_that_works(wire):
+    joined = send(wire, "", CLASSIC_JOIN, "i" * 32_767)
+    beat = wire.ask("heartbeat", 4, group_id="g", member_id=joined["member_id"], generation_id=1)
+    assert beat["error_code"] == "none"

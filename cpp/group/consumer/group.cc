@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "base/mistake.h"
 #include "base/probe.h"
 #include "group/consumer/assignment_wire.h"
 #include "group/consumer/assignor.h"
@@ -75,7 +76,8 @@ Duration ConsumerGroup::heartbeat(const Request& request, const Caller& caller,
     if (request.member_epoch < 0) {
         const Status allowed = check_leave(request);
         if (allowed.ok()) {
-            leave(members_.at(request.member_id).get(), request, caller, image, moment, effects);
+            leave(must_find(members_, request.member_id).get(), request, caller, image, moment,
+                  effects);
         } else {
             refuse(caller.call, allowed.error().code, allowed.error().message, effects);
         }
@@ -115,7 +117,8 @@ Duration ConsumerGroup::heartbeat(const Request& request, const Caller& caller,
     if (changed != Change::none) write_metadata(*member, effects);
     const std::int32_t epoch_before = epoch_;
     const bool subscriptions_changed =
-        changed == Change::subscription || members_.size() < count_before ||
+        std::exchange(was_adopted_in_rebalance_, false) || changed == Change::subscription ||
+        members_.size() < count_before ||
         (new_identity && match_patterns(true, image, moment, effects));
     refresh(subscriptions_changed, image, moment, effects);
 
@@ -160,8 +163,8 @@ ConsumerGroup::Member* ConsumerGroup::replace_static_member(const std::string& o
     if (has_member(new_id)) remove_member(new_id, effects);
     // The new member inherits the target assignment (KIP-345).
     Assignment target = targets_[old_id];
+    Member* member = must_find(members_, old_id).get();
     auto node = members_.extract(old_id);
-    Member* member = node.mapped().get();
     refuse_heartbeat(member, ErrorCode::fenced_instance_id,
                      "The member was replaced by another member with the same instance id.",
                      effects);
@@ -399,21 +402,20 @@ ErrorCode ConsumerGroup::check_commit(const std::string& member, std::int32_t ep
 
 ErrorCode ConsumerGroup::check_partition_commit(const std::string& id, std::int32_t epoch,
                                                 const TopicPartition& partition) const {
-    const Member& member = *members_.at(id);
+    const Member& member = *must_find(members_, id);
     const auto held = member.assignment_epochs.find(partition);
     if (held != member.assignment_epochs.end() && epoch >= held->second) return ErrorCode::none;
     return member.classic ? ErrorCode::illegal_generation : ErrorCode::stale_member_epoch;
 }
 
 void ConsumerGroup::remove_member(const std::string& id, Effects* effects) {
-    const auto found = members_.find(id);
-    Member* member = found->second.get();
+    Member* member = must_find(members_, id).get();
     refuse_heartbeat(member, ErrorCode::unknown_member_id, "The member has left the group.",
                      effects);
     set_held(member, {}, {}, 0);
     write_removal(id, effects);
     targets_.erase(id);
-    members_.erase(found);
+    members_.erase(id);
 }
 
 // --- epochs and targets
@@ -499,7 +501,7 @@ void ConsumerGroup::compute_target(const metadata::ClusterImage& image, Moment m
     }
     for (const TopicId& topic : subscribed.all) {
         input.partition_counts.emplace(
-            topic, static_cast<std::int32_t>(image.topic(topic)->partitions.size()));
+            topic, static_cast<std::int32_t>(must_exist(image.topic(topic))->partitions.size()));
     }
     Targets targets = assignor() == "range" ? assign_range(input) : assign_uniform(input);
     std::size_t index = 0;
@@ -666,7 +668,7 @@ std::optional<Duration> ConsumerGroup::time_to_reconnect(
 }
 
 void ConsumerGroup::end_session(const std::string& member, Moment moment) {
-    members_.at(member)->expires = moment.now;
+    must_find(members_, member)->expires = moment.now;
 }
 
 void ConsumerGroup::abandon(ErrorCode error, Effects* effects,

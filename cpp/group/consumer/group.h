@@ -100,9 +100,10 @@ public:
     bool has_member(const std::string& id) const { return members_.count(id) > 0; }
     // Takes over the members of a classic group with their assignments. `generation` becomes the
     // group epoch. Must be called before any member joins. Error: GROUP_ID_NOT_FOUND if a member
-    // does not use the embedded consumer protocol, or has a custom assignor.
-    Status adopt(std::int32_t generation, const std::vector<MigratingMember>& members,
-                 const metadata::ClusterImage& image, Moment moment);
+    // does not use the embedded consumer protocol, has a custom assignor, or shares a partition.
+    Status adopt(std::int32_t generation, bool is_stable,
+                 const std::vector<MigratingMember>& members, const metadata::ClusterImage& image,
+                 Moment moment);
     void join(const wire::JoinGroupRequest& request, const Joiner& joiner,
               const metadata::ClusterImage& image, Moment moment, Prng* random, Effects* effects);
     void sync(const wire::SyncGroupRequest& request, CallId call,
@@ -250,6 +251,7 @@ private:
     std::int64_t target_timestamp_ = 0;
     std::int64_t metadata_hash_ = 0;
     bool became_classic_ = false;
+    bool was_adopted_in_rebalance_ = false;  // Its first heartbeat has to compute the targets.
     std::map<std::string, std::unique_ptr<Member>> members_;
     std::map<std::string, Assignment> targets_;  // By member id.
     // Invariant: one-owner-per-partition-per-generation. The owner of each partition, until it has

@@ -2,6 +2,7 @@
 // (KIP-848).
 #include <algorithm>
 
+#include "base/mistake.h"
 #include "base/prng.h"
 #include "base/probe.h"
 #include "group/classic/group.h"
@@ -51,7 +52,8 @@ std::vector<std::string> sorted(std::vector<std::string> names) {
 
 // --- from one protocol to the other
 
-Status ConsumerGroup::adopt(std::int32_t generation, const std::vector<MigratingMember>& members,
+Status ConsumerGroup::adopt(std::int32_t generation, bool is_stable,
+                            const std::vector<MigratingMember>& members,
                             const metadata::ClusterImage& image, Moment moment) {
     const auto cannot_upgrade = [&](const char* why) {
         return Error{ErrorCode::group_id_not_found,
@@ -59,6 +61,7 @@ Status ConsumerGroup::adopt(std::int32_t generation, const std::vector<Migrating
     };
     epoch_ = generation;
     target_epoch_ = generation;
+    was_adopted_in_rebalance_ = !is_stable;
     for (const MigratingMember& migrating : members) {
         const auto subscription =
             wire::parse_subscription(migrating.protocols[migrating.selected].metadata);
@@ -81,6 +84,9 @@ Status ConsumerGroup::adopt(std::int32_t generation, const std::vector<Migrating
         member->epoch = generation;
         member->previous_epoch = generation;
         Assignment held = by_id(assignment->assigned_partitions, image);
+        bool is_shared = false;
+        for_each(held, [&](const auto& partition) { is_shared |= holders_.contains(partition); });
+        if (is_shared) return cannot_upgrade("its leader has assigned a partition twice.");
         targets_[member->id] = held;
         set_held(member, std::move(held), {}, generation);
         begin_session(member, moment);
@@ -115,6 +121,7 @@ std::vector<MigratingMember> ConsumerGroup::migrating_members(
     std::vector<MigratingMember> members;
     for (const auto& [id, member] : members_) {
         if (leaving.count(id) > 0) continue;
+        CHECK_STATE(member->classic, "only classic members stay in a classic group");
         MigratingMember& migrating = members.emplace_back();
         migrating.id = id;
         migrating.instance_id = member->instance_id;
@@ -204,6 +211,7 @@ void ConsumerGroup::join(const wire::JoinGroupRequest& request, const Joiner& jo
     }
     Member* member = *found;
     Member updated = *member;
+    updated.epoch = std::max(updated.epoch, join_epoch);  // It may have left for a while.
     if (instance) updated.instance_id = instance;
     if (!subscription->rack_id.value_or("").empty()) updated.rack_id = subscription->rack_id;
     updated.rebalance_timeout_ms = request.rebalance_timeout_ms < 0 ? request.session_timeout_ms
