@@ -57,7 +57,12 @@ bool exists(const TopicPartition& partition, const metadata::ClusterImage& image
 
 bool are_valid(const std::vector<StateBatch>& batches) {
     return std::ranges::all_of(batches, [](const StateBatch& batch) {
-        return batch.first <= batch.last && batch.last < Offset(INT64_MAX);
+        // The leader's next change has to outrank the batch in `merge`.
+        const bool is_counted_again = batch.state < DeliveryState::acknowledged;
+        return batch.first <= batch.last && batch.last < Offset(INT64_MAX) &&
+               batch.state >= DeliveryState::available && batch.state <= DeliveryState::archived &&
+               batch.delivery_count >= 0 &&
+               !(is_counted_again && batch.delivery_count == INT16_MAX);
     });
 }
 
@@ -197,7 +202,8 @@ Status Shard::write(const StateCall& call, WallTime now, Records* records) {
     if (sent != -1 && sent < entry->state.state_epoch)
         return fenced_state(sent, entry->state.state_epoch);
     if (!are_valid(call.state.batches))
-        return Error{ErrorCode::invalid_request, "A state batch ends before it begins."};
+        return Error{ErrorCode::invalid_request,
+                     "A state batch has invalid offsets, or an invalid state or delivery count."};
     StoredState change = call.state;
     // A write that was given up may arrive after later ones.
     const StoredState& stored = entry->state;
