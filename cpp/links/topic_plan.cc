@@ -53,6 +53,17 @@ void add_note(const std::string& topic, const std::string& text, Findings* findi
     all += (all.empty() ? "" : "; ") + text;
 }
 
+// A copy of such a topic has no lag, although it misses all new records.
+std::optional<Finding> promoted_elsewhere(const std::string& topic, const SeenSettings& seen,
+                                          const std::string& own_id) {
+    const auto successor = seen.find(setting::successor);
+    if (successor == seen.end() || successor->second.value == own_id) return std::nullopt;
+    return Finding{Kind::problem,
+                   "the source is sealed, because " + topic + " is already promoted to cluster " +
+                       successor->second.value +
+                       "; to get new records through the source, reverse that cluster's link"};
+}
+
 LeaderEpoch highest_epoch(const SeenTopic& topic) {
     LeaderEpoch highest(0);
     for (const auto& partition : topic.partitions)
@@ -143,6 +154,8 @@ TopicPlan TopicPlanner::plan(const SettingsOfTopics& settings, WallTime now) con
             ConfigMap of_copy = settings_of_copy(topic, *seen->second, &plan.findings);
             note_differences(topic, *seen->second, &plan.findings);
             adjust(topic, std::move(of_copy), &plan);
+            if (const auto moved = promoted_elsewhere(topic, *seen->second, own_id_))
+                plan.findings[topic] = *moved;
         } else {
             create(topic, settings_of_copy(topic, *seen->second, &plan.findings), now, &plan);
         }

@@ -301,6 +301,20 @@ def test_only_one_of_two_copies_can_be_promoted(seoul, link):
             other.promote()
 
 
+def test_a_third_site_reports_its_sealed_source_until_that_copies_again(seoul, tokyo, link):
+    with small_cluster() as osaka:
+        other = osaka.link(seoul)
+        other.wait_until_in_sync()
+        link.promote()
+        send(tokyo, "tea")
+        assert other.status().state == "stopped"
+        with pytest.raises(LinkError, match=f"source is sealed.*{tokyo.cluster_id}"):
+            other.wait_until_in_sync()
+        link.reverse().wait_until_in_sync()
+        other.wait_until_in_sync()
+        assert values(osaka) == ["tea"]
+
+
 def test_one_topic_of_a_paused_link_moves_with_its_groups(seoul, tokyo, link):
     link.pause()
     link.resume("orders")
