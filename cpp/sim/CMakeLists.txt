@@ -7,6 +7,13 @@ pabal_batches(pabal_sim ${sources})
 target_include_directories(pabal_sim PUBLIC ${CMAKE_SOURCE_DIR}/cpp ${CMAKE_BINARY_DIR}/generated)
 target_link_libraries(pabal_sim PUBLIC pabal_flags pabal_io pabal_base)
 
+# The misbehaving client, which the fuzz targets use without the rest.
+file(GLOB misbehaving_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/misbehaving/*.cc)
+add_library(pabal_sim_misbehaving STATIC ${misbehaving_sources})
+pabal_batches(pabal_sim_misbehaving ${misbehaving_sources})
+pabal_generated_sources(pabal_sim_misbehaving sim)
+target_link_libraries(pabal_sim_misbehaving PUBLIC pabal_record pabal_wire)
+
 # The scenarios of tests/sim are compiled into the program, which is also used without the sources.
 file(GLOB scenario_files CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/sim/*.toml)
 set(scenario_literals "")
@@ -27,7 +34,7 @@ add_library(pabal_sim_cluster STATIC ${cluster_sources}
 pabal_batches(pabal_sim_cluster ${cluster_sources})
 target_compile_options(pabal_sim_cluster PRIVATE $<$<CONFIG:Release>:-Os>)  # It halves the size.
 target_link_libraries(pabal_sim_cluster PRIVATE tomlplusplus::tomlplusplus
-    PUBLIC pabal_sim pabal_application pabal_client pabal_wire pabal_record)
+    PUBLIC pabal_sim pabal_sim_misbehaving pabal_application pabal_client pabal_wire pabal_record)
 
 file(GLOB node_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/node/*.cc)
 add_library(pabal_sim_node STATIC ${node_sources})

@@ -31,6 +31,10 @@ pabal_sim_scenario(cluster_compaction 6)
 pabal_sim_scenario(cluster_directory_moves 4 --seed 4)
 pabal_sim_scenario(directory_moves 10 --seed 10)
 pabal_sim_scenario(full_disk 3)
+foreach(scenario misbehaving misbehaving_queues)
+    pabal_sim_scenario(${scenario} 20)
+    pabal_sim_seeded(${scenario} 20)
+endforeach()
 pabal_sim_scenario(power_loss 10 --seed 3)
 pabal_sim_scenario(queues 10 --seed 4)
 pabal_sim_scenario(slow_world 3)
@@ -70,6 +74,6 @@ endforeach()
 # One seed of a scenario for each part of the core, for the sanitizers and for qemu, which are slow.
 # `make test-all` has run these scenarios above.
 foreach(scenario kill power_loss compaction leader_change quorum members transactions acls
-        applications streams queues)
+        applications streams queues misbehaving)
     pabal_sim(${scenario}_short "short;exhaustive" --scenario ${scenario} --seed 1)
 endforeach()

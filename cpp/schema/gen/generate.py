@@ -14,6 +14,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 
 import api_table
 import configs
+import cpp_layouts
 import cpp_messages
 import cpp_samples
 import errors
@@ -31,6 +32,7 @@ def all_outputs(schema):
     outputs.update(cpp_messages.outputs(apis, records))
     # Other codecs read the samples, and know only Kafka's fields.
     outputs.update(cpp_samples.outputs(*grammar.read_schema(schema)))
+    outputs.update(cpp_layouts.outputs(apis, records))
     outputs.update(api_table.outputs(apis))
     outputs.update(record_layouts.outputs(apis, records))
     return outputs

@@ -88,6 +88,7 @@ std::vector<std::unique_ptr<Checker>> all_checkers(const FlushPolicy& policy) {
     checkers.push_back(make_compacted_replicas_agree());
     checkers.push_back(make_each_input_has_one_effect());
     checkers.push_back(make_every_record_is_finished());
+    checkers.push_back(make_every_request_is_answered());
     checkers.push_back(make_fenced_producer_writes_nothing());
     checkers.push_back(make_intact_copy_survives());
     checkers.push_back(make_high_watermark_monotonic(policy));

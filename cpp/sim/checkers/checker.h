@@ -252,6 +252,7 @@ public:
     virtual void broker_started() {}
     virtual void start_failed(const std::string& /*why*/) {}
     virtual void response_garbled(const std::string& /*what*/) {}
+    virtual void request_unanswered(const std::string& /*what*/) {}
 
     // Reports a violation. Set by the Ledger.
     std::function<void(std::string what)> violated;
@@ -282,6 +283,7 @@ std::unique_ptr<Checker> make_deleted_keys_stay_deleted();
 std::unique_ptr<Checker> make_deleted_stays_deleted();
 std::unique_ptr<Checker> make_each_input_has_one_effect();
 std::unique_ptr<Checker> make_every_record_is_finished();
+std::unique_ptr<Checker> make_every_request_is_answered();
 std::unique_ptr<Checker> make_fenced_producer_writes_nothing();
 std::unique_ptr<Checker> make_high_watermark_monotonic(const FlushPolicy& policy);
 std::unique_ptr<Checker> make_intact_copy_survives();

@@ -32,6 +32,24 @@ IoError WireClient::garbled(const std::string& api, const Status& status) {
     return IoError{0, garbled_};
 }
 
+io::Task<IoResult<Bytes>> WireClient::ask_encoded(const wire::ApiRow* api, int version, Bytes body,
+                                                  Duration patience) {
+    wire::Writer writer;
+    wire::begin_request(writer, *api, version, ++correlation_id_, client_id_);
+    writer.raw(body.view());
+    Rope frame = writer.take();
+    const Instant deadline = clock_.now() + patience;
+    auto answer = co_await exchange(frame, deadline);
+    if (!answer.ok()) co_return answer.error();
+    wire::Reader reader(std::move(answer).value());
+    wire::ResponseHeader header;
+    const Status status =
+        wire::decode(reader, header, wire::response_header_version(*api, version));
+    if (!status.ok() || header.correlation_id != correlation_id_)
+        co_return garbled(std::string(api->name), status);
+    co_return reader.rest();
+}
+
 io::Task<IoStatus> WireClient::send(Rope frame, Instant deadline) {
     was_sent_ = false;
     if (!stream_) {

@@ -45,6 +45,9 @@ public:
         }
         co_return response;
     }
+    // The same with the bodies of both as bytes.
+    io::Task<IoResult<Bytes>> ask_encoded(const wire::ApiRow* api, int version, Bytes body,
+                                          Duration patience);
     // Sends a request without waiting for a response, such as Produce with acks=0.
     template <class Request>
     io::Task<IoStatus> tell(Request request, int version, Duration patience) {

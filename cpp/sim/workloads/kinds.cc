@@ -19,6 +19,7 @@ constexpr std::array<std::pair<std::string_view, MakeWorkload>, 17> kinds{{
     {"change-acls", make_change_acls},
     {"change-topics", make_change_topics},
     {"change-voters", make_change_voters},
+    {"misbehave", make_misbehave},
     {"move-replicas", make_move_replicas},
     {"operate-links", make_operate_links},
     {"reassign", make_reassign},

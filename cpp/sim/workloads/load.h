@@ -137,6 +137,7 @@ std::unique_ptr<Workload> make_change_acls(Load& load, const WorkloadSpec& spec)
 std::unique_ptr<Workload> make_change_topics(Load& load, const WorkloadSpec& spec);
 std::unique_ptr<Workload> make_change_voters(Load& load, const WorkloadSpec& spec);
 std::unique_ptr<Workload> make_operate_links(Load& load, const WorkloadSpec& spec);
+std::unique_ptr<Workload> make_misbehave(Load& load, const WorkloadSpec& spec);
 std::unique_ptr<Workload> make_move_replicas(Load& load, const WorkloadSpec& spec);
 std::unique_ptr<Workload> make_reassign(Load& load, const WorkloadSpec& spec);
 std::unique_ptr<Workload> make_share(Load& load, const WorkloadSpec& spec);
