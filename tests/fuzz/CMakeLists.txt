@@ -8,9 +8,10 @@ if(PABAL_FUZZ)
     target_compile_options(pabal_flags INTERFACE -fsanitize=fuzzer-no-link)
 endif()
 
-# pabal_fuzz(NAME LINKS folders): the target of NAME_fuzz.cc.
+# pabal_fuzz(NAME [SEEDS count] LINKS folders): the target of NAME_fuzz.cc. With SEEDS, it has no
+# corpus: it is linked with seeded.cc, and its test runs so many random inputs.
 function(pabal_fuzz name)
-    cmake_parse_arguments(arg "" "" "LINKS" ${ARGN})
+    cmake_parse_arguments(arg "" "SEEDS" "LINKS" ${ARGN})
     add_executable(${name}_fuzz ${name}_fuzz.cc)
     target_include_directories(${name}_fuzz PRIVATE ${CMAKE_SOURCE_DIR})
     target_link_libraries(${name}_fuzz PRIVATE pabal_flags)
@@ -20,6 +21,14 @@ function(pabal_fuzz name)
     if(PABAL_FUZZ)
         target_compile_options(${name}_fuzz PRIVATE -fsanitize=fuzzer)
         target_link_options(${name}_fuzz PRIVATE -fsanitize=fuzzer)
+    elseif(arg_SEEDS)
+        target_sources(${name}_fuzz PRIVATE seeded.cc)
+        target_compile_options(${name}_fuzz PRIVATE -O1)  # They run for longer than they compile.
+        add_test(NAME fuzz_${name} COMMAND ${name}_fuzz 1 ${arg_SEEDS})
+        set_tests_properties(fuzz_${name} PROPERTIES TIMEOUT 300 LABELS short)
+        add_test(NAME fuzz_${name}_seeded
+            COMMAND sh -c [[exec "$0" "${PABAL_SEED:-1000}" 5000]] $<TARGET_FILE:${name}_fuzz>)
+        set_tests_properties(fuzz_${name}_seeded PROPERTIES TIMEOUT 1800 LABELS "seeded;exhaustive")
     else()
         target_sources(${name}_fuzz PRIVATE replay.cc)
         add_test(NAME fuzz_${name}
@@ -36,3 +45,7 @@ pabal_fuzz(login LINKS security)
 pabal_fuzz(token LINKS rpc)
 pabal_fuzz(key_store LINKS security)
 pabal_fuzz(columns LINKS columns)
+pabal_fuzz(group_requests SEEDS 100 LINKS sim_misbehaving group)
+pabal_fuzz(transaction_requests SEEDS 100 LINKS sim_misbehaving transaction metadata)
+pabal_fuzz(queue_requests SEEDS 50 LINKS sim_misbehaving share)
+pabal_fuzz(controller_requests SEEDS 50 LINKS sim_misbehaving controller)
