@@ -20,6 +20,7 @@ TABLES = (
 # Modules with a function run(options) that prints a table.
 TABLES_WITH_OPTIONS = {
     "console": "console",
+    "coordinators": "coordinators",
     "links": "links",
     "queues": "queues",
     "failing_jobs": "failing_jobs",

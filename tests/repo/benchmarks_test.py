@@ -199,6 +199,10 @@ def test_the_good_jobs_of_a_queue_are_measured_beside_failing_ones() -> None:
     run_benchmarks("failing_jobs", "--runs", "1", "--records", "1000")
 
 
+def test_heartbeats_and_commits_are_measured() -> None:
+    run_benchmarks("coordinators", "--runs", "1", "--records", "200")
+
+
 def test_the_soak_marks_figures_that_rise_or_are_behind_kafka(tmp_path: Path) -> None:
     def intervals(*tails: float) -> list[dict[str, float]]:
         same = dict.fromkeys(("memory", "disk", "p50", "p99", "server_cores", "requests"), 1.0)
