@@ -36,6 +36,9 @@ MEMORY = "/dev/shm"
 NEEDED_BYTES = 4 << 30
 TESTS = Path(__file__).parent
 
+# A broker survives the mistakes of its coordinators, but no test may pass in spite of one.
+os.environ["PABAL_ABORT_ON_MISTAKE"] = "1"
+
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption(
@@ -80,9 +83,6 @@ def pytest_sessionfinish(session: pytest.Session) -> Generator[None, None, None]
     terminal = session.config.pluginmanager.get_plugin("terminalreporter")
     if terminal and suite_of(session.config) == "short":
         terminal.write_line(suites.LONG_SUITE_ADDS)
-
-# A broker survives the mistakes of its coordinators, but no test may pass in spite of one.
-os.environ["PABAL_ABORT_ON_MISTAKE"] = "1"
 
 
 def pytest_configure() -> None:
