@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Literal
+from typing import TYPE_CHECKING, Any, Literal, TypeVar
 
 from pabal import _requests
 from pabal._base import ending
@@ -103,6 +103,7 @@ __all__ = [
 ]
 
 Partition = tuple[str, int]
+_Partition = TypeVar("_Partition", bound=Partition)  # The keys of a mapping are invariant.
 Resource = Literal["topic", "broker", "group", "client-metrics"]
 
 _NAMED_OFFSETS = {"earliest": LOG_START, "latest": LOG_END, "max_timestamp": MAX_TIMESTAMP}
@@ -417,7 +418,7 @@ class Admin:
 
     def delete_records(
         self,
-        before: Mapping[Partition, int | Literal["latest"]],
+        before: Mapping[_Partition, int | Literal["latest"]],
         *,
         timeout: Duration | None = None,
     ) -> dict[TopicPartition, int]:
@@ -539,7 +540,7 @@ class Admin:
     def alter_group_offsets(
         self,
         group_id: str,
-        offsets: Mapping[Partition, int],
+        offsets: Mapping[_Partition, int],
         *,
         share: bool = False,
         timeout: Duration | None = None,
@@ -1290,7 +1291,7 @@ class Admin:
         return self._client.timeout if timeout is None else seconds(timeout, "timeout")
 
     def _within(self, timeout: Duration | None) -> Client:
-        return self._client.within(self._limit(timeout))
+        return self._client.patient(self._limit(timeout))
 
     def _site(self) -> Site:
         from pabal.links.session import Site

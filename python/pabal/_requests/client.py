@@ -2,27 +2,36 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Mapping
+import time
+from collections.abc import Callable, Hashable, Iterator, Mapping
 from copy import copy
+from itertools import count
+from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
 from pabal import _core
 from pabal._base.local_clusters import Address, located
-from pabal._base.real_time import monotonic, time_until
+from pabal._base.real_time import backoff, monotonic, time_until
 
 if TYPE_CHECKING:
     from pabal._client.client_security import ClientSecurity
     from pabal.errors import KafkaError
 
+    _Metadata = tuple[str, int, list[_core._BrokerRow], list[_core._TopicRow]]
+
 __all__ = ["Client", "Refusals"]
 
 Refusals = dict[Hashable, "KafkaError"]
+
+_FIRST_PAUSE_SECONDS = 0.005  # New topics are known to all brokers after about this time.
+_LONGEST_PAUSE_SECONDS = 0.1
+_LEADER_NOT_AVAILABLE = 5  # Such a topic exists.
 
 
 class Client:
     """Connections that threads may share. Each request on them may take ``timeout`` seconds.
 
-    `within`, `without_retries` and `remembering` return a view on the same connections.
+    `within`, `patient`, `without_retries` and `remembering` return a view on the same connections.
 
     Attributes
     ----------
@@ -32,6 +41,9 @@ class Client:
         In a view without retries, the brokers that have failed to answer.
     refusals : dict or None
         In a view that remembers, what the brokers' authorizer has refused.
+    is_patient : bool
+        Whether the view waits for leaders, and repeats requests that were lost or timed out. Other
+        views leave that to a caller who can show a partial result.
     """
 
     def __init__(
@@ -50,6 +62,7 @@ class Client:
         self.versions: dict[tuple[int, str], int] = {}
         self.silent: dict[int, KafkaError] | None = None
         self.refusals: Refusals | None = None
+        self.is_patient = False
         self._deadline: float | None = None
         self._security: ClientSecurity | None = None
 
@@ -95,19 +108,53 @@ class Client:
         view.timeout, view._deadline, view.silent = timeout, None, {}
         return view
 
+    def patient(self, seconds: float) -> Client:
+        """Return a view like `within`, which uses its time to outlast every passing failure."""
+        view = self.within(seconds)
+        view.is_patient = True
+        return view
+
     def remembering(self, refusals: Refusals) -> Client:
         """Return a view that does not provoke a refusal again, because brokers log each one."""
         view = copy(self)
         view.refusals = refusals
         return view
 
+    def metadata(self, topics: list[str] | None, with_partitions: bool = False) -> _Metadata:
+        """Return the ids of the cluster and its controller, the brokers, and these topics or all.
+
+        A patient view asks again while brokers close their connections, as in a restart.
+        """
+        from pabal import errors
+
+        view = self.within()
+        for _ in view.attempts():
+            try:
+                return self.connections.metadata(topics, with_partitions, view.left)
+            except errors.NetworkError as error:
+                failure = error
+                if not self.is_patient:
+                    break
+        raise failure
+
+    def attempts(self, least_pause: Callable[[], float] = float) -> Iterator[int]:
+        """Count attempts, with growing pauses, until the deadline of a view from `within`."""
+        for attempt in count():
+            yield attempt
+            pause = backoff(attempt + 1, _FIRST_PAUSE_SECONDS, _LONGEST_PAUSE_SECONDS)
+            wait = max(pause, least_pause())
+            # An attempt without time to succeed would only report its own time-out.
+            if self.silent is not None or wait + pause >= self.left:
+                return
+            time.sleep(wait)
+
     def topic_ids(self, *, internal: bool = False) -> dict[str, str]:
         """Return the id of each topic, in the order of their names."""
-        *_, topics = self.connections.metadata(None, False, self.left)
+        *_, topics = self.metadata(None)
         return {
             name: topic_id
-            for code, name, topic_id, is_internal, _ in sorted(topics)
-            if not code and (internal or not is_internal)
+            for code, name, topic_id, is_internal, _ in sorted(topics, key=itemgetter(1))
+            if code in (0, _LEADER_NOT_AVAILABLE) and (internal or not is_internal)
         }
 
     def close(self) -> None:

@@ -36,7 +36,7 @@ def describe(client: Client, *, fenced: bool = False) -> ClusterDescription:
     """Return the cluster's id and its running brokers; with ``fenced``, all (KIP-1073)."""
     if fenced:
         return _cluster(send(client, _FENCED, {"includeFencedBrokers": True}))
-    cluster_id, controller, brokers, _ = client.connections.metadata([], False, client.left)
+    cluster_id, controller, brokers, _ = client.metadata([])
     nodes = tuple(BrokerNode(*one, is_fenced=False) for one in sorted(brokers))
     return ClusterDescription(cluster_id, controller, nodes)
 

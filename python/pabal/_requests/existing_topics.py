@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import partial
@@ -14,6 +15,8 @@ from pabal._requests.client import Client
 from pabal._requests.sending import attempts
 
 __all__ = ["create"]
+
+_log = logging.getLogger("pabal")
 
 
 def create(
@@ -87,7 +90,11 @@ def _accept(
         differences.append(f"{counted(len(placed[0]), 'replica')}, not {replication_factor}")
     if placed[: len(replicas)] != [list(one) for one in replicas]:
         differences.append(f"the replicas {placed}")
-    actual = configs.values(client, "topic", [name]).one() if config else {}
+    try:
+        actual = configs.values(client, "topic", [name]).one() if config else {}
+    except errors.TopicAuthorizationFailedError as error:
+        _log.info("topic %s exists, and its settings cannot be compared: %s", name, error)
+        actual = dict(config)
     differences += [
         f"{setting}={actual.get(setting)}, not {value}"
         for setting, value in config.items()

@@ -52,7 +52,7 @@ def by_topic(partitions: Iterable[tuple[str, int]]) -> dict[str, list[int]]:
 
 def _learn_addresses(client: Client) -> None:
     if client.silent is None:
-        client.connections.metadata([], False, client.left)
+        client.metadata([])
 
 
 def _given(client: Client, brokers: Collection[Any], _: bool) -> dict[Any, int | KafkaError]:

@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 import math
-import time
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
-from itertools import count
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from pabal import errors
 from pabal._base.arguments import INT32
-from pabal._base.real_time import backoff
 from pabal._base.record_codec import Cursor, Malformed, decode, encode
 from pabal._requests.client import Client
 from pabal._requests.results import REFUSALS, Message, Results, error_in, failed_parts
@@ -28,8 +25,14 @@ Split = Callable[[list[K], int], Iterable[list[K]]]
 
 UNREACHABLE = (errors.BrokerNotAvailableError, errors.NetworkError, errors.RequestTimedOutError)
 _ANY = -1  # Instead of a broker's id.
-_FIRST_PAUSE_SECONDS = 0.005  # New topics are known to all brokers after about this time.
-_LONGEST_PAUSE_SECONDS = 0.1
+# What a patient client retries for any request. A missing topic is retriable for Kafka, too.
+_PASSING = (
+    errors.KafkaStorageError,
+    errors.LeaderNotAvailableError,
+    errors.NetworkError,
+    errors.NotEnoughReplicasError,
+    errors.RequestTimedOutError,
+)
 _MOST_VERSION_CHANGES = 3
 
 
@@ -57,7 +60,7 @@ def _any_then_controller(client: Client, subjects: Collection[K], is_retry: bool
     broker = _ANY
     if is_retry:
         with suppress(errors.UnsupportedVersionError):  # Controllers serve no metadata.
-            _, broker, _, _ = client.connections.metadata([], False, client.left)
+            _, broker, _, _ = client.metadata([])
     return dict.fromkeys(subjects, broker)
 
 
@@ -152,16 +155,7 @@ def ask(
     return call.results
 
 
-def attempts(client: Client, least_pause: Callable[[], float] = float) -> Iterator[int]:
-    """Count attempts, with growing pauses, until the deadline of a view from `Client.within`."""
-    for attempt in count():
-        yield attempt
-        pause = backoff(attempt + 1, _FIRST_PAUSE_SECONDS, _LONGEST_PAUSE_SECONDS)
-        wait = max(pause, least_pause())
-        # An attempt without time to succeed would only report its own time-out.
-        if client.silent is not None or wait + pause >= client.left:
-            return
-        time.sleep(wait)
+attempts = Client.attempts
 
 
 def require(client: Client, api: Api) -> None:
@@ -201,6 +195,7 @@ class _Call(Generic[K]):
     ) -> None:
         self._client = client
         self._api = api
+        self._passing = api.passing + (_PASSING if client.is_patient else ())
         self._key, self._request_layout, self._response_layout = APIS[api.name]
         self._request = request
         self._parts = parts
@@ -223,7 +218,7 @@ class _Call(Generic[K]):
             if isinstance(broker := brokers[subject], int):
                 by_broker.setdefault(broker, []).append(subject)
             else:
-                self._fail(subject, broker, retry=isinstance(broker, self._api.passing))
+                self._fail(subject, broker, retry=isinstance(broker, self._passing))
         for broker, error in (self._client.silent or {}).items():
             self._unanswered(broker, by_broker.pop(broker, []), error)
         for _ in range(_MOST_VERSION_CHANGES):
@@ -298,7 +293,7 @@ class _Call(Generic[K]):
             if isinstance(error, api.route.passing) and isinstance(subject, tuple):
                 # If this lasts, the address may lead to another broker than the partition's leader.
                 error = type(error)(f"broker {broker} at {address} answered for {error}")
-            self._fail(subject, error, retry=isinstance(error, api.route.passing + api.passing))
+            self._fail(subject, error, retry=isinstance(error, api.route.passing + self._passing))
 
     def _error_of(self, subject: K, part: Message | KafkaError | None) -> KafkaError:
         if part is None:
@@ -321,6 +316,9 @@ class _Call(Generic[K]):
             return
         for subject in subjects:
             self.results.errors.setdefault(subject, error)  # An earlier error explains more.
+        if self._client.is_patient and isinstance(error, errors.NetworkError):
+            self.pending += subjects
+            return
         if broker == _ANY:
             return  # All addresses were tried.
         if self._client.silent is not None:

@@ -62,7 +62,12 @@ class EligibleLeaders(NamedTuple):
 def describe_each(client: Client, names: Iterable[str] | None) -> Results[str, TopicDescription]:
     """Describe these topics, or all, in the order of their names."""
     wanted = None if names is None else list(dict.fromkeys(names))
-    *_, topics = client.connections.metadata(wanted, True, client.left)
+    client = client.within()
+    for _attempt in client.attempts():
+        *_, topics = client.metadata(wanted, with_partitions=True)
+        codes = (topic[0] for topic in topics)
+        if not client.is_patient or errors.LeaderNotAvailableError.code not in codes:
+            break
     results: Results[str, TopicDescription] = Results()
     for code, name, topic_id, is_internal, partitions in sorted(topics):
         if code:
