@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
+from pabal._requests.topic_policy import create_as_allowed
 from pabal.admin import Admin
 from pabal.consumer import Consumer
 from pabal.errors import PabalError, TopicAlreadyExistsError, UnknownTopicOrPartitionError
@@ -83,11 +84,20 @@ class Clients:
         return True
 
     def create_topic(
-        self, name: str, partitions: int | None, replicas: int | None, config: Mapping[str, object]
+        self,
+        name: str,
+        partitions: int | None,
+        replicas: int | None,
+        config: Mapping[str, object],
+        chosen: Collection[str] = (),
     ) -> None:
-        """Create a topic, unless another client is faster."""
+        """Create a topic, unless another client is faster. See `create_as_allowed`."""
+
+        def create(allowed: Mapping[str, object]) -> None:
+            self.admin.create_topic(name, partitions, replicas, config=allowed)
+
         with contextlib.suppress(TopicAlreadyExistsError):
-            self.admin.create_topic(name, partitions, replicas, config=config)
+            create_as_allowed(create, name, config, chosen)
             self.created_topics.add(name)
 
     def close(self) -> None:

@@ -137,6 +137,7 @@ class LiveTopics(TableTopics):
                     options.topic_partitions,
                     options.topic_replicas,
                     {**compaction, **config, **given},
+                    chosen=given,
                 )
         except errors.InvalidTopicError as error:
             raise TopicRefused(f"cannot create topic {topic!r}: {error}") from None
