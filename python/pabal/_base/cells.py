@@ -24,7 +24,8 @@ class Run:
 def current_run() -> Run:
     """Return the execution that the caller is a part of. A loop is one execution."""
     frame = inspect.currentframe()
-    while frame is not None and frame.f_code.co_name != "<module>":
+    # Some versions of IPython name the code of a cell after its line.
+    while frame is not None and not frame.f_code.co_name.startswith(("<module>", "<cell line:")):
         frame = frame.f_back
     # All statements of the interactive interpreter have the same file and line.
     if frame is None or frame.f_code.co_filename == "<stdin>":
