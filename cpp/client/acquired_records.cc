@@ -58,7 +58,7 @@ void AcquiredRecords::decide(Decision decision) {
     const std::lock_guard lock(mutex_);
     decisions_.push_back(std::move(decision));
     ++last_wish_;
-    wake_();
+    if (decisions_.size() == 1) wake_();  // The shard takes them all at once.
 }
 
 void AcquiredRecords::request_renewal() {

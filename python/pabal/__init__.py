@@ -31,6 +31,7 @@ if TYPE_CHECKING:
         simulation,
         streams,
         tables,
+        tracing,
     )
     from pabal._base.version import __version__
     from pabal.acls import Acl, AclFilter
@@ -89,6 +90,7 @@ __all__ = [
     "simulation",
     "streams",
     "tables",
+    "tracing",
 ]
 
 # Modules are imported when a name is first used, because the command line and the pytest plugin are

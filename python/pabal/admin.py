@@ -672,7 +672,7 @@ class Admin:
 
     def alter_partition_reassignments(
         self,
-        replicas: Mapping[tuple[str, int], Sequence[int] | None],
+        replicas: Mapping[_Partition, Sequence[int] | None],
         *,
         timeout: Duration | None = None,
     ) -> None:

@@ -50,14 +50,16 @@ from pabal._client.poller import LONGEST_END
 from pabal._client.ranges import RangeReader, Ranges
 from pabal._client.steps import Steps
 from pabal._core import ArrowBatch, Record, RecordMetadata
+from pabal._running.order import Order
+from pabal._running.work import check_run
 from pabal.descriptions import OffsetAndMetadata
 from pabal.display import without_examples
 from pabal.producer import Headers
 from pabal.queues import client as queue_client
 from pabal.queues import queue as blocking_queue
 from pabal.queues.job import Job
-from pabal.queues.tasks import Poll, check_awaited, run_in_tasks
-from pabal.queues.threads import check_run
+from pabal.queues.work import Poll, check_awaited, run_in_tasks
+from pabal.tracing import Sending
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
@@ -264,6 +266,11 @@ class Producer(_Client[blocking_producer.Producer]):
             "timestamp": timestamp,
             "headers": headers,
         }
+        if self._steps.is_traced:
+            with Sending(topic, headers) as span:
+                options["headers"] = span.headers
+                sent = await sender.send_in_turn(topic, value, **options)
+                return sender.awaitable(span.until(sent))
         if not (sender.lines and topic in sender.lines):
             try:
                 return sender.awaitable(self._send_at_once(topic, value, **options))
@@ -491,6 +498,7 @@ class Consumer(_Client[blocking_consumer.Consumer]):
         address, self._topics = blocking_consumer.address_and_topics(topics, bootstrap_servers)
         super().__init__(lambda: blocking_consumer.Consumer(bootstrap_servers=address, **config))
         self._poller = blocking_consumer.poller_of(self._blocking)
+        self._runs = blocking_consumer.runs_of(self._blocking)
         self._driver = LoopDriver(self._poller.core)
 
     async def subscribe(
@@ -541,6 +549,36 @@ class Consumer(_Client[blocking_consumer.Consumer]):
                     yield record
         finally:
             reader.close()
+
+    async def run(
+        self,
+        function: Callable[[Record], object],
+        *,
+        concurrency: int = 1,
+        order: Order = "key",
+        tries: int = 1,
+        retry_delay: Duration | None = None,
+        max_retry_delay: Duration | None = None,
+        dead_letters: bool | str = False,
+        until_empty: bool = False,
+    ) -> None:
+        """Await ``function(record)`` for each record, and commit up to the first unfinished one.
+
+        See `pabal.Consumer.run`. Cancelling this call cancels the running functions and commits
+        what is finished, while `stop` and SIGTERM let them finish.
+        """
+        plan = self._runs.plan(
+            function,
+            concurrency=concurrency,
+            order=order,
+            tries=tries,
+            retry_delay=retry_delay,
+            max_retry_delay=max_retry_delay,
+            dead_letters=dead_letters,
+            until_empty=until_empty,
+        )
+        await self._begin()
+        await self._runs.run_in(self._loop, plan)
 
     def __aiter__(self) -> AsyncIterator[Record]:
         return _LoopOverConsumer(self)
@@ -690,7 +728,7 @@ class Queue(_Client[queue_client.QueueClient]):
         check_run(function, concurrency, until_empty)
         check_awaited(function)
         await self._begin()
-        await run_in_tasks(self._blocking, self._polled, function, concurrency, until_empty)
+        await run_in_tasks(self._blocking, function, concurrency, until_empty)
 
     @property
     def is_stopped(self) -> bool:
@@ -704,6 +742,10 @@ class Queue(_Client[queue_client.QueueClient]):
     async def flush(self, timeout: Duration | None = None) -> bool:
         """Wait for the answers to all decisions, and return whether they all took effect."""
         return await asyncio.to_thread(self._blocking.flush, timeout)
+
+    def metrics(self) -> dict[str, float]:
+        """Return how this worker's tries have ended; see `pabal.Queue.metrics`."""
+        return self._blocking.metrics()
 
     async def redrive(self) -> int:
         """Send the group's dead letters back to their topics, each once, and return how many."""

@@ -8,6 +8,7 @@ import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import closing
 from datetime import timedelta
+from functools import partial
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -30,9 +31,12 @@ from pabal._client.poller import LONGEST_END, Partition, Poller
 from pabal._client.ranges import RangeReader, Ranges
 from pabal._client.steps import Steps, run_steps
 from pabal._core import ArrowBatch, Record
+from pabal._running.consumers import ConsumerRuns
+from pabal._running.order import Order
 from pabal.descriptions import OffsetAndMetadata, TopicPartition
 from pabal.serializers import Deserializer, Format, deserializer_of, record_deserializer
 from pabal.settings import RebalanceListener
+from pabal.tracing import is_traced, traced
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
@@ -67,6 +71,8 @@ class Consumer(Connected):
         Called by `poll` with a list of `TopicPartition` when the group assigns or revokes
         partitions. ``on_revoked`` runs before another member gets them, so it can still commit.
         ``on_lost`` runs when another member may have them already; by default ``on_revoked`` does.
+    tracing : bool, optional
+        Whether `run` continues the trace of each record's sender; see `pabal.tracing`.
     **config
         Kafka's consumer settings by their names with underscores: ``group_id``,
         ``auto_offset_reset``, ``enable_auto_commit``... `ConsumerSettings` lists them all with
@@ -103,6 +109,7 @@ class Consumer(Connected):
         on_assigned: RebalanceListener | None = None,
         on_revoked: RebalanceListener | None = None,
         on_lost: RebalanceListener | None = None,
+        tracing: bool = False,
         **config: Unpack[ConsumerSettings],
     ) -> None:
         if "group" in config:
@@ -128,6 +135,7 @@ class Consumer(Connected):
         }
         key_deserializer = deserializer_of(key_deserializer, "key_deserializer")
         value_deserializer = deserializer_of(value_deserializer, "value_deserializer")
+        wrap = partial(traced, group=self._group) if is_traced(tracing) else None
         self._security = ClientSecurity(servers, given)
         options["credentials"] = self._security.credentials
         self._core = _core.Consumer(
@@ -137,6 +145,7 @@ class Consumer(Connected):
             record_deserializer(value_deserializer, "value"),
         )
         self._poller = Poller(self._core, options, listeners, start, "auto_offset_reset" in given)
+        self._runs = ConsumerRuns(self._poller, self._bootstrap, options, wrap)
         self._meter = Meter(self._core.outages)
         self._polling = threading.RLock()
         self._earlier_error = sys.exc_info()[1]  # It says nothing about the work on the records.
@@ -574,6 +583,66 @@ class Consumer(Connected):
         lag = sum(filter(None, lags.values()))
         return {**metrics, "lag": lag, "partitions": len(lags), "buffered_bytes": buffered}
 
+    def run(
+        self,
+        function: Callable[[Record], object],
+        *,
+        concurrency: int = 1,
+        order: Order = "key",
+        tries: int = 1,
+        retry_delay: Duration | None = None,
+        max_retry_delay: Duration | None = None,
+        dead_letters: bool | str = False,
+        until_empty: bool = False,
+    ) -> None:
+        """Call ``function(record)`` for each record, and commit up to the first unfinished one.
+
+        A record is finished when the function has returned and its sends are delivered. The run
+        finishes its work before it gives up a partition. It returns after `stop` or SIGTERM, and
+        raises `KeyboardInterrupt` after Ctrl-C. A failure stops it and is raised, unless ``tries``
+        or ``dead_letters`` deal with it.
+
+        Parameters
+        ----------
+        function : callable
+            A plain function runs on threads, and a coroutine function in tasks.
+        concurrency : int
+            How many calls run at a time.
+        order : {"key", "partition", None}
+            Which records of a partition wait for each other: those with the same key, all or none.
+        tries : int
+            How often a record is tried. Its key waits meanwhile.
+        retry_delay : str, timedelta or float, optional
+            The seconds between two tries. By default the delay doubles from 1 to 60.
+        max_retry_delay : str, timedelta or float, optional
+            Makes the delay double with each try, up to this.
+        dead_letters : bool or str
+            Whether a record that has used up its tries goes to the topic ``dlq.GROUP``, or to the
+            topic with this name.
+        until_empty : bool
+            Whether to return when the consumer has partitions and has finished all their records.
+
+        Examples
+        --------
+        >>> producer.send_many("orders", [b"tea", b"cake"], keys=[b"ann", b"ann"]).result()
+        2
+        >>> with cluster.consumer("orders", group="kitchen", since="earliest") as consumer:
+        ...     consumer.run(lambda order: print(order.value), concurrency=32, until_empty=True)
+        b'tea'
+        b'cake'
+        """
+        plan = self._runs.plan(
+            function,
+            concurrency=concurrency,
+            order=order,
+            tries=tries,
+            retry_delay=retry_delay,
+            max_retry_delay=max_retry_delay,
+            dead_letters=dead_letters,
+            until_empty=until_empty,
+        )
+        self._runs.run(plan)
+
     def stop(self) -> None:
         """Take no more records, for good. A signal handler or another thread may call this.
 
@@ -663,6 +732,11 @@ def poller_of(consumer: Consumer) -> Poller:
     return consumer._poller
 
 
+def runs_of(consumer: Consumer) -> ConsumerRuns:
+    """Return the part of a consumer that carries out `Consumer.run`."""
+    return consumer._runs
+
+
 def closing_steps(
     consumer: Consumer, timeout: Duration, caller: Worker | None, error: BaseException | None
 ) -> Steps[None]:
@@ -671,6 +745,7 @@ def closing_steps(
     if error is not consumer._earlier_error:
         poller.holders.note_exit(error)
     interrupts = is_in_handler()
+    yield from consumer._runs.end(limit)
     followers.pop(poller.follower, None)
     try:
         yield from poller.close(

@@ -8,6 +8,7 @@ import weakref
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
+from functools import partial
 from types import TracebackType
 from typing import TYPE_CHECKING, Literal, Protocol, TypeVar
 
@@ -31,6 +32,7 @@ from pabal._client.partitioners import check_partitioner, key_partitioner, seria
 from pabal._core import BulkDelivery, DeliveryFuture, RecordMetadata
 from pabal.serializers import Format, Serializer, serialized, serializer_of
 from pabal.settings import Partitioner, PartitionerName
+from pabal.tracing import Sending, is_traced
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
@@ -84,6 +86,9 @@ class Producer(Connected):
     transactional_id : str, optional
         Sends all records in transactions; see `transaction`. Of several producers with the same id,
         only the newest may write.
+    tracing : bool, optional
+        Makes a span for each `send` and `send_many`, and passes it on in the records' headers; see
+        `pabal.tracing`.
     **config
         Kafka's producer settings by their names with underscores: ``acks``, ``linger_ms``,
         ``compression_type``... `ProducerSettings` lists them all with their defaults.
@@ -118,8 +123,10 @@ class Producer(Connected):
         key_serializer: Serializer | Format | None = None,
         value_serializer: Serializer | Format | None = None,
         partitioner: PartitionerName | Partitioner = "sticky",
+        tracing: bool = False,
         **config: Unpack[ProducerSettings],
     ) -> None:
+        self._is_traced = is_traced(tracing)
         servers, given = located(bootstrap_servers, config)
         options = resolve("Producer", PRODUCER, given)
         acks = {"0": 0, "1": 1, "all": -1, "-1": -1}[str(options["acks"])]
@@ -158,11 +165,11 @@ class Producer(Connected):
         self._security = ClientSecurity(servers, given)
         options["credentials"] = self._security.credentials
         self._core = _core.Producer(self._bootstrap, options)
-        self._send = self._core.send
+        self._send = _in_span(self._core.send) if tracing else self._core.send
         self._transaction: _State = "none"
         self._has_lost_records = False  # In the current transaction.
         plain = key_serializer is None and value_serializer is None and self._partitioner is None
-        if plain and self._transactional_id is None and type(self).send is _OWN_SEND:
+        if plain and not (tracing or self._transactional_id) and type(self).send is _OWN_SEND:
             # There is nothing to do in Python, so callers get the native function.
             self.__dict__["send"] = self._core.stand_in_for_send(self)
         self._meter = Meter(self._core.outages)
@@ -296,14 +303,18 @@ class Producer(Connected):
             headers = items(headers.items() if isinstance(headers, Mapping) else headers, "headers")
         if isinstance(partition, list):
             raise TypeError("partition must be an integer, not list")
+        chosen: int | list[int] | None = partition
         if self._partitioner is not None and partition is None:
             count = self._core.partitions(topic)
             chosen = [
                 self._chosen(topic, key, value, count)
                 for key, value in zip(all_keys or [None] * len(all_values), all_values, strict=True)
             ]
-            return self._core.send_many(topic, all_values, all_keys, chosen, times, headers=headers)
-        return self._core.send_many(topic, all_values, all_keys, partition, times, headers=headers)
+        send = partial(self._core.send_many, topic, all_values, all_keys, chosen, times)
+        if not self._is_traced:
+            return send(headers=headers)
+        with Sending(topic, headers, len(all_values)) as span:
+            return send(headers=span.headers)
 
     def send_arrow(
         self, topic: TopicName, data: SpeaksArrow | ArrowArray, *, partition: int | None = None
@@ -736,6 +747,14 @@ class Producer(Connected):
 _OWN_SEND = Producer.send  # A subclass or a mock may replace it.
 
 
+def _in_span(send: Callable[..., DeliveryFuture]) -> Callable[..., DeliveryFuture]:
+    def traced(topic: str, value: object, *, headers: object, **rest: object) -> DeliveryFuture:
+        with Sending(topic, headers) as span:
+            return span.until(send(topic, value, headers=span.headers, **rest))
+
+    return traced
+
+
 def _record_serializer(
     of_keys: Serializer | None, of_values: Serializer | None
 ) -> Callable[[str, object, object], tuple[object, object]]:
@@ -752,6 +771,7 @@ class ProducerSteps:
     """The steps of sending and closing, for an event loop, which runs only some in a thread."""
 
     def __init__(self, producer: Producer) -> None:
+        self.is_traced = producer._is_traced
         self.prepare = producer._prepared
         self.overdue = producer._overdue
         self.max_block = producer._max_block

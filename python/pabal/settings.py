@@ -348,6 +348,7 @@ class ProducerArguments(ProducerSettings, total=False):
     key_serializer: Serializer | Format | None
     value_serializer: Serializer | Format | None
     partitioner: PartitionerName | Partitioner
+    tracing: bool
 
 
 class ConsumerSettings(ClientSettings, total=False):
@@ -456,6 +457,7 @@ class ConsumerArguments(ConsumerSettings, total=False):
     on_assigned: RebalanceListener | None
     on_revoked: RebalanceListener | None
     on_lost: RebalanceListener | None
+    tracing: bool
 
 
 class QueueSettings(ClientSettings, total=False):
@@ -516,6 +518,8 @@ class QueueArguments(QueueSettings, total=False):
         After how many seconds an undecided job counts as failed: 300 by default, None for never.
     key_deserializer, value_deserializer : str or callable
         Turn bytes into objects; see `pabal.serializers`. A job that they fail on is rejected.
+    tracing : bool
+        Whether ``run`` continues the trace of each job's sender; see `pabal.tracing`.
     """
 
     tries: int | None
@@ -526,6 +530,7 @@ class QueueArguments(QueueSettings, total=False):
     auto_offset_reset: Literal["earliest", "latest"] | None
     isolation_level: IsolationLevel | None
     job_timeout: timedelta | float | str | None
+    tracing: bool
     key_deserializer: Deserializer | Format | None
     value_deserializer: Deserializer | Format | None
 

@@ -20,6 +20,7 @@ SHORT = (
     "fixtures/",
     "internal_topics/",
     "rows/",
+    "running/",
     "schemas/",
     "tables/",
     "waits/",

@@ -6,7 +6,10 @@ from collections.abc import Callable, Collection, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, TypeVar
 
+from pabal import errors
+from pabal._base.arguments import LOG_END
 from pabal._client.holders import Holder, ThreadWorker
+from pabal._client.offset_lookups import list_offsets
 from pabal._client.poller import Partition, Poller
 from pabal._client.steps import Steps, run_steps
 from pabal._core import Record
@@ -39,6 +42,7 @@ class Feed:
         self._is_woken = False
         self.deserialized = self._core.deserialized
         self.hold = poller.hold
+        self.report = self._core.outages.report
         poller.check_may_take("run")
         poller.end_read()
         poller.holders.ask_for_more(self._holder, ThreadWorker.current())
@@ -82,7 +86,15 @@ class Feed:
         """Whether there are partitions, and those that the user has not paused are all taken."""
         lags, paused = self._poller.lags(), set(self._core.paused()) - self._poller.held
         has_partitions = bool(lags) and self._core.rebalance() is None
-        return has_partitions and all(lags[partition] == 0 for partition in lags.keys() - paused)
+        read = list(lags.keys() - paused)
+        if not has_partitions or any(lags[partition] != 0 for partition in read):
+            return False
+        try:  # A lag is only as recent as the last fetch.
+            ends = self._run(list_offsets(self._core, read, LOG_END, self._poller.call_seconds))
+        except (errors.RetriableError, errors.BrokerNotAvailableError):
+            return False
+        positions = {partition: state[0] for partition, state in self._core.states().items()}
+        return all(positions.get(partition, -1) >= end for partition, end in ends.items())
 
     def commit_finished(self, limit: float) -> None:
         """Commit the finished records, and wait for the coordinator."""

@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
 from pabal._requests.topic_policy import create_as_allowed
+from pabal._running.failures import MAX_RECORD_BYTES as MAX_RECORD_BYTES
 from pabal.admin import Admin
 from pabal.consumer import Consumer
 from pabal.errors import PabalError, TopicAlreadyExistsError, UnknownTopicOrPartitionError
@@ -18,8 +19,6 @@ SETTINGS = frozenset(
     for kind in (AdminSettings, ConsumerSettings, ProducerSettings)
     for name in kind.__annotations__
 )
-# Large enough that the topic's max.message.bytes decides, also for a dead letter with its headers.
-MAX_RECORD_BYTES = 16 << 20
 _CLOSE_SECONDS = 2.0
 _LONGEST_SECONDS = 86_400  # The clients take no infinite time-out.
 

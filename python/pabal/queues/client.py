@@ -20,6 +20,8 @@ from pabal._base.local_clusters import Address, located, open_queues
 from pabal._base.real_time import backoff, monotonic, time_until
 from pabal._client.client_config import QUEUE, bootstrap_text, resolve
 from pabal._client.client_security import ClientSecurity
+from pabal._client.metrics import Meter
+from pabal._running.runs import Runs
 from pabal.internal_topics.clients import Clients
 from pabal.queues import group_settings, redriving
 from pabal.queues.held_jobs import HeldJobs
@@ -35,6 +37,7 @@ from pabal.serializers import (
     record_deserializer,
 )
 from pabal.settings import QueueArguments, QueueSettings, Setting
+from pabal.tracing import is_traced
 
 LONGEST_END = ending.LONGEST
 BRIEF_END = 0.5  # Seconds that leaving the group gets in any case.
@@ -71,8 +74,10 @@ class QueueClient:
         isolation_level: str | None = None,
         key_deserializer: Deserializer | Format | None = None,
         value_deserializer: Deserializer | Format | None = None,
+        tracing: bool = False,
         **config: Any,
     ) -> None:
+        self.is_traced = is_traced(tracing)
         servers, config = located(servers, config)
         self.bootstrap = bootstrap_text(servers)
         self.topics = list(dict.fromkeys(topic_names(topics)))
@@ -115,6 +120,8 @@ class QueueClient:
         )
         self.group_settings: Mapping[str, str] | None = None  # None before `start`.
         self.is_stopped = False
+        self.runs = Runs()
+        self._meter = Meter(self._core.outages)
         self._closed = False
         self._refused_count = 0
         self._quiet_until = 0.0
@@ -239,6 +246,7 @@ class QueueClient:
     def _log_warnings(self) -> None:
         for warning in self._core.take_warnings():
             _log.warning("%s", warning)
+        self._core.outages.warn()
 
     def settle(self, timeout: float, renews: bool = False) -> bool:
         """Wait until the brokers have answered all decisions; False if that takes too long."""
@@ -265,6 +273,11 @@ class QueueClient:
             raise TimeoutError(self._core.outages.explain(late))
         before, self._refused_count = self._refused_count, self._core.refused_count()
         return before == self._refused_count
+
+    def metrics(self) -> dict[str, float]:
+        """See `pabal.Queue.metrics`."""
+        counts = {"refused": self._core.refused_count(), **self.jobs.counts}
+        return {**self._meter.read(**counts), "held_jobs": self.jobs.open_count}
 
     def redrive(self) -> int:
         """See `pabal.Queue.redrive`."""

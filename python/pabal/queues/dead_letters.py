@@ -7,28 +7,19 @@ from collections.abc import Callable, Sequence
 from contextlib import ExitStack, closing, suppress
 
 from pabal import errors
-from pabal._base.arguments import topic_name
 from pabal._core import DeliveryFuture
+from pabal._running.failures import HEADER_PREFIX as HEADER_PREFIX
+from pabal._running.failures import letter_headers
+from pabal._running.failures import topic_of as topic_of
 from pabal.internal_topics import creation
 from pabal.internal_topics.clients import MAX_RECORD_BYTES, Clients
 from pabal.producer import Producer
 from pabal.queues.features import check_share_version
 from pabal.queues.job import Job
 
-HEADER_PREFIX = "__dlq.errors."
-
 _ENABLED = "errors.deadletterqueue.group.enable"
 _PREFIX = "errors.deadletterqueue.topic.name.prefix"
-_LONGEST_REASON = 4_000  # Characters.
 _BLOCK_MS = 5_000  # Well within a lock, so that the job can still be rejected afterwards.
-
-
-def topic_of(group: str) -> str:
-    """Return the name that the topic for a group's dead letters has by default."""
-    try:
-        return topic_name(f"dlq.{group}")
-    except errors.InvalidTopicError as error:
-        raise ValueError(f'{error}; name a topic, as in dead_letters="dlq.jobs"') from None
 
 
 def check_brokers(clients: Clients) -> None:
@@ -119,21 +110,9 @@ class DeadLetters:
             return self._producer
 
     def _send(self, producer: Producer, job: Job, reason: str, partition: int) -> DeliveryFuture:
-        if len(reason) > _LONGEST_REASON:
-            reason = f"{reason[:_LONGEST_REASON]}... ({len(reason):,} characters)"
-        facts = {
-            "topic": job.topic,
-            "partition": job.partition,
-            "offset": job.offset,
-            "group": self._group,
-            "delivery.count": job.delivery_count,
-            "message": reason,
-        }
         key, value, headers = job._as_sent if self._copies else (None, None, ())
-        added = [
-            (HEADER_PREFIX + name, str(fact).encode(errors="backslashreplace"))
-            for name, fact in facts.items()
-        ]
+        origin = (job.topic, job.partition, job.offset)
+        added = letter_headers(origin, self._group, job.delivery_count, reason)
         return producer.send(
             self.topic, value, key=key, partition=partition, headers=[*headers, *added]
         )

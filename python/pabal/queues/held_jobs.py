@@ -35,13 +35,17 @@ class HeldJobs:
         The group's tries and dead letters.
     job_timeout : float
         In seconds.
+    counts : dict
+        How many tries have ended in each way.
     """
 
     def __init__(self, core: _core.ShareConsumer, rules: Rules, job_timeout: float) -> None:
         self.rules = rules
         self.job_timeout = job_timeout
+        self.counts = {"accepted": 0, "released": 0, "rejected": 0}
         self._core = core
-        self._changed = threading.Condition()
+        self._lock = threading.RLock()  # Quicker than its condition, for the steps of each job.
+        self._changed = threading.Condition(self._lock)
         self._redeliveries = Redeliveries(core)
         self._locked: dict[Identity, Job] = {}  # Until the core has the decision.
         self._open: dict[Job, None] = {}
@@ -54,7 +58,7 @@ class HeldJobs:
     def add(
         self, deliveries: list[tuple[_core.Record, int, _core.Receipt]], is_run: bool
     ) -> list[Job]:
-        """Return jobs for what the core has polled. Their time begins now.
+        """Return jobs for what the core has polled. Their time begins now, except in a run.
 
         A try that this worker has begun is not returned again: it goes on under the new lock. In a
         run, that also holds for a later try, which would otherwise run beside the earlier one.
@@ -72,7 +76,8 @@ class HeldJobs:
                     job._is_suspect = self._redeliveries.is_suspect(job)
                     self._locked[job._identity] = job
                     self._open[job] = None
-                    self.restart(job)
+                    if not is_run:
+                        self.restart(job)
                     jobs.append(job)
             if jobs and not self._is_watched:
                 threading.Thread(target=self._watch, name="pabal-jobs", daemon=True).start()
@@ -94,13 +99,19 @@ class HeldJobs:
     def give_back_kept(self) -> None:
         """Leave those jobs to other workers, which costs them no try."""
         with self._changed:
-            for job in list(self._kept):
+            self.give_back(list(self._kept))
+
+    def give_back(self, jobs: Sequence[Job]) -> None:
+        """Do the same with these jobs, which have not begun."""
+        with self._changed:
+            for job in filter(self.is_open, jobs):
                 self._give_back(job)
 
     def restart(self, job: Job) -> bool:
         """Let a job's time begin anew, and return whether it is still open."""
-        with self._changed:
-            if is_open := self.pause(job):
+        with self._lock:
+            if is_open := job in self._open:
+                self._timed.pop(job, None)
                 job._deadline = monotonic() + self.job_timeout
                 self._timed[job] = None
             return is_open
@@ -113,13 +124,18 @@ class HeldJobs:
                 self._timed.pop(job, None)
             return is_open
 
+    @property
+    def open_count(self) -> int:
+        """How many jobs are neither decided nor taken back."""
+        return len(self._open)
+
     def is_open(self, job: Job) -> bool:
         """Return whether the job is neither decided nor taken back."""
         return job in self._open
 
     def decide(self, job: Job, decision: Decision) -> None:
         """Carry out the caller's decision."""
-        with self._changed:
+        with self._lock:
             if job._outcome is not None:
                 raise RuntimeError(f"{job._name()} is {job._outcome} already")
             job._outcome = decision.outcome
@@ -197,6 +213,7 @@ class HeldJobs:
 
     def _end(self, job: Job, decision: Decision) -> None:
         del self._open[job]
+        self.counts[decision.outcome] += 1
         self._timed.pop(job, None)
         if self.rules.tries is not None and self._is_final_failure(job, decision):
             self._failed.append((job, decision))
@@ -210,7 +227,7 @@ class HeldJobs:
         return decision.outcome == "rejected"
 
     def _send(self, job: Job, decision: Decision) -> None:
-        with self._changed:
+        with self._lock:
             self._unlock(job)
             self._redeliveries.send(job, decision)
 

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import math
-import traceback
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol
 
 from pabal._base.arguments import INT32, Connected, text
 from pabal._base.duration import Duration, seconds
 from pabal._base.real_time import time_until
+from pabal._running.failures import reason_of
 from pabal.errors import UnsupportedVersionError
 
 if TYPE_CHECKING:
@@ -35,6 +35,9 @@ class Decision(NamedTuple):
     def code(self) -> int:
         """The acknowledgement in the protocol."""
         return _CODES[self.outcome]
+
+
+_ACCEPTED = Decision("accepted")
 
 
 def delay_milliseconds(duration: Duration, name: str) -> int:
@@ -109,7 +112,7 @@ class Job(Connected):
         RuntimeError
             If it is decided already. The same holds for `release` and `reject`.
         """
-        self._holder.decide(self, Decision("accepted"))
+        self._holder.decide(self, _ACCEPTED)
 
     def release(
         self, reason: str = "released by the worker", *, delay: Duration | None = None
@@ -168,8 +171,8 @@ class Job(Connected):
         trace: TracebackType | None,
     ) -> bool:
         if error is not None:
-            reason = "".join(traceback.format_exception_only(error)).strip()
-            self._holder.fail(self, reason, error if isinstance(error, Exception) else None)
+            shown = error if isinstance(error, Exception) else None
+            self._holder.fail(self, reason_of(error), shown)
         elif self._outcome is None:
             self.accept()
         return isinstance(error, Exception)

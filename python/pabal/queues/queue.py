@@ -13,7 +13,7 @@ from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address
 from pabal.queues.client import BRIEF_END, LONGEST_END, QueueClient
 from pabal.queues.job import Job
-from pabal.queues.threads import POLL_SECONDS, run_in_threads
+from pabal.queues.work import POLL_SECONDS, run_in_threads
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
@@ -140,10 +140,11 @@ class Queue(Connected):
         ----------
         function : callable
             Returning accepts the job, and an exception releases it, unless it has decided itself.
+            The job is accepted only when the records that the function has sent are delivered.
             A thread that exceeds ``job_timeout`` cannot be ended, but no longer counts.
         concurrency : int
-            How many jobs run at a time. The queue takes no more than that. A last try runs alone
-            if the one before may have killed its worker.
+            How many jobs run at a time. The queue takes no more than that, unless it finishes
+            hundreds a second. A last try runs alone if the one before may have killed its worker.
         until_empty : bool
             Whether to return when the group has finished every job, including those that other
             workers hold and those that wait for their ``retry_delay``.
@@ -189,6 +190,23 @@ class Queue(Connected):
         True
         """
         return self._client.flush(timeout)
+
+    def metrics(self) -> dict[str, float]:
+        """Return how this worker's tries have ended, and how many jobs it holds.
+
+        ``accepted``, ``released``, ``rejected`` and ``refused`` (decisions that came too late) each
+        have a ``_total`` and a recent rate ``_per_second``. The others are ``held_jobs``,
+        ``errors_total`` and ``reconnections_total``.
+
+        Examples
+        --------
+        >>> _ = producer.send("mails", b"to ann").result()
+        >>> with cluster.queue("mails", group="senders") as queue:
+        ...     queue.poll(timeout=10)[0].accept()
+        ...     queue.metrics()["accepted_total"]
+        1
+        """
+        return self._client.metrics()
 
     def redrive(self) -> int:
         """Send the group's dead letters back to their topics, each once, and return how many.

@@ -36,9 +36,8 @@ class Redeliveries:
 
     def send(self, job: Job, decision: Decision) -> None:
         """Pass a decision on to the brokers, and remember it."""
-        refused_count = self._core.refused_count()
-        self._core.decide(job._receipt, decision.code, decision.delay_ms)
-        sent = _Sent(decision, self._core.last_wish(), refused_count, monotonic())
+        wish, refused_count = self._core.decide(job._receipt, decision.code, decision.delay_ms)
+        sent = _Sent(decision, wish, refused_count, monotonic())
         self._sent[job._identity, job.delivery_count] = sent
         if len(self._sent) >= self._limit:
             self._forget_confirmed()

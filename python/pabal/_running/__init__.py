@@ -1,0 +1,1 @@
+"""The mechanism behind ``run`` of consumers and queues."""

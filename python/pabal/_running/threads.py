@@ -1,0 +1,79 @@
+"""The workers of a run whose function is a plain one."""
+
+from __future__ import annotations
+
+import threading
+from contextvars import copy_context
+from queue import SimpleQueue
+from typing import Any
+
+from pabal._core import Sends, current_sends
+from pabal._running.dispatcher import Dispatcher
+from pabal._running.work import Function, check_result, ends_run
+
+
+class Threads:
+    """Daemon threads, because Python cannot end one that hangs. They start when they are needed."""
+
+    def __init__(self, function: Function, concurrency: int, run: Dispatcher[Any]) -> None:
+        self._function = function
+        self._most = concurrency
+        self._run = run
+        self._context = copy_context()
+        self._calls: SimpleQueue[bool] = SimpleQueue()  # False ends a thread.
+        self._counting = threading.Lock()
+        self._idle_count = 0  # Less the calls that no thread has taken yet.
+        self._count = 0
+
+    def start(self) -> None:
+        """Wake an idle thread, or start a new one."""
+        with self._counting:
+            # If there are enough threads, one of them is about to become idle.
+            if is_new := self._idle_count <= 0 and self._count < self._most:
+                self._count += 1
+            else:
+                self._idle_count -= 1
+        if is_new:
+            context = self._context.copy()
+            threading.Thread(
+                target=context.run, args=(self._serve,), name="pabal-job", daemon=True
+            ).start()
+        self._calls.put(True)
+
+    def cancel(self, item: object) -> None:
+        """Allow another thread in place of the item's."""
+        self._most += 1
+
+    def close(self) -> None:
+        """Let each thread end after its call."""
+        self._calls.put(False)
+
+    def _serve(self) -> None:
+        while self._calls.get():
+            self._work()
+            with self._counting:
+                self._idle_count += 1
+        self._calls.put(False)
+
+    def _work(self) -> None:
+        run, work, function = self._run, self._run.work, self._function
+        item = None
+        current_sends.set(sends := Sends())
+        while (item := run.next(item)) is not None:
+            failure = None
+            try:
+                if (argument := work.prepare(item)) is None:
+                    continue
+                if (result := function(argument)) is not None:
+                    check_result(result)
+            except BaseException as error:
+                failure = error
+                if ends_run(error):
+                    run.fail(error)
+            sent = sends or None
+            if sent is not None or current_sends.get() is not sends:
+                current_sends.set(sends := Sends())
+            try:
+                work.conclude(item, failure, sent)
+            except BaseException as error:
+                run.fail(error)

@@ -1,0 +1,143 @@
+"""What a run needs of a consumer or a queue, and of the user's function."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable, Iterable
+from contextlib import AbstractContextManager
+from typing import Any, Protocol, TypeVar
+
+from pabal._base.arguments import INT32, flag, whole
+from pabal._core import Sends
+
+T = TypeVar("T")
+Function = Callable[[Any], object]
+
+#: The longest wait of a run before it looks at its clocks and flags again, in seconds.
+SLICE_SECONDS = 0.05
+
+
+class Schedule(Protocol[T]):
+    """Decides which item begins next. The caller holds the run's lock."""
+
+    @property
+    def running(self) -> set[T]:
+        """The items that have begun and not ended."""
+
+    def can_begin(self) -> bool:
+        """Return whether `begin` would return an item."""
+
+    def begin(self) -> T:
+        """Return the next item, which is running from now on."""
+
+    def end(self, item: T) -> None:
+        """Note that an item no longer runs. It may have been ended before."""
+
+    def wind_down(self) -> None:
+        """From now on, begin only what a clean end needs."""
+
+
+class Control(Protocol):
+    """The run, as its `Work` sees it."""
+
+    @property
+    def lock(self) -> AbstractContextManager[object]:
+        """Guards the schedule."""
+
+    @property
+    def errors(self) -> list[BaseException]:
+        """What `fail` was given."""
+
+    @property
+    def is_abandoned(self) -> bool:
+        """Whether the run no longer waits for its functions."""
+
+    def goes_on(self) -> bool:
+        """Return whether the run still takes work."""
+
+    def fail(self, error: BaseException) -> None:
+        """End the run, which raises the first such error."""
+
+    def start_worker(self) -> None:
+        """Have a worker look at the schedule, which has changed."""
+
+    def wait(self, timeout: float) -> None:
+        """Wait until a worker finds nothing to begin."""
+
+    def give_up(self, items: Iterable[Any]) -> None:
+        """Cancel the tasks of these items. A thread cannot be ended, but no longer counts."""
+
+
+class Work(Protocol[T]):
+    """A consumer or a queue within one run."""
+
+    @property
+    def schedule(self) -> Schedule[T]:
+        """The items that were taken."""
+
+    @property
+    def is_stopped(self) -> bool:
+        """Whether the user has stopped or closed the client."""
+
+    @property
+    def has_time_limit(self) -> bool:
+        """Whether single items may be given up, so that each needs a task of its own."""
+
+    @property
+    def prepare_blocks(self) -> bool:
+        """Whether `prepare` must stay out of an event loop."""
+
+    def step(self) -> bool:
+        """Settle what has ended, and wait briefly for more. Return False if the run is complete."""
+
+    def wake(self) -> None:
+        """End the wait of `step` early. Any thread may call it."""
+
+    def close(self) -> None:
+        """Settle what is finished, and give the rest back."""
+
+    def prepare(self, item: T) -> object | None:
+        """Return the function's argument, or None to leave the call out. A worker calls it."""
+
+    def conclude_blocks(self, error: BaseException | None, sends: Sends | None) -> bool:
+        """Return whether `conclude` must stay out of an event loop."""
+
+    def conclude(self, item: T, error: BaseException | None, sends: Sends | None) -> None:
+        """Take the outcome of a call, and the records that it has sent. A worker calls it."""
+
+
+class NotRunError(TypeError):
+    """A function has returned its work instead of doing it, as it would for every other item."""
+
+
+def check_run(function: object, concurrency: int, until_empty: bool) -> None:
+    """Check the arguments of ``run``."""
+    if not callable(function):
+        raise TypeError(f"function must be a callable, not {type(function).__name__}")
+    if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+        raise TypeError("function must not be a generator, whose body a call does not run")
+    whole(concurrency, "concurrency", 1, INT32)
+    flag(until_empty, "until_empty")
+
+
+def is_async(function: object) -> bool:
+    """Return whether the function's result has to be awaited."""
+    return any(map(inspect.iscoroutinefunction, (function, type(function).__call__)))
+
+
+def check_result(result: object) -> None:
+    """Raise `NotRunError` for a coroutine or a generator."""
+    if inspect.iscoroutine(result):
+        result.close()
+        raise NotRunError(
+            "function returned a coroutine, which did not run: await it in an async def"
+        )
+    if inspect.isgenerator(result) or inspect.isasyncgen(result):
+        raise NotRunError(
+            "function returned a generator, which did not run: iterate over it in the function"
+        )
+
+
+def ends_run(error: BaseException) -> bool:
+    """Return whether an error is no fault of its item, so that no retry or dead letter helps."""
+    return not isinstance(error, Exception) or isinstance(error, NotRunError)

@@ -1,0 +1,119 @@
+"""Services on ``run`` are deployed again and again, and end in every way, from a seed."""
+
+import os
+import random
+import signal
+import subprocess
+import sys
+from collections import Counter
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+
+import pabal
+from support.clients_world import eventually, fresh
+from support.seed import SEED
+
+PARTITIONS, BACKLOG = 4, 100
+ENDINGS = [signal.SIGINT, signal.SIGUSR1, signal.SIGUSR2]
+
+
+class Deployments(ExitStack):
+    """A topic that gets records all the time, its copy, and the services in between."""
+
+    def __init__(self, servers, folder, draw, *, is_clean):
+        super().__init__()
+        self.servers, self.folder, self.draw, self.is_clean = servers, folder, draw, is_clean
+        self.topic, self.protocol = fresh(), draw.choice(["classic", "consumer"])
+        self.admin = self.enter_context(pabal.Admin(servers))
+        self.admin.create_topic(self.topic, PARTITIONS)
+        self.admin.create_topic(f"{self.topic}-copy")
+        self.producer = self.enter_context(pabal.Producer(servers))
+        self.sent, self.services = [], []
+
+    def feed(self):
+        """Keeps a backlog of some records, however slow the machine is."""
+        calls = sum(path.stat().st_size for path in self.folder.iterdir())
+        for _ in range(min(20, calls + BACKLOG - len(self.sent))):
+            key = str(int(self.draw.paretovariate(0.4)) % 40)
+            self.sent.append(self.producer.send(self.topic, str(len(self.sent)), key=key))
+
+    def start(self, form):
+        calls = self.folder / fresh()
+        arguments = [self.servers, self.topic, form, self.protocol, str(self.draw.random())]
+        service = subprocess.Popen(
+            [sys.executable, Path(__file__).with_name("service.py"), *arguments],
+            stdout=self.enter_context(calls.open("wb")),
+            env=os.environ | {"FLAKY": "" if self.is_clean else "yes"},
+        )
+        self.callback(self.enter_context(service).kill)
+        self.services.append(service)
+        count = self.draw.randint(1, 60)
+        eventually(lambda: self.feed() or calls.stat().st_size >= count, "it does not get on", 60)
+
+    def end(self, number):
+        service = self.services.pop(0)
+        assert service.poll() is None
+        service.send_signal(number)
+        eventually(lambda: self.feed() or service.poll() is not None, "it does not end", 60)
+        expected = {signal.SIGTERM: [0], signal.SIGUSR1: [1], signal.SIGUSR2: [0, 1]}
+        assert service.returncode in expected.get(number, [-number])
+
+    def committed(self):
+        return self.admin.list_group_offsets(self.topic)
+
+    def check(self):
+        committed = self.committed()
+        with pabal.Consumer(self.servers, f"{self.topic}-copy") as reader:
+            copies = Counter((record.key, int(record.value)) for record in reader.read())
+        copied = {number for _, number in copies}
+        for number, future in enumerate(self.sent):
+            if future.result().offset < committed.get((self.topic, future.partition), 0):
+                assert number in copied, "committed, but not copied"
+        for key in {key for key, _ in copies}:
+            first_copies = [number for own, number in copies if own == key]
+            assert first_copies == sorted(first_copies), key
+        if self.is_clean:
+            assert [copy for copy, count in copies.items() if count > 1] == []
+
+
+def deploy(servers, folder, seed, endings):
+    draw = random.Random(f"{SEED} {seed}")
+    forms = draw.sample(["threads", "tasks", "aio"], 3) * 2
+    with Deployments(servers, folder, draw, is_clean=set(endings) == {signal.SIGTERM}) as world:
+        if signal.SIGKILL in endings:
+            world.protocol = "classic"  # Its members choose their session's time-out.
+        world.start(forms.pop())
+        for number in draw.sample(endings, len(endings)):
+            world.start(forms.pop())
+            world.end(number)
+            world.check()
+        eventually(lambda: sum(world.committed().values()) == len(world.sent), "some are left", 60)
+        world.end(signal.SIGTERM)
+        world.check()
+
+
+@pytest.fixture(scope="module")
+def distant():
+    with pabal.Cluster() as cluster, cluster.delay_clients(0.002):
+        yield cluster.bootstrap_servers
+
+
+SEEDS = [0, *(pytest.param(seed, marks=pytest.mark.exhaustive) for seed in range(1, 8))]
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_sigterm_and_rebalances_neither_lose_nor_repeat_a_record(distant, tmp_path, seed):
+    deploy(distant, tmp_path, seed, [signal.SIGTERM] * 3)
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_no_ending_loses_a_record_or_the_order_of_a_key(distant, tmp_path, seed):
+    deploy(distant, tmp_path, seed, ENDINGS)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("endings", [[signal.SIGTERM] * 2, [signal.SIGKILL, *ENDINGS]])
+def test_the_same_holds_with_kills_and_on_kafka(servers, tmp_path, endings):
+    deploy(servers, tmp_path, 0, endings)

@@ -1,0 +1,46 @@
+"""What ``Queue.run`` does about sends, and about functions that are quicker than a fetch."""
+
+import pytest
+
+from pabal import errors
+from support.clients_world import PATIENCE, fresh
+
+
+def test_a_job_whose_send_fails_is_tried_again(cluster, topic, producer):
+    copy = cluster.create_topic(fresh())
+    with (
+        cluster.queue(topic, group=topic, retry_delay=0) as queue,
+        cluster.fail("Produce", error="TopicAuthorizationFailed", times=1),
+    ):
+        queue.run(lambda job: producer.send(copy, job.value), until_empty=True)
+        assert (queue.metrics()["accepted_total"], queue.metrics()["released_total"]) == (10, 1)
+    assert len(copy.read()) == 10
+    with pytest.raises(errors.TopicAuthorizationFailedError):
+        producer.flush()
+
+
+def test_jobs_taken_ahead_do_not_wait_for_a_slow_one_nor_lose_a_try(
+    cluster, topic, producer, monkeypatch
+):
+    monkeypatch.setattr("pabal.queues.schedule._QUICK_RATE", 1)
+    monkeypatch.setattr("pabal.queues.schedule._QUICK_STREAK", 1)
+    monkeypatch.setattr("pabal.queues.schedule._AHEAD_SECONDS", 1)
+    producer.send_many(topic, [b"v"] * 3000).result()
+    jobs = []
+
+    def handle(job):
+        jobs.append(job)
+        if queue.metrics()["held_jobs"] > 1:
+            with cluster.queue(topic, group=topic) as other:
+                while len(jobs) < 3010:
+                    taken = other.poll(PATIENCE, 500)
+                    assert taken
+                    jobs.extend(taken)
+                    for held in taken:
+                        held.accept()
+            queue.stop()
+
+    with cluster.queue(topic, group=topic) as queue:
+        queue.run(handle, until_empty=True)
+        assert queue.is_stopped
+    assert sorted((job.offset, job.delivery_count) for job in jobs) == [(n, 1) for n in range(3010)]
