@@ -42,6 +42,17 @@ def test_a_replaced_cluster_is_closed_with_its_console(
     assert capsys.readouterr().out.count("Closed the") == 1
 
 
+def test_a_cell_is_recognized_by_its_name_in_ipython_7(run: RunCell) -> None:
+    shell = run("shell = get_ipython()", None)["shell"]
+    run_code = shell.run_code
+    shell.run_code = lambda code, *rest, **options: run_code(
+        code.replace(co_name="<cell line: 1>"), *rest, **options
+    )
+    first = run(START, "a")["cluster"]
+    run(START, "a")
+    assert first.is_closed
+
+
 def test_a_replaced_cluster_is_closed_and_not_just_collected(
     run: RunCell, capsys: pytest.CaptureFixture[str]
 ) -> None:
