@@ -34,7 +34,7 @@ def pause():
     os.write(1, b".")
     if is_doomed or (os.environ["FLAKY"] and "tries" in OPTIONS and draw.random() < 0.05):
         raise OSError("planned")
-    return draw.choice([0, 0.001, 0.004]) * OPTIONS["concurrency"]
+    return draw.choice([0, 0.001, 0.004]) * min(OPTIONS["concurrency"], 3)
 
 
 def blocking():
