@@ -44,7 +44,7 @@ public:
         std::int32_t max_bytes = 50 << 20;
         std::int32_t partition_max_bytes = 1 << 20;
         // Nothing is fetched while more than this waits for the poller, in all partitions.
-        std::size_t buffer_bytes = SIZE_MAX;
+        std::size_t buffer_bytes = 32 << 20;
         // A response is decompressed only as far as it fits into the buffer, and paused partitions
         // make room for others. Otherwise the poller has to act when the buffer is full.
         bool manages_buffer = false;

@@ -155,7 +155,7 @@ private:
     bool running_ = false;
     bool woken_ = false;
     bool has_sent_heartbeat_ = false;  // Since it last left. The response may have been lost.
-    bool was_assigned_ = false;  // Has had partitions since it joined.
+    bool was_assigned_ = false;        // Has had partitions since it joined.
     int early_heartbeats_ = 0;
     Instant poll_deadline_;  // After this time, the poller has stopped.
     std::unique_ptr<io::Gate> gate_;
