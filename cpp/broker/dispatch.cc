@@ -4,6 +4,7 @@
 
 #include <map>
 
+#include "base/crash_notes.h"
 #include "broker/authorizer.h"
 #include "broker/exchange.h"
 #include "broker/faults/fault_hook.h"
@@ -130,7 +131,6 @@ Dispatch::Dispatch(Context* context) : context_(context) {
 #define PABAL_SERVED_API(Name, name)  \
     add(wire::Name##Request::api_key, \
         &make_exchange<ExchangeOf<wire::Name##Request, wire::Name##Response, &handle_##name>>);
-#include "base/crash_notes.h"
 #include "wire/served_apis.inc"
 #undef PABAL_SERVED_API
 }

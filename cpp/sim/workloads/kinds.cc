@@ -9,7 +9,7 @@
 namespace pabal::sim {
 namespace {
 
-constexpr std::array<std::pair<std::string_view, MakeWorkload>, 17> kinds{{
+constexpr std::array<std::pair<std::string_view, MakeWorkload>, 18> kinds{{
     {"produce", make_produce},
     {"consume", make_consume},
     {"commit-offsets", make_commit_offsets},
