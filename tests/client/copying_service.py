@@ -31,7 +31,7 @@ class Service:
     def __init__(self, plan: dict[str, Any]) -> None:
         self.plan = plan
         self.random = random.Random(plan["seed"])
-        self.count = 0
+        self.seen: set[bytes] = set()
         self.consumer: Any = None
         self.cancel: Any = None
 
@@ -64,10 +64,11 @@ class Service:
             case "cancel":
                 self.cancel()
 
-    def before_work(self) -> float:
+    def before_work(self, record: pabal.Record) -> float:
         """Pause, resume or end, and return how long the work takes."""
-        self.count += 1
-        if self.count == self.plan["records"]:
+        is_new = record.value not in self.seen  # An earlier copy would hide the loss of a repeat.
+        self.seen.add(record.value)
+        if is_new and len(self.seen) == self.plan["records"]:
             if self.plan["delay"] is None:
                 self.end()
             else:
@@ -98,7 +99,7 @@ class Service:
             for client in closed:
                 stack.enter_context(client)
             for record in self.records():
-                time.sleep(self.before_work())
+                time.sleep(self.before_work(record))
                 self.producer.send(self.plan["target"], record.value)
                 if seek := self.step_back(record):
                     self.consumer.seek(*seek)
@@ -115,7 +116,7 @@ class Service:
 
         async def copy() -> None:
             async for record in self.consumer:
-                await asyncio.sleep(self.before_work())
+                await asyncio.sleep(self.before_work(record))
                 await self.producer.send(self.plan["target"], record.value)
                 if self.plan["tasks"] == 1 and (seek := self.step_back(record)):
                     await self.consumer.seek(*seek)

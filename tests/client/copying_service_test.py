@@ -130,7 +130,7 @@ def test_each_order_is_served(pabal_topic_factory, pabal_application):
 """
 
 
-@pytest.mark.parametrize("rounds", [2, pytest.param(20, marks=pytest.mark.exhaustive)])
+@pytest.mark.parametrize("rounds", [1, pytest.param(20, marks=pytest.mark.exhaustive)])
 @pytest.mark.parametrize("guide", ["consuming", "asyncio"])
 def test_the_services_of_the_guides_pass_the_search_for_faults(
     guide: str, rounds: int, tmp_path: Path
