@@ -815,7 +815,7 @@ class Transaction(Connected):
                 with ending.noted_in(failure, "aborting the transaction"):
                     if not self._producer._abort_unless_committed(self._timeout):
                         return
-                if self._producer._transaction == "ready" and failure.__cause__ is not None:
+                if self._producer._transaction not in _UNENDED and failure.__cause__ is not None:
                     raise failure.__cause__ from None  # The outcome is known now.
                 raise
         self._abort(error)

@@ -59,10 +59,9 @@ def processing(record: Received, *, group: str | None = None) -> Iterator[Span]:
     carrier = {name: value.decode(errors="replace") for name, value in record.headers if value}
     sender = propagate.extract(carrier)
     origin = trace.get_current_span(sender).get_span_context()
-    attributes = _attributes("process", record.topic) | {
-        "messaging.destination.partition.id": str(record.partition),
-        "messaging.kafka.offset": record.offset,
-    }
+    attributes = _attributes("process", record.topic)
+    attributes["messaging.destination.partition.id"] = str(record.partition)
+    attributes["messaging.kafka.offset"] = record.offset
     if group is not None:
         attributes["messaging.consumer.group.name"] = group
     token = context.attach(sender)  # With the sender's baggage.
