@@ -122,6 +122,8 @@ IoResult<LogFlush> PartitionLog::prepare_close() {
     if (log.active().known_max_timestamp() && log.active().has_index_entries()) {
         (void)log.active().close_for_appends();
     }
+    // The final size in the list tells the next start that the folder was closed.
+    if (log.standing || log.unflushed_bytes > 0) log.list_state = State::ListState::outdated;
     // Kafka replays a segment that has no index, and does not know the record of a fail-over. It
     // would then take new writes for repetitions of the source's.
     for (std::size_t i = 0; log.config.linked && i < log.segments.size(); ++i) {

@@ -135,6 +135,10 @@ IoStatus Recovery::run() {
     if (!inventory_.list && log_.tail.state == LogTail::State::lost) {
         for (std::size_t i = 0; i + 1 < log_.segments.size(); ++i) log_.segments[i]->mark_cut();
     }
+    // In a copy of a running broker's folder, the derived files lag behind the batches.
+    if (checkpoint_.clean_shutdown && !checkpoint_.is_foreign && log_.log_end > log_.log_start &&
+        (!inventory_.list || inventory_.list->segments.back().size < log_.active().size()))
+        log_.mark_stale_from(Offset(0));
     PABAL_TRY(check_suspects());
     if (log_.stale_from) {
         PABAL_TRY(log_.rebuild_from(*log_.stale_from));
@@ -344,6 +348,16 @@ IoStatus Recovery::make_segments() {
         log_.segments.push_back(log_.make_segment(base, SegmentFiles{}, now_));
         // The name of the first file records where the log begins. Without a file it begins at 0.
         if (base > Offset(0)) PABAL_TRY(log_.active().create_file());
+    }
+    // Without a list, the checkpoint says where the log begins. A higher start would spread.
+    const Offset start = checkpoint_.log_start_offset;
+    if (!inventory_.list && log_.copies == Copies::several && !checkpoint_.is_foreign &&
+        (checkpoint_.clean_shutdown || checkpoint_.writes_survived) &&
+        start < log_.segments.front()->base()) {
+        log_.segments.insert(log_.segments.begin(), log_.make_segment(start, {}, now_));
+        log_.segments.front()->mark_cut();
+        log_.mark_stale_from(start);
+        return log_.segments.front()->create_file();
     }
     return {};
 }

@@ -49,7 +49,7 @@ std::string SegmentList::encode() const {
 std::optional<SegmentList> SegmentList::decode(std::string_view content) {
     const ByteView bytes = as_bytes(content);
     const std::uint8_t* at = bytes.data();
-    if (bytes.size() < list_header_bytes ||
+    if (bytes.size() < list_header_bytes + list_entry_bytes ||
         get_next<std::uint32_t>(at) != crc32c(bytes.subspan(list_checksum_bytes)) ||
         get_next<std::uint8_t>(at) != list_version)
         return std::nullopt;

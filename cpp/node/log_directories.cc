@@ -19,7 +19,8 @@ using metadata::MetaProperties;
 
 // Returns whether a directory that contains this entry still counts as empty.
 bool is_innocent(std::string_view name) {
-    return name == ".lock" || name == "lost+found" || name == reserve_file;
+    return name == ".lock" || name == "lost+found" || name == reserve_file ||
+           name == "meta.properties.tmp";  // Formatting was interrupted.
 }
 
 constexpr std::string_view metadata_log = "__cluster_metadata-0";
