@@ -433,7 +433,10 @@ IoStatus Quorum::truncate(Offset end) {
     if (end < durable_end_) PABAL_TRY(mark_.lower(end, notes()));
     durable_end_ = std::min(durable_end_, end);
     PABAL_TRY(log_->truncate_to(end));
-    ASSERT(log_->log_end_offset() == end, "logs part between two batches");
+    // Logs of one quorum part between two batches.
+    if (log_->log_end_offset() != end)
+        return IoError{0, directory_ + ": the leader's log has other batches in the same epoch; " +
+                              "check whether the other voters have lost their data"};
     return {};
 }
 
