@@ -1,6 +1,7 @@
 #include "controller/alter_partition.h"
 
 #include <algorithm>
+#include <set>
 
 #include "controller/brokers.h"
 #include "controller/partition_change.h"
@@ -63,6 +64,7 @@ Outcome<wire::AlterPartitionResponse> alter_partition(const wire::AlterPartition
         check_broker_epoch(image, request.broker_id, request.broker_epoch);
     if (outcome.response.error_code != ErrorCode::none) return outcome;
     const Electable electable{image};
+    std::set<const PartitionImage*> changed;  // A second record would not build on the first.
     for (const auto& requested_topic : request.topics) {
         auto& topic_response = outcome.response.topics.emplace_back();
         topic_response.topic_id = requested_topic.topic_id;
@@ -85,6 +87,10 @@ Outcome<wire::AlterPartitionResponse> alter_partition(const wire::AlterPartition
             }
             response.error_code = judge(requested, isr, request.broker_id, *partition, image);
             if (response.error_code != ErrorCode::none) continue;
+            if (changed.contains(partition)) {
+                response.error_code = ErrorCode::invalid_request;
+                continue;
+            }
             PartitionChange change(electable, config, *topic, requested.partition_index);
             change.isr = std::move(isr);
             change.recovering = requested.leader_recovery_state == recovering_state;
@@ -95,6 +101,7 @@ Outcome<wire::AlterPartitionResponse> alter_partition(const wire::AlterPartition
             response.partition_epoch = partition->partition_epoch;
             response.leader_recovery_state = requested.leader_recovery_state;
             if (!record) continue;
+            changed.insert(partition);
             if (record->isr) response.isr = *record->isr;
             ++response.partition_epoch;
             if (record->leader.value() != -2) {

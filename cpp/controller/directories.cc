@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 
 #include "controller/brokers.h"
 #include "controller/partition_change.h"
@@ -27,6 +28,7 @@ Outcome<wire::AssignReplicasToDirsResponse> assign_directories(
     if (outcome.response.error_code != ErrorCode::none) return outcome;
     const BrokerId id = request.broker_id;
     const BrokerImage& broker = *image.broker(id);
+    std::set<const PartitionImage*> changed;  // A second record would not build on the first.
     for (const auto& requested_directory : request.directories) {
         const bool online = has_online(broker, requested_directory.id);
         const Electable electable{image, online ? no_broker : id, no_broker, id,
@@ -53,13 +55,19 @@ Outcome<wire::AssignReplicasToDirsResponse> assign_directories(
                     response.error_code = ErrorCode::not_leader_or_follower;
                     continue;
                 }
+                if (changed.contains(partition)) {
+                    response.error_code = ErrorCode::invalid_request;
+                    continue;
+                }
                 PartitionChange change(electable, config, *topic, requested.partition_index);
                 change.directories.resize(replicas.size());
                 change.directories[static_cast<std::size_t>(place - replicas.begin())] =
                     requested_directory.id;
                 if (!online) change.isr = without(partition->isr, id);
                 auto record = change.record();
-                if (record) outcome.records.emplace_back(std::move(*record));
+                if (!record) continue;
+                changed.insert(partition);
+                outcome.records.emplace_back(std::move(*record));
             }
         }
     }

@@ -1,6 +1,7 @@
 #include "controller/reassignment.h"
 
 #include <algorithm>
+#include <set>
 #include <string>
 
 #include "base/probe.h"
@@ -97,6 +98,7 @@ Outcome<wire::AlterPartitionReassignmentsResponse> reassign(
     const ClusterImage& image, Prng& random) {
     Outcome<wire::AlterPartitionReassignmentsResponse> outcome;
     outcome.response.allow_replication_factor_change = request.allow_replication_factor_change;
+    std::set<const PartitionImage*> changed;  // A second record would not build on the first.
     for (const auto& requested_topic : request.topics) {
         auto& topic_response = outcome.response.responses.emplace_back();
         topic_response.name = requested_topic.name;
@@ -113,6 +115,9 @@ Outcome<wire::AlterPartitionReassignmentsResponse> reassign(
                                  "There is no partition " +
                                      std::to_string(requested.partition_index.value()) +
                                      " of topic '" + requested_topic.name + "'."};
+                if (changed.contains(topic->partition(requested.partition_index)))
+                    return Error{ErrorCode::invalid_request,
+                                 "The request names this partition more than once."};
                 if (!requested.replicas)
                     return cancel(*topic, requested.partition_index, config, image);
                 return start(*topic, requested.partition_index, *requested.replicas,
@@ -123,7 +128,9 @@ Outcome<wire::AlterPartitionReassignmentsResponse> reassign(
                 response.error_message = planned.error().message;
                 continue;
             }
-            if (*planned) outcome.records.emplace_back(std::move(**planned));
+            if (!*planned) continue;
+            changed.insert(topic->partition(requested.partition_index));
+            outcome.records.emplace_back(std::move(**planned));
         }
     }
     return outcome;
