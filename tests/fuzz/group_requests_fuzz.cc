@@ -307,9 +307,20 @@ private:
         for (record::KeyValue& record : std::exchange(effects_.records, {}))
             append({std::move(record), producer});
     }
+    // The index of the first entry of an open transaction, where the log cleaner stops.
+    std::size_t stable_end() const {
+        std::size_t end = log_.size();
+        std::set<ProducerId> ended{no_producer_id};
+        for (std::size_t i = log_.size(); i-- > 0;) {
+            if (log_[i].commits) ended.insert(log_[i].producer);
+            if (!ended.contains(log_[i].producer)) end = i;
+        }
+        return end;
+    }
     // Replays the log, of which a first part has only the newest record of each key.
     std::unique_ptr<Shard> load_compacted() {
-        const std::size_t cleaned = random_.below(log_.size() + 1);
+        const std::size_t cleaned =
+            std::min<std::size_t>(random_.below(log_.size() + 1), stable_end());
         std::map<std::string_view, std::size_t> newest;
         for (std::size_t i = 0; i < cleaned; ++i) {
             if (log_[i].producer == no_producer_id) newest[log_[i].record.key.text()] = i;

@@ -104,7 +104,7 @@ private:
         write_struct(field.inner);
     }
 
-    // Each element is about the next ids, unless it oddly repeats those of the one before.
+    // Each element is about the next ids, unless it repeats those of the one before.
     void write_array(const Layout& owner, const FieldLayout& field, int length) {
         const auto outer = std::pair(subject_, element_);
         writer_.array_count(length);
@@ -116,7 +116,7 @@ private:
             } else {
                 write_scalar(owner, field, false);
             }
-            if (is_odd()) continue;
+            if (is_odd() || (field.type == FieldType::of_struct && random_.chance(1, 4))) continue;
             for (int* id : {&subject_.group, &subject_.seat, &subject_.topic, &subject_.partition})
                 *id = (*id + 1) % Subject::count;
         }
