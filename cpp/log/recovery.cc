@@ -577,8 +577,10 @@ IoResult<bool> Recovery::has_wrong_label(const BatchScanner& scanner) const {
     if (leaves_gap && expected_ < synced && batch.last_offset() >= synced && !was_truncating_ &&
         !checkpoint_.is_foreign)
         return true;
-    if (epoch < before || epoch > checkpoint_.leader_epoch) return true;
+    if (epoch < before) return true;
     PABAL_TRY_ASSIGN(const auto next, scanner.following());
+    // If two batches agree, it is the metadata that is old.
+    if (epoch > checkpoint_.leader_epoch && (!next || next->epoch != epoch)) return true;
     return next &&
            ((leaves_gap && next->base_offset <= batch.last_offset()) ||
             (next->epoch < epoch && next->epoch >= before && next->epoch >= LeaderEpoch(0)));

@@ -48,7 +48,7 @@ RINGS = {
 SIMULATOR = {
     "sim/client": {"wire", "record"},
     "sim/cluster": set(),
-    "sim/faults": set(),
+    "sim/faults": {"record"},
     "sim/misbehaving": {"wire", "record"},
     "sim/workloads": {"application", "streams", "client", "wire", "record"},
     "sim/checkers": set(),
@@ -58,7 +58,7 @@ SIMULATOR = {
 RUNTIME = {
     "storage": set(),
     "partitions": {"storage"},
-    "replicas": {"partitions"},
+    "replicas": {"partitions", "quorum"},
     "quorum": set(),
     "controller": {"quorum"},
     "membership": {"controller", "partitions", "quorum"},

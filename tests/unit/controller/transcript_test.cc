@@ -347,6 +347,7 @@ private:
     std::string elect(const scenario::Command& command) {
         wire::ElectLeadersRequest request;
         request.election_type = static_cast<std::int8_t>(command.has("unclean") ? 1 : 0);
+        request.replica = BrokerId(static_cast<std::int32_t>(command.number("replica", -1)));
         if (!command.has("all")) request.topic_partitions.emplace();
         for (const std::string& line : command.input) {
             const auto dash = line.rfind('-');

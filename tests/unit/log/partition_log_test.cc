@@ -67,7 +67,7 @@ TEST(PartitionLogTest, ReadsAtTheEndNeedNoSearchOnDisk) {
     disk.reads = 0;
     for (int i = 500; i < 600; ++i) {
         must_append(*log, {.value_bytes = 3000});
-        auto read = log->read(Offset(i), Offset(i + 1), INT32_MAX, true);
+        auto read = log->read(Offset(i), Offset(i + 1), INT32_MAX, true, Checks::unless_recent);
         ASSERT_TRUE(read.ok());
         ASSERT_FALSE(read->records.empty());
     }

@@ -140,7 +140,7 @@ TEST_F(FailingDirectory, new_topics_use_the_other_directory) {
     }
 }
 
-TEST_F(FailingDirectory, a_corrupt_replica_is_reported_as_lost) {
+TEST_F(FailingDirectory, a_damaged_only_replica_leaves_its_directory_online) {
     for (int i = 0; i < 20; ++i)
         ASSERT_EQ(world.produce(second_one(), {"value " + std::to_string(i)}), ErrorCode::none);
     world.wait([&] { return world.exists("/more/pabal-boot"); });
@@ -148,8 +148,8 @@ TEST_F(FailingDirectory, a_corrupt_replica_is_reported_as_lost) {
     const std::string file = "/more/orders-1/00000000000000000000.log";
     ASSERT_TRUE(world.machine.disk().rot(file, 500, 2).ok());
     ASSERT_TRUE(world.start().ok());
-    EXPECT_EQ(second_one()->unavailable(), ErrorCode::kafka_storage_error);
-    EXPECT_EQ(world.placed.at({topic, PartitionIndex(1)}), directory_id(0, 1));
+    EXPECT_TRUE(second_one()->leads());
+    EXPECT_EQ(second_one()->log()->damage().size(), 1u);
     EXPECT_TRUE(second_directory().online());
 }
 

@@ -159,8 +159,7 @@ TEST(MetadataDamage, of_an_earlier_segment_prevents_the_start) {
     Quorum quorum(world.ports(), options);
     const auto opened = quorum.open();
     ASSERT_FALSE(opened.ok());
-    EXPECT_NE(opened.error().message.find(first_segment + " is damaged at offset " +
-                                          std::to_string(batches[3].offset.value())),
+    EXPECT_NE(opened.error().message.find(first_segment + " holds no record batch at position"),
               std::string::npos)
         << opened.error().message;
 }

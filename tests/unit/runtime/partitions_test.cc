@@ -121,7 +121,7 @@ TEST(Partitions, a_killed_broker_loses_no_acknowledged_record) {
 
 // A bit flips in records that a killed broker had not synced. The machine stayed up, so this is no
 // result of the crash, and the log must not be truncated.
-TEST(Partitions, a_log_corrupted_while_its_broker_was_down_stays_offline_and_unchanged) {
+TEST(Partitions, a_log_corrupted_while_its_broker_was_down_stays_unchanged) {
     DataWorld world;
     ASSERT_TRUE(world.start().ok());
     world.create_topic("orders", 2);
@@ -140,7 +140,8 @@ TEST(Partitions, a_log_corrupted_while_its_broker_was_down_stays_offline_and_unc
         }
         ASSERT_TRUE(world.start().ok());
         EXPECT_TRUE(world.partition("orders", 1)->log());
-        ASSERT_EQ(world.partition("orders")->log() == nullptr, rotten) << "start " << start;
+        ASSERT_EQ(world.partition("orders")->log()->log_end_offset(), Offset(20));
+        ASSERT_EQ(world.partition("orders")->log()->is_damaged(), rotten) << "start " << start;
     }
     EXPECT_EQ(world.values(world.partition("orders")), written);
 }

@@ -75,6 +75,7 @@ protected:
         builder.append(WallTime{value.commit_timestamp}, commit.key.view(), commit.value->view());
         replication::LeaderAnswer answer;
         answer.high_watermark = is_committed ? at + 1 : at;
+        answer.tombstones.intact_from = Offset(0);
         const auto outcome = world.partition(group_topic)->replicate(builder.build(), answer);
         ASSERT_EQ(outcome.error, ErrorCode::none) << outcome.message;
     }
