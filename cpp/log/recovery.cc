@@ -396,7 +396,8 @@ IoStatus Recovery::read_epochs() {
     auto parsed = LeaderEpochHistory::parse(text);
     log_.epochs_checksum = crc32c(as_bytes(text));
     const bool is_listed =
-        !inventory_.list || inventory_.list->epochs_checksum == log_.epochs_checksum;
+        inventory_.list ? inventory_.list->epochs_checksum == log_.epochs_checksum
+                        : !has_list_ || checkpoint_.is_foreign;
     if (parsed.ok() && is_listed) {
         log_.epochs = std::move(*parsed);
         // A loss of power may have undone a truncation in the segments, but not in this file.
