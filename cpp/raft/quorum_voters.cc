@@ -146,9 +146,19 @@ Result<Offset> Quorum::remove_voter(BrokerId id, DirectoryId directory, Now now)
         return Error{ErrorCode::voter_not_found, "Cannot remove voter " + text(id, directory) +
                                                      " from the set of voters " +
                                                      raft::text(voters())};
-    REACHED("voter-is-removed");
     Voters next = voters();
     std::erase_if(next, [&](const Voter& each) { return each.id == id; });
+    // A voter that has not fetched may be incomplete, and then never heals without a majority of
+    // the others.
+    const auto fetching = std::count_if(next.begin(), next.end(), [this](const Voter& each) {
+        const Replica* progress = replica(each.id, each.directory);
+        return each.id == self_ || (progress && progress->log_end > Offset(0));
+    });
+    if (static_cast<std::size_t>(fetching) <= next.size() / 2)
+        return Error{ErrorCode::request_timed_out,
+                     "Cannot remove voter " + text(id, directory) +
+                         " until a majority of the remaining voters has fetched from the leader"};
+    REACHED("voter-is-removed");
     return append_voters(std::move(next), now);
 }
 
