@@ -52,6 +52,7 @@ from pabal.descriptions import (
     BrokerNode,
     ClusterDescription,
     ConfigEntry,
+    DamagedRange,
     DelegationToken,
     FeatureDescription,
     GroupDescription,
@@ -62,6 +63,7 @@ from pabal.descriptions import (
     QuorumReplica,
     Quota,
     Reassignment,
+    ReplicaLog,
     ReplicaSize,
     TopicDescription,
     TopicPartition,
@@ -86,6 +88,7 @@ __all__ = [
     "BrokerNode",
     "ClusterDescription",
     "ConfigEntry",
+    "DamagedRange",
     "DelegationToken",
     "FeatureDescription",
     "GroupDescription",
@@ -96,6 +99,7 @@ __all__ = [
     "QuorumReplica",
     "Quota",
     "Reassignment",
+    "ReplicaLog",
     "ReplicaSize",
     "TopicDescription",
     "TransactionDescription",
@@ -631,6 +635,7 @@ class Admin:
         partitions: Iterable[tuple[str, int]] | None = None,
         *,
         unclean: bool = False,
+        replica: int | None = None,
         timeout: Duration | None = None,
     ) -> list[TopicPartition]:
         """Make the preferred replicas the leaders of their partitions (KIP-460).
@@ -641,7 +646,9 @@ class Admin:
             The partitions; all if it is left out.
         unclean : bool
             Elect an out-of-sync replica instead, where a partition has no leader. Records that this
-            replica lacks are lost.
+            replica lacks are lost. pabal takes the most complete replica that is running.
+        replica : int, optional
+            The broker that an unclean election has to choose. Apache Kafka does not support this.
 
         Returns
         -------
@@ -660,10 +667,13 @@ class Admin:
         >>> admin.elect_leaders()
         []
         """
+        if replica is not None and not unclean:
+            raise ValueError("replica chooses the winner of an unclean election: pass unclean=True")
         outcomes = _requests.replicas.elect_leaders(
             self._within(timeout),
             None if partitions is None else _partitions(partitions),
             unclean=flag(unclean, "unclean"),
+            replica=None if replica is None else whole(replica, "replica", 0, INT32),
         )
         for (topic, index), error in outcomes.items():
             if error and not isinstance(error, ElectionNotNeededError):
@@ -723,7 +733,7 @@ class Admin:
     def describe_log_dirs(
         self, brokers: Iterable[int] | None = None, *, timeout: Duration | None = None
     ) -> dict[int, tuple[LogDir, ...]]:
-        """Return the log directories of these brokers, or of all, with the sizes of their replicas.
+        """Return the log directories of these brokers, or of all, and what their replicas hold.
 
         Warns
         -----
@@ -736,9 +746,47 @@ class Admin:
         >>> (directory,) = admin.describe_log_dirs()[0]
         >>> directory.replicas["orders", 0].size
         0
+        >>> directory.logs["orders", 0].damage
+        ()
         """
         wanted = None if brokers is None else broker_ids(brokers)
-        return _requests.replicas.log_dirs(self._within(timeout), wanted)
+        return _requests.replicas.log_dirs(self._within(timeout), wanted, with_logs=True)
+
+    def give_up_damage(
+        self,
+        topic: TopicName,
+        partition: int,
+        *,
+        force: bool = False,
+        timeout: Duration | None = None,
+    ) -> dict[int, tuple[DamagedRange, ...]]:
+        """Drop the damaged records of a partition that no replica has intact; readers skip them.
+
+        Parameters
+        ----------
+        force : bool
+            Do so even if a replica is offline, which may have these records.
+
+        Returns
+        -------
+        dict of int to tuple of DamagedRange
+            The damage that each broker had. What another replica could supply was healed instead.
+
+        Raises
+        ------
+        pabal.errors.ReplicaNotAvailableError
+            If a replica is offline, and ``force`` is false.
+
+        Examples
+        --------
+        >>> admin.create_topic("orders")
+        >>> admin.give_up_damage("orders", 0)
+        {}
+        """
+        client, damaged = self._within(timeout), _partition((topic, partition))
+        by_broker = _requests.damage.ranges(client, damaged, force=flag(force, "force"))
+        _requests.damage.give_up(client, damaged, by_broker)
+        return by_broker
 
     def alter_replica_log_dirs(
         self, directories: Mapping[tuple[str, int, int], str], *, timeout: Duration | None = None

@@ -861,6 +861,7 @@ class Admin(_Client[blocking_admin.Admin]):
     describe_producers = _awaited(blocking_admin.Admin.describe_producers)
     create_link = _awaited(blocking_admin.Admin.create_link)
     links = _awaited(blocking_admin.Admin.links)
+    give_up_damage = _awaited(blocking_admin.Admin.give_up_damage)
     elect_leaders = _awaited(blocking_admin.Admin.elect_leaders)
     alter_partition_reassignments = _awaited(blocking_admin.Admin.alter_partition_reassignments)
     list_partition_reassignments = _awaited(blocking_admin.Admin.list_partition_reassignments)

@@ -18,6 +18,7 @@ __all__ = [
     "BrokerNode",
     "ClusterDescription",
     "ConfigEntry",
+    "DamagedRange",
     "DelegationToken",
     "FeatureDescription",
     "GroupDescription",
@@ -32,6 +33,7 @@ __all__ = [
     "QuorumReplica",
     "Quota",
     "Reassignment",
+    "ReplicaLog",
     "ReplicaSize",
     "SharePartition",
     "TopicDescription",
@@ -419,6 +421,83 @@ class ReplicaSize:
 
 
 @dataclass(frozen=True)
+class DamagedRange:
+    """Records that a replica should have, but cannot read.
+
+    Attributes
+    ----------
+    first_offset, end_offset : int
+        The first offset of the range, and the first one after it.
+    file, reason : str
+        The segment, and what is wrong with it.
+    """
+
+    first_offset: int
+    end_offset: int
+    file: str
+    reason: str
+
+    def __str__(self) -> str:
+        cause = ": ".join(filter(None, (self.file, self.reason)))
+        return f"{_offsets_text(self.first_offset, self.end_offset)} ({cause})"
+
+
+@dataclass(frozen=True)
+class ReplicaLog:
+    """What one replica holds, and what is wrong with it.
+
+    Attributes
+    ----------
+    start_offset, end_offset, high_watermark : int
+        The log start offset, the log end offset, and the high watermark that this replica knows.
+    last_epoch : int
+        The leader epoch of the last batch; -1 if there is none.
+    damage : tuple of DamagedRange
+        The damage that was found and is not healed yet.
+    is_incomplete : bool
+        Whether the disk has lost the end of the log, and the replica has not caught up since.
+    contradicts_leader : bool
+        Whether it has committed records that its leader lacked.
+    cannot_write : bool
+        Whether its disk refuses writes, usually because it is full.
+    repair_count : int
+        How often its files were healed or rebuilt since the broker started.
+    """
+
+    start_offset: int
+    end_offset: int
+    high_watermark: int
+    last_epoch: int
+    damage: tuple[DamagedRange, ...] = ()
+    is_incomplete: bool = False
+    contradicts_leader: bool = False
+    cannot_write: bool = False
+    repair_count: int = 0
+
+    @property
+    def faults(self) -> list[str]:
+        """What is wrong, in words; empty for a sound replica."""
+        spans = (_offsets_text(span.first_offset, span.end_offset) for span in self.damage)
+        flags = {
+            "incomplete": self.is_incomplete,
+            "contradicts the leader": self.contradicts_leader,
+            "cannot write": self.cannot_write,
+        }
+        return [*(f"damaged at {span}" for span in spans), *filter(flags.get, flags)]
+
+    def __str__(self) -> str:
+        epoch = [f"last epoch {self.last_epoch}"] if self.last_epoch >= 0 else []
+        notes = ", ".join(epoch + self.faults)
+        return _offsets_text(self.start_offset, self.end_offset) + (notes and f" ({notes})")
+
+
+def _offsets_text(first: int, end: int) -> str:
+    if end <= first:
+        return "no records"
+    return f"offset {first}" if end == first + 1 else f"offsets {first} to {end - 1}"
+
+
+@dataclass(frozen=True)
 class LogDir:
     """A log directory of a broker.
 
@@ -432,6 +511,10 @@ class LogDir:
         Size and free space of the volume; None if the broker does not report them.
     replicas : dict of TopicPartition to ReplicaSize
         The replicas in the directory.
+    logs : dict of TopicPartition to ReplicaLog
+        What each of them holds. Apache Kafka does not report this.
+    set_aside : tuple of str
+        The folders with committed records that were removed after an unclean election or given up.
     """
 
     path: str
@@ -439,6 +522,8 @@ class LogDir:
     total_bytes: int | None
     usable_bytes: int | None
     replicas: dict[TopicPartition, ReplicaSize]
+    logs: dict[TopicPartition, ReplicaLog] = field(default_factory=dict)
+    set_aside: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)

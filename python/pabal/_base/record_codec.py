@@ -272,7 +272,7 @@ def _null(field: Field, version: int) -> None:
 def encode(layout: Layout, version: int, message: Mapping[str, Any]) -> bytes:
     """The bytes of a message of numbers, strings, bytes and arrays.
 
-    Of the tagged fields, only flags that are set are written.
+    Of the tagged fields, only flags and numbers that differ from their defaults are written.
 
     Raises
     ------
@@ -323,13 +323,14 @@ def _encode(
                 else:
                     parts.append(_encoded_scalar(field.type, flexible, item))
     if flexible:
-        tags = [
-            one.tag[0]
+        tagged = [
+            (one.tag[0], _encoded_scalar(one.type, flexible, message[one.name]))
             for one in fields
-            if one.tag and one.type == "bool" and _tagged(one, version) and message.get(one.name)
+            if one.tag and one.type in _FIXED and not one.array and _tagged(one, version)
+            if message.get(one.name, one.default) != one.default
         ]
-        parts.append(_unsigned(len(tags)))
-        parts += [_unsigned(tag) + b"\1\1" for tag in sorted(tags)]  # A size of one, and true.
+        parts.append(_unsigned(len(tagged)))
+        parts += [_unsigned(tag) + _unsigned(len(data)) + data for tag, data in sorted(tagged)]
 
 
 def _encoded_scalar(kind: str, flexible: bool, value: Any) -> bytes:

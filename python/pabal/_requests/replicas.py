@@ -10,7 +10,14 @@ from pabal._requests.client import Client
 from pabal._requests.results import Message, Results, error_in
 from pabal._requests.routes import BROKER, by_topic, of_broker
 from pabal._requests.sending import Api, ask, send
-from pabal.descriptions import LogDir, Reassignment, ReplicaSize, TopicPartition
+from pabal.descriptions import (
+    DamagedRange,
+    LogDir,
+    Reassignment,
+    ReplicaLog,
+    ReplicaSize,
+    TopicPartition,
+)
 from pabal.errors import KafkaError
 
 __all__ = [
@@ -21,6 +28,7 @@ __all__ = [
     "move_to_directories",
     "reassign",
     "reassignments",
+    "require_logs",
 ]
 
 Partitions = Iterable[tuple[str, int]]
@@ -51,13 +59,21 @@ _REASONS: dict[type[KafkaError], str] = {
 
 
 def elect_leaders(
-    client: Client, partitions: Partitions | None = None, *, unclean: bool = False
+    client: Client,
+    partitions: Partitions | None = None,
+    *,
+    unclean: bool = False,
+    replica: int | None = None,
 ) -> dict[TopicPartition, KafkaError | None]:
     """Hold elections in these partitions or in all (KIP-460), and return the outcome of each.
 
     That is None if it has a new leader, and `ElectionNotNeededError` if nothing had to change.
     """
     request: Message = {"electionType": int(unclean), "topicPartitions": None}
+    if replica is not None:
+        # A controller that does not know the field would elect another replica.
+        require_logs(log_dirs(client, with_logs=True), "choosing the replica to elect")
+        request["replica"] = replica
     if partitions is not None:
         topics = by_topic(partitions).items()
         request["topicPartitions"] = [{"topic": name, "partitions": own} for name, own in topics]
@@ -104,14 +120,18 @@ def reassignments(
     return dict(sorted(moves.items()))
 
 
-def log_dirs(client: Client, brokers: Iterable[int] | None = None) -> dict[int, tuple[LogDir, ...]]:
+def log_dirs(
+    client: Client, brokers: Iterable[int] | None = None, *, with_logs: bool = False
+) -> dict[int, tuple[LogDir, ...]]:
     """Return the log directories of these brokers, or of all that answer."""
-    if brokers is not None:
-        return log_dirs_of_each(client, brokers).all()
-    return log_dirs_of_each(client, cluster.running_brokers(client)).some("log directories")
+    asked = cluster.running_brokers(client) if brokers is None else brokers
+    results = log_dirs_of_each(client, asked, with_logs=with_logs)
+    return results.some("log directories") if brokers is None else results.all()
 
 
-def log_dirs_of_each(client: Client, brokers: Iterable[int]) -> Results[int, tuple[LogDir, ...]]:
+def log_dirs_of_each(
+    client: Client, brokers: Iterable[int], *, with_logs: bool = False
+) -> Results[int, tuple[LogDir, ...]]:
     """Return the log directories of each broker, with the sizes of their replicas."""
 
     def parts(response: Message, own: list[int]) -> list[tuple[int, Message]]:
@@ -119,8 +139,19 @@ def log_dirs_of_each(client: Client, brokers: Iterable[int]) -> Results[int, tup
         refusal = {"errorCode": errors.ClusterAuthorizationFailedError.code}
         return [(own[0], refusal if is_refused else response)]
 
-    results = ask(client, _LOG_DIRS, brokers, lambda _: {"topics": None}, parts)
+    request = {"topics": None, "isExtended": with_logs}
+    results = ask(client, _LOG_DIRS, brokers, lambda _: request, parts)
     return results.map(lambda response: tuple(map(_directory, response["results"])))
+
+
+def require_logs(directories: Mapping[int, tuple[LogDir, ...]], feature: str) -> None:
+    """Raise if a broker was asked for the logs of its replicas, and has reported only sizes."""
+    for broker, own in directories.items():
+        if any(each.replicas for each in own) and not any(each.logs for each in own):
+            raise errors.UnsupportedVersionError(
+                f"broker {broker} does not support {feature}: it runs Apache Kafka or an older "
+                "version of pabal"
+            )
 
 
 def move_to_directories(
@@ -171,10 +202,35 @@ def _directory(result: Message) -> LogDir:
         for topic in result["topics"]
         for one in topic["partitions"]
     }
+    logs = {
+        TopicPartition(topic["name"], part["partitionIndex"]): _log(part)
+        for topic in result["topics"]
+        for part in topic["partitions"]
+        if "logEndOffset" in part and not part["isFutureKey"]
+    }
     return LogDir(
         result["logDir"],
         errors.error_class(code)(None) if code else None,
         None if total < 0 else total,
         None if usable < 0 else usable,
         replicas,
+        logs,
+        tuple(result.get("setAside", ())),
+    )
+
+
+def _log(part: Message) -> ReplicaLog:
+    return ReplicaLog(
+        part.get("logStartOffset", -1),
+        part["logEndOffset"],
+        part.get("highWatermark", -1),
+        part.get("lastEpoch", -1),
+        tuple(
+            DamagedRange(span["firstOffset"], span["endOffset"], span["file"], span["reason"])
+            for span in part.get("damage", ())
+        ),
+        part.get("isIncomplete", False),
+        part.get("contradictsLeader", False),
+        part.get("cannotWrite", False),
+        part.get("repairCount", 0),
     )
