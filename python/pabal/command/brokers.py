@@ -12,7 +12,7 @@ from pabal._base.arguments import address_text
 from pabal._base.plurals import counted
 from pabal._requests import Client
 from pabal.command.connection import connected, nearest_topic
-from pabal.command.parser import CommandParser, topic_partitions
+from pabal.command.parser import CommandParser, node_id, topic_partitions
 from pabal.command.terminal import (
     coloured,
     confirm,
@@ -46,7 +46,10 @@ def add_broker_commands(parser: CommandParser) -> None:
     elect.add_argument(
         "--unclean",
         action="store_true",
-        help="elect an out-of-sync replica where there is no leader; records may be lost",
+        help="where there is no leader, elect the most complete replica; records may be lost",
+    )
+    elect.add_argument(
+        "--replica", type=node_id, metavar="BROKER", help="with --unclean, elect this one instead"
     )
 
 
@@ -123,13 +126,17 @@ def _description(admin: Client) -> dict[str, Any]:
 
 
 def _elect(options: Namespace) -> int:
+    if options.replica is not None and not options.unclean:
+        raise PabalError("--replica chooses the winner of an unclean election: add --unclean")
     with connected(options) as admin:
         wanted = _partitions(admin, options) if options.topics else None
         if options.unclean:
             message = "an unclean election loses the records that the new leader lacks"
             warnings.warn(message, RuntimeWarning, stacklevel=1)
             confirm()
-        outcomes = _requests.replicas.elect_leaders(admin, wanted, unclean=options.unclean)
+        outcomes = _requests.replicas.elect_leaders(
+            admin, wanted, unclean=options.unclean, replica=options.replica
+        )
     elected = sorted(one for one, error in outcomes.items() if error is None)
     failed = [
         {"topic": topic, "partition": index, "error": str(error)}

@@ -37,5 +37,5 @@ def _check(options: Namespace) -> int:
     else:
         for one in findings:
             label = coloured(f"{one.severity:<9}", _COLOURS[one.severity])
-            print(f"{label}  {printable(one.text)}\n{'':<9}  {one.advice}")
+            print(f"{label}  {printable(one.text)}\n{'':<9}  {printable(one.advice)}")
     return int(any(options.strict or one.severity == "problem" for one in findings))

@@ -23,6 +23,7 @@ from pabal.command.equipment import (
     passwords_of,
     variables_for,
 )
+from pabal.command.give_up import add_give_up_command
 from pabal.command.log_dirs import add_log_dirs_command
 from pabal.command.parser import CommandParser, broker_count, node_id, port, settings_in
 from pabal.command.terminal import print_json, print_table
@@ -94,6 +95,7 @@ def add_options(parser: CommandParser) -> None:
 
     add_broker_commands(parser)
     add_check_command(parser)
+    add_give_up_command(parser)
     add_log_dirs_command(parser)
 
 

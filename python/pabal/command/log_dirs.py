@@ -5,6 +5,7 @@ from __future__ import annotations
 import warnings
 from argparse import Namespace
 from collections.abc import Collection, Sequence
+from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
 from pabal import _requests
@@ -15,7 +16,7 @@ from pabal.command.terminal import print_json, print_table, size_text
 from pabal.errors import PabalError
 
 if TYPE_CHECKING:
-    from pabal.descriptions import LogDir
+    from pabal.descriptions import LogDir, ReplicaLog
 
 __all__ = ["add_log_dirs_command"]
 
@@ -30,6 +31,9 @@ def add_log_dirs_command(parser: CommandParser) -> None:
         "--replicas", action="store_true", help="list all replicas, the largest first"
     )
     show.add_argument(
+        "--offsets", action="store_true", help="list the offsets and the damage of each replica"
+    )
+    show.add_argument(
         "--broker", type=node_id, action="append", metavar="ID", help="only this broker; repeatable"
     )
 
@@ -37,7 +41,10 @@ def add_log_dirs_command(parser: CommandParser) -> None:
 def _show(options: Namespace) -> int:
     with connected(options) as admin:
         _check_topics(admin, options.topics)
-        found = _requests.replicas.log_dirs(admin, options.broker and sorted(set(options.broker)))
+        brokers = options.broker and sorted(set(options.broker))
+        found = _requests.replicas.log_dirs(admin, brokers, with_logs=options.offsets)
+        if options.offsets:
+            _requests.replicas.require_logs(found, "--offsets")
         if not options.broker:
             _warn_of_fenced(admin)
     directories = [
@@ -47,7 +54,12 @@ def _show(options: Namespace) -> int:
     ]
     if options.json:
         return print_json(directories)
-    (_print_replicas if options.replicas or options.topics else _print_directories)(directories)
+    if options.offsets:
+        _print_offsets(_replicas(directories))
+    elif options.replicas or options.topics:
+        _print_sizes(_replicas(directories))
+    else:
+        _print_directories(directories)
     return 0
 
 
@@ -68,14 +80,14 @@ def _document(broker: int, directory: LogDir, topics: Collection[str]) -> dict[s
     """A log directory as ``--json`` prints it."""
     replicas = [
         {
-            "topic": topic,
-            "partition": index,
+            **partition._asdict(),
             "size_bytes": replica.size,
             "offset_lag": replica.offset_lag,
             "is_future": replica.is_future,
+            **_log_fields(directory.logs.get(partition)),
         }
-        for (topic, index), replica in sorted(directory.replicas.items())
-        if not topics or topic in topics
+        for partition, replica in sorted(directory.replicas.items())
+        if not topics or partition.topic in topics
     ]
     return {
         "broker": broker,
@@ -86,6 +98,12 @@ def _document(broker: int, directory: LogDir, topics: Collection[str]) -> dict[s
         "usable_bytes": directory.usable_bytes,
         "replicas": replicas,
     }
+
+
+def _log_fields(log: ReplicaLog | None) -> dict[str, Any]:
+    if log is None:
+        return {}
+    return vars(log) | {"damage": list(map(vars, log.damage)), "faults": log.faults}
 
 
 def _print_directories(directories: Sequence[dict[str, Any]]) -> None:
@@ -102,13 +120,30 @@ def _print_directories(directories: Sequence[dict[str, Any]]) -> None:
     print_table(head, rows, colours)
 
 
-def _print_replicas(directories: Sequence[dict[str, Any]]) -> None:
+def _replicas(directories: Sequence[dict[str, Any]]) -> list[dict[str, Any]]:
     for one in directories:
         if one["error"] is not None:
             _warn(
                 f"{one['path']} of broker {one['broker']} has failed: its replicas are not listed"
             )
-    replicas = [one | replica for one in directories for replica in one["replicas"]]
+    return [one | replica for one in directories for replica in one["replicas"]]
+
+
+def _print_offsets(replicas: Sequence[dict[str, Any]]) -> None:
+    numbers = ("broker", "start_offset", "end_offset", "high_watermark", "last_epoch")
+    rows = [
+        (
+            f"{replica['topic']}-{replica['partition']}",
+            *(str(replica[name]) for name in numbers),
+            ", ".join(replica["faults"]) or "-",
+        )
+        for replica in sorted(replicas, key=itemgetter("topic", "partition"))
+        if "faults" in replica  # The copy of a moving replica has no log yet.
+    ]
+    print_table(("PARTITION", "BROKER", "START", "END", "COMMITTED", "LAST EPOCH", "FAULTS"), rows)
+
+
+def _print_sizes(replicas: Sequence[dict[str, Any]]) -> None:
     rows = [
         (
             f"{one['topic']}-{one['partition']}",

@@ -1,4 +1,4 @@
-"""The log directories of the brokers, and the sizes of the replicas in them."""
+"""The log directories of the brokers, and what the replicas in them hold."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pabal import _requests, errors
 from pabal._base.arguments import LOG_END
 from pabal._requests import Client
 from pabal.balancing.state import replica_sizes
-from pabal.descriptions import LogDir, TopicPartition
+from pabal.descriptions import LogDir, ReplicaLog, TopicPartition
 from pabal.health.layout import Layout, monitor
 
 if TYPE_CHECKING:
@@ -42,6 +42,16 @@ class Disks:
         """The bytes of each partition on each broker."""
         return replica_sizes(self.directories)
 
+    @cached_property
+    def logs(self) -> dict[TopicPartition, dict[int, ReplicaLog]]:
+        """The log of each partition on each broker that reports it."""
+        logs: dict[TopicPartition, dict[int, ReplicaLog]] = {}
+        for broker, directories in self.directories.items():
+            for directory in directories:
+                for partition, log in directory.logs.items():
+                    logs.setdefault(partition, {})[broker] = log
+        return logs
+
 
 def read_disks(admin: Admin, layout: Layout, timeout: float) -> Disks:
     """Ask all running brokers, and wait ``timeout`` seconds for one that is silent.
@@ -54,7 +64,7 @@ def read_disks(admin: Admin, layout: Layout, timeout: float) -> Disks:
     {0: 0}
     """
     client = monitor(admin, timeout)
-    results = _requests.replicas.log_dirs_of_each(client, layout.running)
+    results = _requests.replicas.log_dirs_of_each(client, layout.running, with_logs=True)
     unknown = {one.id: f"broker {one.id} is down" for one in layout.brokers if one.is_fenced}
     unknown |= {broker: str(error) for broker, error in results.errors.items()}
     stored = {topic for own in results.found.values() for one in own for topic, _ in one.replicas}

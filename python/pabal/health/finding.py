@@ -10,7 +10,7 @@ from pabal._base.plurals import counted
 from pabal.descriptions import TopicPartition
 from pabal.health.internal_names import internal_among
 
-__all__ = ["SEVERITIES", "Finding", "named", "partitions_text", "summed", "unchecked"]
+__all__ = ["SEVERITIES", "Finding", "Severity", "named", "partitions_text", "summed", "unchecked"]
 
 Severity = Literal["problem", "warning", "unchecked"]
 Kind = Literal["broker", "topic", "group", "transaction", "link", "quorum", "cluster"]
@@ -29,7 +29,7 @@ class Finding(NamedTuple):
     check : str
         What was checked, for programs: ``"broker-down"``, ``"no-leader"``...
     text, advice : str
-        What is wrong, and one sentence on what to do.
+        What is wrong, and what to do.
     kind, name : str
         The subject, e.g. ``"topic"`` and ``"orders"``. The name is empty if there are several.
     """

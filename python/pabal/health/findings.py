@@ -19,6 +19,7 @@ from pabal.health.groups import read_groups
 from pabal.health.lag import Groups
 from pabal.health.layout import Layout, read_layout
 from pabal.health.reader_findings import of_groups, of_transactions
+from pabal.health.replica_findings import of_leaderless, of_replicas
 from pabal.health.settings import Settings, read_settings
 from pabal.health.transactions import Transactions, read_transactions
 
@@ -71,8 +72,10 @@ def findings_of(
     >>> findings_of(read_layout(admin, 5))
     []
     """
-    found = [*_of_brokers(layout, groups), *_of_quorum(layout), *_of_partitions(layout, settings)]
+    found = [*_of_brokers(layout, groups), *_of_quorum(layout), *of_leaderless(layout, disks)]
+    found += _of_partitions(layout, settings, disks)
     if disks:
+        found += of_replicas(layout, disks)
         found += _of_disks(layout, disks)
     if settings:
         found += _of_settings(layout, settings)
@@ -137,33 +140,25 @@ def _of_quorum(layout: Layout) -> Iterator[Finding]:
         yield Finding("warning", "voter-behind", text, advice, "quorum")
 
 
-def _of_partitions(layout: Layout, settings: Settings | None) -> Iterator[Finding]:
-    offline: list[TopicPartition] = []
+def _of_partitions(
+    layout: Layout, settings: Settings | None, disks: Disks | None
+) -> Iterator[Finding]:
     too_few: list[TopicPartition] = []
     behind: list[TopicPartition] = []
-    needed: set[int] = set()  # The brokers of partitions without a leader.
     for name, topic in layout.topics.items():
         wanted = settings.topics.get(name, {}).get("min.insync.replicas", "") if settings else ""
         least = int(wanted) if wanted.isdecimal() else 1
         for one in topic.partitions:
-            if one.leader >= 0 and len(one.isr) == len(one.replicas):
+            if one.leader < 0 or len(one.isr) == len(one.replicas):
                 continue  # Brokers never demand more in-sync replicas than there are replicas.
             place = TopicPartition(name, one.index)
             adding = layout.moves[place].adding if place in layout.moves else ()
-            if one.leader < 0:
-                offline.append(place)
-                needed.update(one.replicas)
-            elif set(one.replicas) - {*one.isr, *adding}:
-                (too_few if len(one.isr) < least else behind).append(place)
-    if offline:
-        subject, name = partitions_text(offline)
-        down = sorted(needed - set(layout.running))
-        advice = (
-            f"Start {'broker' if len(down) == 1 else 'brokers'} {named(down)}."
-            if down
-            else "Look for a failed disk; pabal cluster elect-leaders --unclean can lose records."
-        )
-        yield Finding("problem", "no-leader", f"{subject} no leader.", advice, "topic", name)
+            missing = set(one.replicas) - {*one.isr, *adding}
+            logs = disks.logs.get(place, {}) if disks else {}
+            if missing and len(one.isr) < least:
+                too_few.append(place)
+            elif missing - {broker for broker, log in logs.items() if log.faults}:
+                behind.append(place)  # A replica with a fault has a finding of its own.
     if too_few:
         subject, name = partitions_text(too_few)
         text = f"{subject} fewer in-sync replicas than min.insync.replicas: acks=all is rejected."
