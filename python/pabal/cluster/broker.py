@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Literal, Protocol
 
 from pabal import _core
-from pabal._base.arguments import Connected, whole
+from pabal._base.arguments import Connected, TopicName, topic_name, whole
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.real_time import monotonic, since_1970, time_until
@@ -37,6 +37,13 @@ class BrokerRun(Protocol):
     def kill(self) -> None: ...
 
 
+class _DiskFaults(Protocol):
+    def lose_disk(self, broker: Broker, deadline: float) -> None: ...
+    def damage(
+        self, broker: Broker, topic: str, index: int, offset: int, deadline: float
+    ) -> None: ...
+
+
 @guiding()
 class Broker(Connected):
     """One broker of a cluster, running or not.
@@ -61,6 +68,7 @@ class Broker(Connected):
         before_outage: Callable[[], None],
         *,
         is_controller: bool,
+        disk_faults: _DiskFaults,
         is_secured: bool = False,
         listeners: Listeners | None = None,
         after_kill: Callable[[int], None] = lambda _: None,
@@ -71,6 +79,7 @@ class Broker(Connected):
         self._start_run = start_run
         self._before_outage = before_outage
         self._after_kill = after_kill
+        self._disk_faults = disk_faults
         self._is_controller = is_controller
         # With an empty directory the broker joins the existing quorum as an observer.
         self._joins = False
@@ -266,6 +275,58 @@ class Broker(Connected):
         """Stop the broker if it is running, and start it on the same directory and port."""
         self.stop(timeout=timeout)
         self.start(timeout=timeout)
+
+    def lose_disk(self, *, timeout: Duration = 30.0) -> None:
+        """Delete everything in the broker's log directories, as if its disk had been replaced.
+
+        A running broker is killed first and started again afterwards. It then copies its replicas
+        from the other brokers; `Cluster.wait_until_in_sync` waits for that.
+
+        Raises
+        ------
+        RuntimeError
+            If the broker is one of fewer than three controllers.
+
+        Examples
+        --------
+        >>> from pabal import Cluster
+        >>> with Cluster(brokers=3) as cluster:
+        ...     orders = cluster.create_topic("orders")
+        ...     _ = orders.write(["tea"])
+        ...     orders.leader(0).lose_disk()
+        ...     cluster.wait_until_in_sync()
+        ...     orders.read().values
+        ['tea']
+        """
+        self._disk_faults.lose_disk(self, monotonic() + seconds(timeout, "timeout"))
+
+    def damage(
+        self, topic: TopicName, partition: int = 0, offset: int = 0, *, timeout: Duration = 30.0
+    ) -> None:
+        """Flip a bit on this broker's disk, in the batch that holds a record.
+
+        A running broker is restarted, and has found the damage when this returns. It then copies
+        the records from another replica; `Cluster.wait_until_in_sync` waits for that. Readers of an
+        only replica get `pabal.errors.CorruptMessageError` until `Admin.give_up_damage` is called.
+
+        Raises
+        ------
+        ValueError
+            If the broker does not have that record.
+
+        Examples
+        --------
+        >>> from pabal import Cluster
+        >>> with Cluster(brokers=3) as cluster:
+        ...     orders = cluster.create_topic("orders")
+        ...     _ = orders.write(["tea"])
+        ...     orders.leader(0).damage("orders", partition=0, offset=0)
+        ...     cluster.wait_until_in_sync()
+        ...     orders.read().values
+        ['tea']
+        """
+        record = topic_name(topic), whole(partition, "partition"), whole(offset, "offset")
+        self._disk_faults.damage(self, *record, monotonic() + seconds(timeout, "timeout"))
 
     def log_tail(self, lines: int = 20) -> list[str]:
         """The last lines of the broker's own log, oldest first.

@@ -21,6 +21,7 @@ from pabal.cluster.broker_changes import Roster
 from pabal.cluster.clock import Clock
 from pabal.cluster.defaults import default_properties
 from pabal.cluster.directory import ClusterDirectory, new_cluster_id
+from pabal.cluster.disk_faults import DiskFaults
 from pabal.cluster.fetch_counters import FetchCounters
 from pabal.cluster.keyring import Keyring
 from pabal.cluster.layout import Layout, Ports
@@ -172,6 +173,7 @@ class Parts:
             self._start_run,
             self.forget_admin,
             is_controller=is_controller,
+            disk_faults=DiskFaults(self.admin, self.quorum, lambda: self.brokers),
             listeners=self.layout.reserve(index),
             after_kill=self.fault_table.file.forget_connections,
         )
