@@ -1,8 +1,9 @@
-"""A server whose disk was filled by a topic can be started, and the topic can be deleted."""
+"""A server with a full disk hands its partitions over, can be started, and can delete a topic."""
 
 from __future__ import annotations
 
 import functools
+import shutil
 import subprocess
 import time
 from contextlib import suppress
@@ -10,8 +11,11 @@ from contextlib import suppress
 import pytest
 
 import pabal
+from health.inspection import findings
 from support.batches import record_batch
 from support.clients_world import eventually
+from support.damage import stored_values
+from support.ledger import Ledger
 from support.server_processes import Servers, start
 from support.wire import Wire
 
@@ -72,3 +76,27 @@ def test_a_topic_that_filled_the_disk_is_deleted_after_a_restart(volume, ending,
             admin.delete_topic("noise")
             eventually(lambda: is_accepted(server, "orders", 500_000))
         assert server.metric("pabal_log_storage_errors_total") > 0
+
+
+def test_a_leader_with_a_full_disk_hands_over_and_returns(volume, tmp_path_factory):
+    with Servers(tmp_path_factory.mktemp("roomy")) as world:
+        servers = world.cluster(*["broker,controller"] * 3, settings={"min.insync.replicas": "2"})
+        full = servers[0]
+        full.properties["log.dirs"] = str(volume / "data")
+        start(*servers)
+        admin = world.enter_context(pabal.Admin(servers[1].address))
+        admin.create_topic("orders", replicas=[[0, 1, 2]])
+        ledger = Ledger(servers[1].address, "orders")
+        ledger.write()
+        ballast = volume / "of another program"
+        ballast.write_bytes(bytes(shutil.disk_usage(volume).free - (1 << 20)))
+
+        for _ in range(20):
+            ledger.write(size=50_000)
+        assert admin.describe_topic("orders").partitions[0].leader != 0
+        assert findings(admin)["cannot-write"].text == "Broker 0 cannot write to orders-0."
+        assert (full.metric("pabal_unwritable_replicas"), full.get("/ready")[0]) == (1, 503)
+
+        ballast.unlink()
+        eventually(lambda: findings(admin) == {})
+        assert stored_values(volume / "data" / "orders-0") == ledger.values()
