@@ -14,16 +14,22 @@ CLUSTER_ID = "MkU3OEVBNTcwNTJENDM2Qg"
 PATIENCE = 60.0
 
 
+def launcher_of(program):
+    """A launcher that runs this `pabal-server` instead of the installed one, its first argument."""
+    return ["sh", "-c", 'shift; exec "$0" "$@"', str(program.resolve())] if program else []
+
+
 class Server:
     def __init__(self, properties, ports):
         self.properties = properties
         self.address = f"127.0.0.1:{ports[0]}"
         self._metrics_port = ports[2]
+        self.program = None  # By default, the installed one.
         self.process = None
 
     def begin(self):
         """Start the process without waiting for it."""
-        self.process = ServerProcess(self.properties, CLUSTER_ID)
+        self.process = ServerProcess(self.properties, CLUSTER_ID, (), launcher_of(self.program))
 
     def stop(self):
         self.process.stop(PATIENCE)

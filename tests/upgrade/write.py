@@ -137,9 +137,9 @@ def write_transactions(cluster: pabal.Cluster) -> pabal.Producer:
 def pack(directory: Path, folder: Path, name: str) -> None:
     """Archives the current state of a data directory."""
 
-    def anonymous(member: tarfile.TarInfo) -> tarfile.TarInfo:
+    def anonymous(member: tarfile.TarInfo) -> tarfile.TarInfo | None:
         member.uname = member.gname = ""
-        return member
+        return None if member.name.endswith("/.reserve") else member  # It only takes up space.
 
     with tarfile.open(folder / f"{name}.tar.xz", "w:xz") as archive:
         archive.add(directory, name, filter=anonymous)
