@@ -46,11 +46,56 @@ groups:
         expr: |
           increase(pabal_log_storage_errors_total{job="pabal"}[5m]) > 0
             or pabal_offline_log_directories{job="pabal"} > 0
+            or pabal_unwritable_replicas{job="pabal"} > 0
         labels:
           severity: critical
         annotations:
           summary: "Broker {{ $labels.instance }} cannot write to a log directory"
           description: "The disk is full or failing; the broker's log names the directory."
+
+      - alert: PabalDamagedReplicas
+        expr: pabal_damaged_replicas{job="pabal"} > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Broker {{ $labels.instance }} has damage that does not heal"
+          description: "pabal cluster check names the records, and the way out."
+
+      - alert: PabalContradictingReplicas
+        expr: pabal_contradicting_replicas{job="pabal"} > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Broker {{ $labels.instance }} has committed records that its leader lacked"
+          description: "Keep its disk. pabal cluster check shows what each replica has."
+
+      - alert: PabalIncompleteReplicas
+        expr: |
+          pabal_incomplete_replicas{job="pabal"} > 0 or pabal_metadata_incomplete{job="pabal"} > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Broker {{ $labels.instance }} has lost data and not caught up"
+          description: "Keep the other servers running, and replace no other disk."
+
+      - alert: PabalFilesRepaired
+        expr: pabal_log_repairs_total{job="pabal"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Broker {{ $labels.instance }} has repaired files since its start"
+          description: "Its log says what was damaged. Check the disk."
+
+      - alert: PabalRecordsSetAside
+        expr: pabal_log_set_aside_total{job="pabal"} > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Broker {{ $labels.instance }} has removed committed records"
+          description: "pabal cluster check names the folder that keeps them for a week."
 
       - alert: PabalMetadataLag
         expr: |
@@ -116,7 +161,7 @@ groups:
           severity: critical
         annotations:
           summary: "Partitions without a leader: {{ $value }}"
-          description: "They can be neither read nor written. Start the brokers of their replicas."
+          description: "They can be neither read nor written. pabal cluster check says what to do."
 
       - alert: PabalUnderMinIsrPartitions
         expr: sum by (job) (pabal_under_min_isr_partitions{job="pabal"}) > 0
