@@ -22,6 +22,7 @@ TABLES = (
 TABLES_WITH_OPTIONS = {
     "console": "console",
     "coordinators": "coordinators",
+    "damage": "damage",
     "links": "links",
     "queues": "queues",
     "failing_jobs": "failing_jobs",
@@ -65,7 +66,7 @@ def parse_arguments() -> argparse.Namespace:
         help="only rows of summary, shards, matrix and streams with TEXT in their name; repeatable",
     )
     add("--resume", action="store_true", help="add to the saved rows of summary or matrix")
-    add("--baseline", type=Path, metavar="PROGRAM", help="a pabal-server to compare one shard with")
+    add("--baseline", type=Path, metavar="PROGRAM", help="another pabal-server to compare with")
     add("--no-kafka", action="store_true", help="do not run Apache Kafka")
     add(
         "--output",

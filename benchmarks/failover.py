@@ -106,12 +106,12 @@ def leaders(servers: str) -> dict[int, int]:
     return {index: state.leader for index, state in found.topics[TOPIC].partitions.items()}
 
 
-def gap(cluster: Cluster, victim: int, end: Callable[[int], None]) -> tuple[float, int]:
+def gap(servers: str, victim: int, end: Callable[[int], None]) -> tuple[float, int]:
     """Seconds without an acknowledgement of what ``victim`` led, and how many records failed."""
-    found = leaders(cluster.bootstrap_servers)
+    found = leaders(servers)
     led = [index for index, leader in found.items() if leader == victim]
     assert led, f"broker {victim} leads no partition"
-    traffic = Acknowledgements(cluster.bootstrap_servers)
+    traffic = Acknowledgements(servers)
     try:
         began = time.perf_counter()
         wait_until(lambda: traffic.flows(led, began), "no acknowledgements")
@@ -146,7 +146,7 @@ def measure(report: Report, make: Callable[[], Cluster]) -> None:
             controller = cluster.controller()
             victim = controller if "controller" in what else (controller + 1) % BROKERS
             end = cluster.stop if "stop" in what else cluster.kill
-            seconds, failed = gap(cluster, victim, end)
+            seconds, failed = gap(cluster.bootstrap_servers, victim, end)
             report.add(f"{what}: no ack for, ms", cluster.name, seconds * 1000, aim)
             report.add(f"{what}: failed records", cluster.name, failed, "0")
         finally:

@@ -16,6 +16,7 @@ class Report:
     title: str
     figures: dict[str, dict[str, list[float]]] = field(default_factory=dict)
     aims: dict[str, str] = field(default_factory=dict)
+    peer: str = "kafka"
 
     def add(self, what: str, server: str, value: float, aim: str = "") -> None:
         """Adds the result of one run."""
@@ -28,20 +29,20 @@ class Report:
         print(f"\n## {self.title}\n\n{self.table()}")
 
     def table(self) -> str:
-        """Medians with their spread; the ratio is pabal's median divided by Kafka's.
+        """Medians with their spread; the ratio is pabal's median divided by the peer's.
 
         The floor is what the machine needs for the same bytes without a broker.
         """
-        columns = ["kafka", "pabal"]
+        columns = [self.peer, "pabal"]
         if any("floor" in servers for servers in self.figures.values()):
             columns.append("floor")
         rows = []
         for what, servers in self.figures.items():
             median = {name: statistics.median(values) for name, values in servers.items()}
             cells = [spread(servers.get(name, ())) for name in columns]
-            cells += [ratio(median.get("pabal"), median.get("kafka")), self.aims.get(what, "")]
+            cells += [ratio(median.get("pabal"), median.get(self.peer)), self.aims.get(what, "")]
             rows.append([what, *cells])
-        return table(["", *columns, "pabal / kafka", "aim"], rows)
+        return table(["", *columns, f"pabal / {self.peer}", "aim"], rows)
 
 
 def table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> str:

@@ -14,6 +14,7 @@ from benchmarks.clusters import wait_until
 from benchmarks.servers import Server
 from benchmarks.wire import Connection
 from benchmarks.workload import Workload
+from support.server_processes import launcher_of
 
 # Settings of both brokers, so that they free disk space promptly.
 CONFIG = {"log.segment.delete.delay.ms": "100", "log.retention.check.interval.ms": "250"}
@@ -167,8 +168,6 @@ def pinned_pabal(
         "pabal.shards.balance.interval.ms": "0",  # The loads rely on where partitions begin.
         "pabal.shards.move.connections": str(move).lower(),
     }
-    launcher = raw.pinned(cores)
-    if program:  # The shell replaces the installed program, which is its first argument.
-        launcher += ["sh", "-c", 'shift; exec "$0" "$@"', str(program.resolve())]
+    launcher = raw.pinned(cores) + launcher_of(program)
     with closing(servers.Pabal(config, launcher, arguments)) as server:
         yield Brokers.single(server)

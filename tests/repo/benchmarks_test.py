@@ -187,6 +187,11 @@ def test_the_stream_jobs_with_many_keys_write_the_expected_results() -> None:
     run_benchmarks("streams", "--cell", "keys", *options)
 
 
+@pytest.mark.exhaustive
+def test_damage_is_measured() -> None:
+    run_benchmarks("damage", "--runs", "1", "--records", "10", "--seconds", "0.05")
+
+
 def test_a_link_copies_its_backlogs_and_fails_over() -> None:
     run_benchmarks("links", "--no-kafka", "--runs", "1", "--records", "200", "--seconds", "0.02")
 
