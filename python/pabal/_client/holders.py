@@ -80,6 +80,8 @@ class Holders:
 
     def ask_for_more(self, asking: Holder, caller: Worker) -> None:
         """Finish all records, except those of loops that other workers are still in."""
+        if asking.number not in self._working:  # An error may have come before `note`.
+            self._core.finish(asking.number, {})
         for number, (reference, worker) in tuple(self._working.items()):
             holder = reference()
             if worker != caller:
@@ -91,7 +93,6 @@ class Holders:
             self._working.pop(number, None)
             if holder is not None:
                 holder.is_noted = False
-        self._core.finish(asking.number, {})
 
     def note_exit(self, error: BaseException | None) -> None:
         """Leave all records unfinished if an exception ends the work, also `SystemExit`."""
