@@ -172,6 +172,7 @@ def _in_bulk(
     @functools.wraps(method)
     async def call(self: Producer, /, *arguments: P.args, **options: P.kwargs) -> T:
         self._check_loop()
+        self._sender.check_open()
         topic = str(named(arguments[0] if arguments else options.get("topic")))
         send = functools.partial(method, self._blocking, *arguments, **options)
         return await self._sender.send_bulk(topic, send)
@@ -256,6 +257,7 @@ class Producer(_Client[blocking_producer.Producer]):
         """
         self._check_loop()
         topic, sender = named(topic), self._sender
+        sender.check_open()
         key, value = self._steps.prepare(topic, key, value)
         if partition is None and self._steps.choose_partition is not None:
             count = await self.partitions_for(topic)
@@ -392,6 +394,7 @@ class Producer(_Client[blocking_producer.Producer]):
         limit = math.inf if timeout is None else seconds(timeout, "timeout")
         if not self._loop.is_closed():
             self._check_loop()
+        self._sender.is_closing = True
 
         def settle() -> None:
             deadline = monotonic() + limit

@@ -159,6 +159,17 @@ async def test_sends_keep_their_order_in_a_full_buffer(cluster: pabal.Cluster, t
     assert [record.offset for record in sent] == list(range(10, 109))
 
 
+async def test_a_closing_producer_accepts_no_record(cluster: pabal.Cluster, topic: str) -> None:
+    producer = cluster.aio.producer()
+    sent = await producer.send(topic, "mate")
+    closing = asyncio.create_task(producer.close())
+    await asyncio.sleep(0)
+    with pytest.raises(RuntimeError, match="closed"):
+        await producer.send(topic, "cocoa")
+    await closing
+    assert (await sent).offset == 10
+
+
 async def test_a_task_learns_of_its_own_failure(cluster: pabal.Cluster, topic: str) -> None:
     async with cluster.aio.producer() as producer:
         await producer.send(topic, bytes(9000))

@@ -64,7 +64,7 @@ def run_together(plans: list[dict[str, Any]]) -> None:
             _, said = child.communicate(timeout=60)
             assert LAST_WORDS.get(plan["ending"], "") in said, plan
             assert plan["ending"] in (*LAST_WORDS, "kill") or child.returncode == 0, said
-            assert "not delivered" not in said, plan
+            assert "not delivered" not in said, said
 
 
 def deploy_again_and_again(servers: str, seed: int) -> None:

@@ -50,6 +50,7 @@ class LoopSender:
 
     def __init__(self, core: _core.Producer, max_block: float) -> None:
         self.lines: dict[str, _Line] = {}
+        self.is_closing = False
         self._core = core
         self._max_block = max_block
         self._loop = asyncio.get_running_loop()
@@ -59,6 +60,11 @@ class LoopSender:
         self._lookups: dict[str, asyncio.Future[int]] = {}
         self._failed = weakref.WeakKeyDictionary[asyncio.Task[Any], DeliveryFuture]()
         core.set_hook(self._watch)
+
+    def check_open(self) -> None:
+        """Refuse a new send that would come behind the last flush."""
+        if self.is_closing:
+            raise RuntimeError("the producer is closed")
 
     async def send_in_turn(self, topic: str, value: object, **options: Any) -> DeliveryFuture:
         """Send a record that has to wait for metadata, for room, or for earlier records."""
