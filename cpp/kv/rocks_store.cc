@@ -33,7 +33,9 @@ rocksdb::Slice slice(std::string_view text) {
 
 // A missing file is no fault of the disk: the store's other files refer to it.
 bool is_damage(const rocksdb::Status& status) {
-    return status.IsCorruption() || status.IsPathNotFound();
+    if (!status.IsPathNotFound()) return status.IsCorruption();
+    // If the store's own folder cannot be made, the log directory is gone.
+    return !status.getState() || !std::string_view(status.getState()).starts_with("While mkdir");
 }
 
 IoError store_error(const rocksdb::Status& status, std::string what) {

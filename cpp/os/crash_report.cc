@@ -116,7 +116,17 @@ void on_fatal_signal(int number, siginfo_t* details, void* context) {
     const struct sigaction& earlier = signal.earlier;
     const bool has_handler = earlier.sa_handler != SIG_DFL;
     const bool is_fault = number != SIGABRT && details && details->si_code > 0;
-    if (thread || !has_handler || !is_fault) write_report(signal, thread);
+    if (thread || !has_handler || !is_fault) {
+        // A full pipe or the loader's lock could block the report, and keep half a broker alive.
+        struct sigaction ending = {};
+        struct sigaction on_alarm = {};
+        ending.sa_handler = SIG_DFL;
+        sigaction(SIGALRM, &ending, &on_alarm);
+        const unsigned seconds_left = alarm(10);
+        write_report(signal, thread);
+        alarm(seconds_left);
+        sigaction(SIGALRM, &on_alarm, nullptr);
+    }
     errno = saved_errno;
     if (!has_handler) {
         sigaction(number, &earlier, nullptr);

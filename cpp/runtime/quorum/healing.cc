@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "base/probe.h"
+#include "io/disk_error.h"
 #include "log/partition_log.h"
 #include "runtime/quorum/quorum.h"
 
@@ -150,6 +151,9 @@ void Quorum::warn_while_incomplete() {
 
 IoError Quorum::unreadable(Offset offset, IoError error) {
     if (!started_ || !is_running() || healing_) return error;
+    // A failed read of the log does not say whether the process only lacked a descriptor.
+    const auto tried = io::read_file(ports_.disk, directory_ + "/partition.metadata", 4096);
+    if (!tried.ok() && io::may_pass(tried.error())) return error;
     healing_ = true;
     ++tasks_;
     // In the next turn, because the reader may be in the middle of a change of the leader.
