@@ -453,6 +453,7 @@ class _LoopOverConsumer:
         self._consumer = consumer
         self._holder = Holder()
         self._worker = TaskWorker.current()
+        consumer._poller.commits.track_sends()  # wait_for() may make each step in another task.
         self._topic_changes = consumer._poller.follower.pending
         self._quick_step = consumer._poller.core.quick_step_function(self._holder.number)
 
@@ -503,6 +504,7 @@ class Consumer(_Client[blocking_consumer.Consumer]):
         self._poller = blocking_consumer.poller_of(self._blocking)
         self._runs = blocking_consumer.runs_of(self._blocking)
         self._driver = LoopDriver(self._poller.core)
+        self._poller.commits.offer_sends()
 
     async def subscribe(
         self, *topics: TopicName | Iterable[TopicName], pattern: str | re.Pattern[str] | None = None

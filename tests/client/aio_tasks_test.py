@@ -143,6 +143,19 @@ async def test_repeated_cancellations_let_a_block_end(cluster: pabal.Cluster, to
     assert committed(cluster, topic) == len(target.read()) == 10
 
 
+@pytest.mark.parametrize("polls", [False, True])
+async def test_sends_count_if_another_task_takes_the_records(
+    cluster: pabal.Cluster, topic: str, polls: bool
+) -> None:
+    async with cluster.aio.consumer(topic, group=topic, since="earliest") as consumer:
+        await asyncio.ensure_future(consumer.poll(20) if polls else anext(aiter(consumer)))
+        with pytest.raises(errors.MessageTooLargeError):
+            async with cluster.aio.producer() as producer:
+                await producer.send(topic, bytes(9000))
+    with cluster.admin() as admin:
+        assert not any(admin.list_group_offsets(topic).values())
+
+
 async def test_sends_wait_only_for_their_own_topic(cluster: pabal.Cluster, topic: str) -> None:
     missing = fresh()
     async with cluster.aio.producer(linger="1m") as producer:

@@ -69,6 +69,16 @@ class OffsetCommits:
             self._error = None
             raise error
 
+    def offer_sends(self) -> None:
+        """Count the caller's sends as work, if a task that it starts is going to poll."""
+        if self.are_automatic:
+            self._sends.offer()
+
+    def track_sends(self) -> None:
+        """Count the sends of a task that begins a loop as work."""
+        if self.are_automatic:
+            self._sends.track(takes_offer=False)
+
     def note_poll(self) -> None:
         """Count the caller's sends as work. One that polls after a failed send accepts the loss."""
         self._sends.track()

@@ -17,6 +17,7 @@ class _Tracker:
 
     def __init__(self) -> None:
         self.sends = _core.Sends()
+        self.is_offer = False  # No consumer waits for these sends yet.
         self._error: Exception | None = None
 
     def last_error(self) -> Exception | None:
@@ -30,23 +31,41 @@ _installed: ContextVar[tuple[_core.Sends, weakref.ref[_Tracker]] | None] = Conte
 )
 
 
+def _tracker_here(otherwise: _Tracker, *, takes_offer: bool) -> _Tracker | None:
+    """Return the tracker of this thread or task, which gets ``otherwise`` if it has none."""
+    installed, current = _installed.get(), _core.current_sends.get(None)
+    if current is not None and (installed is None or installed[0] is not current):
+        return None  # The sends belong to a function of `run`, which waits for them itself.
+    tracker = installed[1]() if installed and current is not None else None
+    if tracker is not None and (takes_offer or not tracker.is_offer):
+        return tracker
+    _installed.set((otherwise.sends, weakref.ref(otherwise)))
+    _core.current_sends.set(otherwise.sends)
+    return otherwise
+
+
 class WorkSends:
     """The sends of all threads and tasks that take records from one consumer."""
 
     def __init__(self) -> None:
         self._excused: dict[_Tracker, Exception | None] = {}  # The last error that was dealt with.
+        self._offered: _Tracker | None = None
 
-    def track(self) -> None:
+    def offer(self) -> None:
+        """Note the sends of this task, to include them if it has another task poll for it.
+
+        ``asyncio.wait_for(consumer.poll(), …)`` does that before Python 3.12.
+        """
+        unused = _Tracker()
+        unused.is_offer = True
+        self._offered = _tracker_here(unused, takes_offer=True)
+
+    def track(self, *, takes_offer: bool = True) -> None:
         """Include the later sends of this thread or task."""
-        installed, current = _installed.get(), _core.current_sends.get(None)
-        if current is not None and (installed is None or installed[0] is not current):
-            return  # They belong to a function of `run`, which waits for them itself.
-        tracker = installed[1]() if installed and current is not None else None
-        if tracker is None:
-            tracker = next(iter(self._excused), None) or _Tracker()
-            _installed.set((tracker.sends, weakref.ref(tracker)))
-            _core.current_sends.set(tracker.sends)
-        if tracker not in self._excused:
+        own = next(iter(self._excused), None) or _Tracker()
+        tracker = _tracker_here(own, takes_offer=takes_offer)
+        if tracker is not None and tracker not in self._excused:
+            tracker.is_offer = False
             self._excused = self._excused | {tracker: tracker.last_error()}
 
     def marks(self) -> Marks:
@@ -71,7 +90,7 @@ class WorkSends:
 
     def close(self) -> None:
         """Stop tracking."""
-        self._excused = {}
+        self._excused, self._offered = {}, None
         if installed := _installed.get():
             sends, tracker = installed
             if tracker() is None and _core.current_sends.get(None) is sends:
