@@ -32,9 +32,8 @@ def form(request):
     return awaited if request.param == "async" else lambda function: function
 
 
-@pytest.mark.parametrize("is_automatic", [True, False])
-def test_a_failure_stops_the_run_before_its_record(cluster, topic, form, is_automatic, caplog):
-    with member(cluster, topic, enable_auto_commit=is_automatic, value_deserializer=int) as reader:
+def test_a_failure_stops_the_run_before_its_record(cluster, topic, form, caplog):
+    with member(cluster, topic, value_deserializer=int) as reader:
         with pytest.raises(ZeroDivisionError):
             reader.run(form(lambda record: 1 / (record.value - 4)), concurrency=4)
         assert committed(cluster, topic) == 4
@@ -253,3 +252,31 @@ def test_a_removed_member_joins_again_without_running_a_key_twice_at_once(cluste
         reader.run(handle, concurrency=4, order="partition", until_empty=True)
     assert (events[:2], events[-10:]) == ([0, "returned"], list(range(10)))
     assert committed(cluster, topic) == 10
+
+
+@pytest.mark.parametrize(("end", "count"), [("commit_transaction", 10), ("abort_transaction", 0)])
+def test_without_automatic_commits_a_transaction_decides(cluster, topic, end, count):
+    with (
+        member(cluster, topic, enable_auto_commit=False) as reader,
+        cluster.producer(transactional_id=topic) as till,
+    ):
+        till.begin_transaction()
+        reader.run(lambda record: till.send(f"{topic}-copy", record.value), until_empty=True)
+        till.send_offsets(reader)
+        getattr(till, end)()
+    eventually(lambda: committed(cluster, topic) == count)
+
+
+def test_a_transaction_in_the_function_has_to_name_its_offset(cluster, topic):
+    def handle(record):
+        with till.transaction():
+            offsets = {(topic, 0): record.offset + 1} if record.offset < 3 else None
+            till.send_offsets(reader, offsets)
+
+    with (
+        member(cluster, topic, enable_auto_commit=False) as reader,
+        cluster.producer(transactional_id=topic) as till,
+        pytest.raises(ValueError, match="needs offsets"),
+    ):
+        reader.run(handle, order="partition", until_empty=True)
+    eventually(lambda: committed(cluster, topic) == 3)

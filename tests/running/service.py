@@ -19,7 +19,6 @@ SETTINGS = {
     "group": topic,
     "since": "earliest",
     "auto_commit_interval_ms": 20,
-    "enable_auto_commit": draw.random() < 0.7,
     "max_poll_records": draw.choice([7, 500]),
     **({"heartbeat_interval_ms": 100, "session_timeout_ms": 6000} if protocol == "classic" else {}),
 }

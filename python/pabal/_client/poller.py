@@ -299,6 +299,12 @@ class Poller:
                 "the consumer commits its offsets itself: create it with enable_auto_commit=False "
                 "to commit them with transactions"
             )
+        if offsets is None and self.before_release is not None and not self.in_listener:
+            raise ValueError(
+                "send_offsets() needs offsets during run(), whose current record is unfinished: "
+                'use order="partition", and pass '
+                "{(record.topic, record.partition): record.offset + 1}"
+            )
         # Read before the check below: the coordinator refuses a generation that ends after this.
         member, generation = self.core.member()
         positions = self.positions() if offsets is None else positions_of(offsets)

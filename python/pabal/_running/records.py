@@ -66,7 +66,6 @@ class RecordWork:
         self._retries: list[tuple[float, int, Item]] = []  # A heap, under the run's lock.
         self._seen_running: dict[Item, float] = {}
         self._stopped_at = math.inf
-        self._committed_at = monotonic()
 
     @property
     def is_stopped(self) -> bool:
@@ -79,9 +78,6 @@ class RecordWork:
         is_idle = not self._settle()
         if self._plan.until_empty and is_idle and self._feed.is_caught_up():
             return False
-        is_due = monotonic() >= self._committed_at + options["auto_commit_interval_ms"] / 1000
-        if is_due and not options["enable_auto_commit"]:
-            self._commit()
         window = _WINDOW_RECORDS + self._plan.concurrency
         with self._run.lock:
             has_room = schedule.is_hungry() and schedule.size_bytes < _MOST_BYTES
@@ -246,8 +242,6 @@ class RecordWork:
             self._settle()
             self._run.wait(_SENDS_SECONDS)
         self._let_go(partitions, 0 if is_lost else ending.LONGEST)
-        if not (is_lost or self._plan.options["enable_auto_commit"]):
-            self._commit()
 
     def _let_go(self, partitions: list[Partition], limit: float) -> None:
         windows = {self.schedule.windows.get(partition) for partition in partitions}
@@ -267,12 +261,11 @@ class RecordWork:
             )
 
     def _commit(self) -> None:
-        if self._plan.options["group_id"] is not None:
+        if self._plan.options["group_id"] is not None and self._plan.options["enable_auto_commit"]:
             try:
                 self._feed.commit_finished(ending.LONGEST)
             except (errors.KafkaError, TimeoutError) as error:
                 self._feed.report(f"run() cannot commit, so records may be handled again: {error}")
-        self._committed_at = monotonic()
 
 
 def _name(item: Item) -> str:
