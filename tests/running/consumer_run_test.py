@@ -2,6 +2,8 @@
 
 import asyncio
 import contextlib
+import os
+import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -9,6 +11,7 @@ import pytest
 
 import pabal
 from pabal import aio, errors
+from pabal._base.signals import handled_by
 from support.clients_world import PATIENCE, eventually, fresh
 
 
@@ -280,3 +283,23 @@ def test_a_transaction_in_the_function_has_to_name_its_offset(cluster, topic):
     ):
         reader.run(handle, order="partition", until_empty=True)
     eventually(lambda: committed(cluster, topic) == 3)
+
+
+@pytest.mark.parametrize("is_awaited", [False, True])
+def test_sigterm_stops_the_consumer_so_that_the_caller_can_tell(cluster, topic, is_awaited):
+    def handle(record):
+        if record.offset == 0:
+            os.kill(os.getpid(), signal.SIGTERM)
+
+    def blocking():
+        with member(cluster, topic) as reader:
+            reader.run(handle)
+            return reader.is_stopped
+
+    async def awaited():
+        async with member(cluster, topic, aio.Consumer) as reader:
+            await reader.run(handle)
+            return reader.is_stopped
+
+    with handled_by(signal.SIG_DFL, signal.SIGTERM):
+        assert asyncio.run(awaited()) if is_awaited else blocking()

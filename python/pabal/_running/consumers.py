@@ -35,7 +35,7 @@ class ConsumerRuns:
         self._servers = servers
         self._options = options
         self._wrap = wrap
-        self._runs = Runs()
+        self._runs = Runs(on_sigterm=poller.stop)
 
     def plan(
         self,

@@ -30,9 +30,10 @@ _log = logging.getLogger("pabal")
 
 
 class Runs:
-    """The runs of one client."""
+    """The runs of one client. ``on_sigterm`` is called after a run that this signal has ended."""
 
-    def __init__(self) -> None:
+    def __init__(self, on_sigterm: Callable[[], object] = lambda: None) -> None:
+        self._on_sigterm = on_sigterm
         self._active: set[Dispatcher[Any]] = set()
 
     @property
@@ -60,6 +61,8 @@ class Runs:
                 run.end(0 if stop.signals else ending.limit_after(error))
                 _report(run.errors)
                 raise
+        if signal.SIGTERM in stop.signals:
+            self._on_sigterm()
         _raise_first(run.errors)
         if signal.SIGINT in stop.signals:
             raise KeyboardInterrupt
@@ -99,6 +102,8 @@ class Runs:
                     run.abandon()
                     if isinstance(run.workers, Tasks):
                         pending.update(run.workers.cancel_all())
+        if signal.SIGTERM in stop.signals:
+            self._on_sigterm()
         if cancellation is not None:
             _report([error for error in run.errors if isinstance(error, Exception)])
             raise cancellation
