@@ -303,3 +303,10 @@ def test_sigterm_stops_the_consumer_so_that_the_caller_can_tell(cluster, topic, 
 
     with handled_by(signal.SIG_DFL, signal.SIGTERM):
         assert asyncio.run(awaited()) if is_awaited else blocking()
+
+
+def test_until_empty_says_that_it_waits_for_partitions(cluster, caplog):
+    with ThreadPoolExecutor() as pool, cluster.consumer(default_api_timeout_ms=100) as reader:
+        running = pool.submit(reader.run, print, until_empty=True)
+        eventually(lambda: "has no partitions" in caplog.text)
+    running.result()

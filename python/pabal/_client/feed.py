@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from pabal import errors
 from pabal._base.arguments import LOG_END
+from pabal._base.real_time import monotonic
 from pabal._client.holders import Holder, ThreadWorker
 from pabal._client.offset_lookups import list_offsets
 from pabal._client.poller import Partition, Poller
@@ -40,6 +41,7 @@ class Feed:
         self._loop = loop
         self._holder = Holder()
         self._is_woken = False
+        self._had_partitions_at = monotonic()
         self.deserialized = self._core.deserialized
         self.hold = poller.hold
         self.report = self._core.outages.report
@@ -85,6 +87,14 @@ class Feed:
     def is_caught_up(self) -> bool:
         """Whether there are partitions, and those that the user has not paused are all taken."""
         lags, paused = self._poller.lags(), set(self._core.paused()) - self._poller.held
+        if lags:
+            self._had_partitions_at = monotonic()
+        elif monotonic() > self._had_partitions_at + self._poller.call_seconds:
+            self._had_partitions_at = monotonic()
+            self.report(
+                "run(until_empty=True) waits, because the consumer has no partitions: check its "
+                "topics, and whether other members of its group have all their partitions"
+            )
         has_partitions = bool(lags) and self._core.rebalance() is None
         read = list(lags.keys() - paused)
         if not has_partitions or any(lags[partition] != 0 for partition in read):
