@@ -196,7 +196,11 @@ class OffsetCommits:
             self._replacement_count = count
             self._committed.clear()  # A recreated topic has no committed offsets.
             self._prepared.clear()
-        return [row for row in self._core.finished() if self._committed.get(row[:2]) != row[2]]
+        new = [row for row in self._core.finished() if self._committed.get(row[:2]) != row[2]]
+        # Until an assignment is carried out, a listener or a read may still choose where to begin.
+        kind, partitions = self._core.rebalance() or ("", [])
+        undecided = set(partitions if kind == "assigned" else [])
+        return [row for row in new if row[:2] not in undecided]
 
 
 def positions_of(offsets: Mapping[Any, int | OffsetAndMetadata]) -> list[Position]:
