@@ -176,6 +176,7 @@ IoStatus write_cleaner_checkpoint(io::Disk& disk, const std::string& log_directo
     return io::replace_file(disk, log_directory + '/' + cleaner_file, log::checkpoint_text(lines));
 }
 
+// The marker vouches for files that are about to change. Invariant: crashes-leave-no-damage
 IoStatus remove_clean_shutdown_marker(io::Disk& disk, const std::string& log_directory) {
     if (SABOTAGED("clean-shutdown-marker-stays")) return {};
     PABAL_TRY(disk.rename(log_directory + '/' + clean_shutdown_file,

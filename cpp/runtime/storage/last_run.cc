@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/log.h"
+#include "base/probe.h"
 #include "io/ports.h"
 #include "log/commit_journal.h"
 #include "log/journal_replay.h"
@@ -129,6 +130,7 @@ Status LastRun::collect(LogDirectory* directory, Contents* contents) {
     auto& files = contents->files;
     if (files.clean_shutdown) markers_[directory->path] = files.are_verified;
     if (files.were_damaged) {
+        REACHED("checkpoints-are-damaged");
         storage_->log->warning("the checkpoint files are damaged; recovering as after a crash",
                                {{"directory", directory->path}});
     }

@@ -24,6 +24,20 @@ std::vector<std::unique_ptr<Checker>> checkers_of(const Scenario& scenario) {
     return all_checkers(policy);
 }
 
+// Repairs would hide the damage that a broker does itself from all other checks.
+const char* repair_without_cause(const Scenario& scenario) {
+    for (const FaultSpec& fault : scenario.faults) {
+        for (const char* kind : {"disk-damage", "disk-errors", "disk-full", "directory-breaks",
+                                 "read-errors", "rot-everywhere"}) {
+            if (fault.kind == kind) return nullptr;
+        }
+    }
+    for (const char* repair : {"segment-is-healed", "checkpoints-are-damaged"}) {
+        if (probe::counts().contains(repair)) return repair;
+    }
+    return nullptr;
+}
+
 }  // namespace
 
 Skew broker_skew(const Scheduler& scheduler, const std::string& salt) {
@@ -72,6 +86,10 @@ Outcome Run::carry_out() {
         outcome.verdict = Verdict::liveness_violated;
         outcome.invariant = "liveness";
         outcome.what = liveness_;
+    } else if (const char* repair = repair_without_cause(scenario_)) {
+        outcome.verdict = Verdict::safety_violated;
+        outcome.invariant = "crashes-leave-no-damage";
+        outcome.what = std::string("no disk had a fault, but a broker reports: ") + repair;
     }
     outcome.trace_hash = scheduler_.trace().hash();
     outcome.event_count = scheduler_.trace().event_count();
