@@ -16,7 +16,9 @@ void warn_of(client::Outages* outages) {
     if (warning && !is_interpreter_ending()) outages->events().warn("retrying: " + *warning);
     if (is_left_behind()) return;
     for (const auto& [is_warning, message] : outages->events().take(now)) {
-        const py::object log = py::module_::import("logging").attr("getLogger")("pabal");
+        // Routine events have a logger of their own, which programs with many clients turn down.
+        const char* name = is_warning ? "pabal" : "pabal.client";
+        const py::object log = py::module_::import("logging").attr("getLogger")(name);
         // A broker's message need not be valid UTF-8.
         const py::object line = py::bytes(message).attr("decode")("utf-8", "replace");
         log.attr(is_warning ? "warning" : "info")("%s", line);

@@ -75,8 +75,9 @@ def test_an_expired_record(servers: str, cause: str, caplog: pytest.LogCaptureFi
         producer.send("orders", b"tea")
         with pytest.raises(errors.RequestTimedOutError, match=f"delivery.timeout.ms.: {cause}"):
             producer.flush()
-    (warning,) = caplog.messages
-    assert re.search(cause, warning)
+    retry, loss = caplog.messages
+    assert re.search(f"^retrying: .*{cause}", retry)
+    assert re.search(f"^records were not delivered: .*{cause}", loss)
 
 
 def test_a_transaction(servers: str, cause: str) -> None:

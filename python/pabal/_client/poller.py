@@ -337,7 +337,7 @@ class Poller:
         try:
             self._is_rebalancing = True
             names = ", ".join(f"{topic}-{index}" for topic, index in partitions)
-            _log.info("group %s: %s %s", self.group, kind, names)
+            _log.getChild("client").info("group %s: %s %s", self.group, kind, names)
             if kind == "assigned":
                 self._note_new(partitions)
                 yield from self.follower.start_new(partitions, self.call_seconds)

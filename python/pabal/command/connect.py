@@ -232,6 +232,7 @@ def _run(options: Namespace, setup: Setup) -> int:
     protection = _protection(options, setup)
     logging.basicConfig(format="%(asctime)s %(levelname)s %(message)s")
     logging.getLogger("pabal").setLevel(logging.DEBUG if options.verbose else logging.INFO)
+    logging.getLogger("pabal.client").setLevel(logging.WARNING)
     with (
         contextlib.suppress(KeyboardInterrupt),
         interrupted_by_sigterm(),

@@ -147,6 +147,7 @@ def _run(options: Namespace) -> int:
     program = _program(options)
     logging.basicConfig(format="%(asctime)s %(levelname)s %(message)s")
     logging.getLogger("pabal").setLevel(logging.INFO)
+    logging.getLogger("pabal.client").setLevel(logging.WARNING)
     servers, settings = _connection(options, program)
     closes = not options.keep_windows_open
     with user_errors():
