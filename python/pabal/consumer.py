@@ -564,8 +564,9 @@ class Consumer(Connected):
         """Return what the consumer has read, how far it is behind, and what has gone wrong.
 
         ``records``, ``bytes`` (after decompression) and ``rebalances`` each have a ``_total`` and a
-        recent rate ``_per_second``. The others are ``lag`` (the sum of `lag`), ``partitions``,
-        ``buffered_bytes``, ``errors_total`` and ``reconnections_total``. It sends no request.
+        recent rate ``_per_second``. The others are ``lag`` (the sum of `lag` where it is known),
+        ``partitions``, ``buffered_bytes``, ``errors_total`` and ``reconnections_total``. It sends
+        no request.
 
         Examples
         --------

@@ -97,7 +97,8 @@ def test_a_compressed_backlog_stays_within_the_buffer(cluster: pabal.Cluster) ->
         producer.send_many(topic, [bytes(10_000)] * 2400)
     with cluster.consumer(topic, since="earliest", buffer_memory=limit) as consumer:
         eventually(lambda: consumer.metrics()["buffered_bytes"] > limit)
-        assert consumer.metrics()["lag"] == 2400
+        # Brokers that have not answered yet are missing from the sum.
+        assert consumer.metrics()["lag"] in range(200, 2401, 200)
         for _ in islice(consumer, 2400):
             assert consumer.metrics()["buffered_bytes"] < 1.5 * limit
         assert consumer.metrics()["records_total"] == 2400

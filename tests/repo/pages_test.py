@@ -145,7 +145,7 @@ def test_a_sample_of_the_site_is_rendered(pages: dict[str, str], tmp_path: Path)
 
     page = (tmp_path / "site" / "api" / "Producer.html").read_text(encoding="utf-8")
     text = html.unescape(re.sub(r"<[^>]*>", "", page))
-    assert "partitioner: PartitionerName | Partitioner = 'sticky', **" in text
+    assert "partitioner: PartitionerName | Partitioner = 'sticky', tracing" in text
 
 
 def test_the_index_lists_every_page() -> None:
