@@ -1383,7 +1383,7 @@ def _resource(resource: str, name: TopicName | int) -> tuple[str, str]:
     return resource, str(whole(name, "name, as a broker's id,", 0, INT32))
 
 
-def _partition(partition: Partition) -> TopicPartition:
+def _partition(partition: tuple[TopicName, int]) -> TopicPartition:
     return TopicPartition(*topic_partition(partition))
 
 
