@@ -82,7 +82,10 @@ class RowDecoder:
         except ValueError as error:
             self.misfits.add(*place, part, f"cannot be deserialized: {error}")
             return None
-        return Row(*place, record.timestamp, key, value, RowHeaders(record.headers))
+        row = Row(*place, record.timestamp, key, value, RowHeaders(record.headers))
+        if self.has_registry or any(self._chosen.values()):
+            row._stored = record.key, record.value
+        return row
 
     def decode(self, record: Encoded, part: Part) -> object:
         """Return a key or value, or raise a `ValueError` if the record is to blame."""

@@ -13,8 +13,18 @@ __all__ = ["METADATA", "Row", "has_row", "name_beside"]
 METADATA = ("partition", "offset", "timestamp", "key")
 
 
+class _Decoded:
+    """The bytes of a key and value that may have a schema, so that a copy can keep their format.
+
+    They are no field of `Row`, or they would become a column in a frame made of rows.
+    """
+
+    __slots__ = ("_stored",)
+    _stored: tuple[bytes | None, bytes | None]
+
+
 @dataclass(slots=True)
-class Row:
+class Row(_Decoded):
     """A record with its key and value decoded. ``row["name"]`` is a field of the value.
 
     Attributes
