@@ -11,17 +11,20 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
-from pabal.rows.json_values import from_json, to_json, to_text
+from pabal.rows.column_types import type_named
+from pabal.rows.json_values import to_json, to_text
+from pabal.rows.layout import COLUMNS as COLUMNS
+from pabal.rows.layout import KEY_COLUMNS as KEY_COLUMNS
+from pabal.rows.layout import ROW_KEY as ROW_KEY
+from pabal.rows.layout import TYPES, Layout
+from pabal.rows.layout import names_in as names_in
 
-# The names of the headers.
+# The names of the headers, besides those of `layout`.
 OPERATION: Final = "op"
 TABLE: Final = "table"  # With its schema, e.g. public.orders.
 CONNECTOR: Final = "connector"  # Its name, unless the name of the topic starts with it.
-COLUMNS: Final = "columns"  # See `encode_columns`.
 POSITION: Final = "position"  # The transaction's place in the database's log: an LSN, a GTID.
 TIME: Final = "time"  # When the transaction was committed, in milliseconds since 1970.
-KEY_COLUMNS: Final = "key_columns"  # A JSON array of the columns that the key holds.
-ROW_KEY: Final = "row_key"  # A JSON array of the columns that identify a row, if the key does not.
 # A repair sends a row that the topic had already. If the table's key has changed, the delete of the
 # old key has this header too, with a JSON array of the new key's columns.
 RESENT: Final = "resent"
@@ -45,6 +48,8 @@ Row = dict[str, Any]
 Headers = Sequence[tuple[str, bytes | None]]
 Message = tuple[bytes | None, bytes | None, Headers]  # With the key and the value.
 
+_UNDECLARED = Layout()
+
 
 @dataclass(slots=True)
 class Change:
@@ -62,6 +67,7 @@ class Change:
     has_named_key: bool = False  # The header KEY_COLUMNS has named the columns of the key.
     row_key: Sequence[str] | None = None  # See the header ROW_KEY.
     is_bare_tombstone: bool = False  # A delete whose record names no operation.
+    layout: Layout = field(default_factory=lambda: _UNDECLARED)  # Of the record that it came in.
 
     def key_fields(self) -> Row:
         """Return the fields of the key; none if it is a single value."""
@@ -85,13 +91,13 @@ class Change:
         """Return this change as a change record, which keeps the other ``headers``."""
         own = {
             OPERATION: self.operation,
-            COLUMNS: self.types and to_json(self.types),
             KEY_COLUMNS: self.has_named_key and self.key_fields() and to_json(list(self.key)),
             UNCHANGED: self.unchanged and to_json(self.unchanged),
             BEFORE: self.before and (self.row is None or self.key is None) and to_json(self.before),
         }
         if self.operation is None:
             del own[OPERATION]  # A plain row may have a header of this name for another purpose.
+        headers = with_types(headers, self.layout, self.types)
         return (
             None if self.key is None else to_text(self.key).encode(),
             None if self.row is None else to_json(self.row).encode(),
@@ -105,19 +111,22 @@ def with_headers(headers: Headers, changed: Mapping[str, bytes | None]) -> Heade
     return kept + [(name, value) for name, value in changed.items() if value]
 
 
+def with_types(headers: Headers, layout: Layout, names: Mapping[str, str]) -> Headers:
+    """Return the headers of a record with this layout, changed to declare these types."""
+    if names == layout.type_names:
+        return headers
+    if layout.is_complete or not layout.columns:
+        return with_headers(headers, {COLUMNS: encode_columns(names) if names else None})
+    columns = {
+        name: layout.columns[name] if layout.type_names.get(name) == kind else type_named(kind)
+        for name, kind in names.items()
+    }
+    return with_headers(headers, {TYPES: None, **dict(Layout(columns).headers())})
+
+
 def is_rekeyed(headers: Mapping[str, bytes | None]) -> bool:
     """Return whether a repair deletes a row in order to send it with another key."""
     return (headers.get(RESENT) or b"").startswith(b"[")
-
-
-def names_in(headers: Mapping[str, bytes | None], header: str) -> list[str]:
-    """Return the columns that the header UNCHANGED, KEY_COLUMNS or ROW_KEY lists."""
-    if not (value := headers.get(header)):
-        return []
-    names = from_json(value, f"the header {header}")
-    if not (isinstance(names, list) and all(isinstance(name, str) for name in names)):
-        raise ValueError(f"the header {header} is not a JSON array of names")
-    return names
 
 
 def encode_columns(types: Mapping[str, str]) -> bytes:

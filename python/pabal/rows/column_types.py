@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field, replace
 from typing import Literal
 
 from pabal import _core
 
-__all__ = ["Field", "Schema", "Type", "hidden", "list_of", "type_named"]
+__all__ = ["Columns", "Field", "Schema", "Type", "hidden", "list_of", "structure_of", "type_named"]
 
 Kind = str  # The name of a value of `columns::Kind`, such as "integer".
 # How a record's value holds the columns: as a JSON object, or as the value of the only column.
@@ -30,6 +31,38 @@ class Type:
     precision: int = 0
     scale: int = 0
     zone: str = ""
+    # The others say how a data frame stores the values. The engine and the sinks ignore them.
+    # A width such as "uint8", a unit other than microseconds, or "map" or "array" for a list.
+    storage: str = field(default="", repr=False)
+    size: int = field(default=0, repr=False)  # Of an array.
+    is_category: bool = field(default=False, repr=False)
+    categories: tuple[object, ...] | None = field(default=None, repr=False)  # If they are ordered.
+
+    @property
+    def columns(self) -> Columns:
+        """The fields of a structure."""
+        return {member.name: member.type for member in self.fields}
+
+    @property
+    def item(self) -> Type:
+        """The type of a list's items."""
+        return self.fields[0].type
+
+    @property
+    def values(self) -> Type:
+        """The type of a category's values."""
+        return replace(self, is_category=False, categories=None)
+
+    @property
+    def plain(self) -> Type:
+        """This type as the engine sees it."""
+        plain = Type(self.kind, self.fields, self.form, self.precision, self.scale, self.zone)
+        return plain.with_members(lambda member: member.plain)
+
+    def with_members(self, change: Callable[[Type], Type]) -> Type:
+        """Return this type with other types for its fields or items."""
+        fields = tuple(replace(member, type=change(member.type)) for member in self.fields)
+        return replace(self, fields=fields) if fields else self
 
     @property
     def name(self) -> str:
@@ -54,6 +87,15 @@ class Field:
 
 
 Schema = tuple[Field, ...]
+Columns = dict[str, Type]
+
+NULL, BOOLEAN, INTEGER, REAL = Type("null"), Type("boolean"), Type("integer"), Type("real")
+TEXT, BYTES, VARIANT, ANY = Type("text"), Type("bytes"), Type("json"), Type("json", form="untyped")
+
+
+def structure_of(columns: Mapping[str, Type]) -> Type:
+    """Return the type of structures with these fields."""
+    return Type("structure", tuple(map(Field, columns, columns.values())))
 
 
 def list_of(item: Type, *, is_required: bool = False) -> Type:

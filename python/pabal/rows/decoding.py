@@ -9,14 +9,13 @@ from __future__ import annotations
 import base64
 import re
 from collections.abc import Container, Iterable, Mapping, Sequence
-from functools import lru_cache
 from typing import Any
 
 from pabal.rows import changes
 from pabal.rows.changes import OPERATIONS, Change, Row
 from pabal.rows.connect_json import Schema, fields_of, has_schema, plain_value, type_of
 from pabal.rows.json_values import from_json, spelled, to_text
-from pabal.rows.type_names import is_type
+from pabal.rows.layout import Layout, layout_of
 
 # Debezium sends these for large values that an update did not change: as text, and as bytes.
 UNAVAILABLE = "__debezium_unavailable_value"
@@ -50,18 +49,18 @@ def decode(
     """
     document = None if value is None else from_json(value, "the value")
     named = dict(headers)
+    layout = layout_of(named.items())
     try:
-        change = _change(document, named)
+        change = _change(document, named, layout.type_names)
+        change.layout = layout
         if change.operation is None or change.envelope:
             if change.row and _PLACEHOLDER.search(value or b""):
                 _drop_placeholders(change, change.row)
-        # A table's key identifies its rows, so its header ROW_KEY can only be that of its input.
-        if changes.ROW_KEY in named and changes.KEY_COLUMNS not in named:
-            names = changes.names_in(named, changes.ROW_KEY)
+        if (names := layout.row_key) is not None:
             row = change.before if change.row is None else change.row
-            change.row_key = names if set(names) <= set(row or ()) else None
+            change.row_key = list(names) if set(names) <= set(row or ()) else None
         if key is not None and not (lazy_key and change.row is not None):
-            _add_key(change, key, changes.names_in(named, changes.KEY_COLUMNS))
+            _add_key(change, key, layout)
     except (LookupError, TypeError, AttributeError, ArithmeticError, RecursionError) as error:
         raise ValueError(f"the record does not match its schema: {error!r}") from None
     if change.row is None:
@@ -70,11 +69,8 @@ def decode(
     return change
 
 
-@lru_cache(maxsize=256)
 def types_in_header(header: bytes) -> dict[str, str]:
-    """Return the types in the header ``columns``. Unknown types become text."""
-    types = _as_row(from_json(header, "the header columns")) or {}
-    return {name: kind if is_type(str(kind)) else "text" for name, kind in types.items()}
+    return dict(layout_of([(changes.COLUMNS, header)]).type_names)
 
 
 def _as_row(document: object) -> Row | None:
@@ -92,13 +88,11 @@ def restore_variants(row: Row, declared: Mapping[str, str], written: Mapping[str
             row[name] = from_json(row[name], f"column {name}")
 
 
-def _change(document: Any, headers: Mapping[str, bytes | None]) -> Change:
-    operation, columns = headers.get(changes.OPERATION), headers.get(changes.COLUMNS)
-    if operation not in OPERATIONS:
-        operation = None
-        if columns and not columns.startswith(b"{"):
-            columns = None  # Other producers have headers of these names too.
-    declared = types_in_header(columns) if columns else {}
+def _change(
+    document: Any, headers: Mapping[str, bytes | None], declared: Mapping[str, str]
+) -> Change:
+    if (operation := headers.get(changes.OPERATION)) not in OPERATIONS:
+        operation = None  # Other producers have headers of this name too.
     # A table may have the columns of an envelope.
     is_bare = not has_schema(document) or "payload" in declared and not document["schema"]
     change = Change(_as_row(document)) if operation and is_bare else _foreign_record(document)
@@ -149,7 +143,7 @@ def table_of(document: Any, headers: Mapping[str, bytes | None]) -> str:
 
 
 def _foreign_record(document: object) -> Change:
-    payload, schema = _unwrapped(document)
+    payload, schema = unwrapped(document)
     change = Change(_as_row(payload), had_schema=payload is not document)
     if is_debezium(payload):
         if payload["op"] not in _DEBEZIUM_OPERATIONS:
@@ -172,19 +166,20 @@ def _drop_placeholders(change: Change, row: Row) -> None:
         del row[name]
 
 
-def _add_key(change: Change, key: bytes, names: Sequence[str]) -> None:
+def _add_key(change: Change, key: bytes, layout: Layout) -> None:
     try:
         # Other keys stay text: parsing would turn the keys 1.0 and 1.00 into the same number.
         document = from_json(key, "the key") if key[:1] in (b"{", b'"') else key.decode()
     except ValueError:
         document = key_text(key)
-    change.key, schema = _unwrapped(document)
+    change.key, schema = unwrapped(document)
     if schema and isinstance(change.key, dict):
         change.types = {**_field_types(schema), **change.types}
     elif schema:
         change.key_type = type_of(schema)
-    if names:
-        change.key, change.has_named_key = _named_key(change, key, names, bool(schema)), True
+    if layout.is_table:
+        change.key = _named_key(change, key, list(layout.key), bool(schema))
+        change.has_named_key = True
 
 
 def _named_key(change: Change, data: bytes, names: Sequence[str], had_schema: bool) -> Row:
@@ -215,7 +210,8 @@ def key_text(key: bytes) -> str:
     return key.decode(errors="backslashreplace")
 
 
-def _unwrapped(document: Any) -> tuple[Any, Schema]:
+def unwrapped(document: Any) -> tuple[Any, Schema]:
+    """Return the payload and the schema of JsonConverter's envelope, and other data as it is."""
     if not has_schema(document):
         return document, {}
     schema = document["schema"] or {}

@@ -1,4 +1,4 @@
-"""Infers and widens the types of columns, by the names that they have in change records."""
+"""Chooses the types of the columns of tables, by the names that they have in change records."""
 
 from __future__ import annotations
 
@@ -9,11 +9,13 @@ from collections.abc import Iterable, Mapping
 from decimal import Decimal
 
 from pabal import _core
+from pabal.rows import inference
+from pabal.rows.column_types import ANY, TEXT, VARIANT, Type, type_named
+from pabal.rows.inference import INT64 as INT64
+from pabal.rows.inference import INTEGER_DIGITS as INTEGER_DIGITS
 from pabal.rows.json_values import ExactNumber, to_text
 
-INTEGER_DIGITS = {"int16": 5, "int32": 10, "int64": 19}
 FLOATS = {"float32", "float64"}
-INT64 = range(-(2**63), 2**63)
 # The powers of two whose shortest form as a float32 is not the nearest number of that length.
 _ROUNDED_UP = ("1.2621775e-29", "1.5474251e26", "1.2379401e27")
 _DECIMAL = re.compile(r"-?(?=\d)0*(\d*)(?:\.(\d*?)0*)?|NaN|-?Infinity", re.ASCII)
@@ -118,7 +120,7 @@ def type_for(declared: str, value: object) -> str:
 
 
 def widened(old: str, new: str) -> str:
-    """Return a type that holds the values of both types.
+    """Return a type that holds the values of both types, if need be in another spelling.
 
     Examples
     --------
@@ -127,31 +129,21 @@ def widened(old: str, new: str) -> str:
     """
     if old == new:
         return old
-    if old.endswith("[]") and new.endswith("[]"):
-        return widened(old[:-2], new[:-2]) + "[]"
-    both = {old, new}
-    if both & {"any", "bytes"}:
-        return "any"
-    if both == {"time", "duration"}:
-        return "duration"
-    if both <= INTEGER_DIGITS.keys():
-        return max(both, key=INTEGER_DIGITS.__getitem__)
-    if both <= {*INTEGER_DIGITS, *FLOATS}:
-        return "float64"
-    if all(kind in ("json", "variant") or kind.endswith("[]") for kind in both):
-        return "json" if "json" in both else "variant"
-    if both <= {"date", "timestamp", "timestamptz"}:
-        return "timestamptz" if "timestamptz" in both else "timestamp"
-    first, second = (
-        (INTEGER_DIGITS[kind], 0) if kind in INTEGER_DIGITS else precision_and_scale(kind)
-        for kind in both
-    )
-    if first and second:
-        scale = max(first[1], second[1])
-        return f"decimal({max(first[0] - first[1], second[0] - second[1]) + scale},{scale})"
-    if all(re.fullmatch(r"(int|float|decimal)[\d(), ]*", kind) for kind in both):
-        return "decimal"
-    return "text"
+    first, second = (_core.type_named(name) or TEXT for name in (old, new))
+    return inference.widened(first, second, _respelling).name
+
+
+def _respelling(old: Type, new: Type) -> Type:
+    kinds, names = {old.kind, new.kind}, {old.name, new.name}
+    if names & {"any", "bytes"}:
+        return ANY
+    if kinds == {"time", "duration"}:
+        return Type("duration")
+    if kinds <= {"json", "list"}:
+        return type_named("json") if "json" in names else VARIANT
+    if kinds <= {"date", "timestamp"}:
+        return type_named("timestamptz" if "timestamptz" in names else "timestamp")
+    return Type("decimal") if kinds == {"real", "decimal"} else TEXT
 
 
 def declared_types(declarations: Iterable[Mapping[str, str]]) -> dict[str, str]:

@@ -2,30 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
+from functools import partial, reduce
+from itertools import product
 from typing import Any
 
 from pabal._base.notices import warn
-from pabal.rows import changes
+from pabal.rows.arrow_types import field_type, pa, pc
 from pabal.rows.changes import Headers
-from pabal.tables.arrow_types import field_type, pa, pc
-from pabal.tables.core_columns import core_type, nulls
-from pabal.tables.field_types import (
-    IS_TEXT,
-    PANDAS,
-    TYPES,
-    FieldType,
-    FieldTypes,
-    of_change_record,
-    widened,
-)
+from pabal.rows.column_types import NULL, TEXT, Columns, Type, structure_of
+from pabal.rows.inference import MOST_DIGITS, USUAL_DIGITS, widened_columns
+from pabal.rows.layout import COLUMNS, DESCRIBING, PANDAS, TYPES, Header, layout_of
 from pabal.tables.json_columns import json_object, mask_of
 
 Lookalike = tuple[tuple[str, ...], str]  # The path of a field, and "binary" or "duration".
 
 SCHEMA_IDS = {"key": "__key_schema_id", "value": "__value_schema_id"}
-_NAMES = (TYPES, PANDAS, changes.COLUMNS, *SCHEMA_IDS.values())
+_NAMES = (*DESCRIBING, *SCHEMA_IDS.values())
 
 
 def distinct_headers(batch: Any) -> Headers:
@@ -44,69 +38,87 @@ def _distinct(column: Any) -> list[Any]:
     return list(runs.values.unique().drop_null().to_pylist())
 
 
-def declared_types(headers: Headers) -> FieldTypes:
-    """Return the types that `pabal.Topic.write` or a source connector has declared."""
-    types: FieldTypes = {}
-    for name, text in headers:
-        if name == changes.COLUMNS:
-            with suppress(ValueError):  # Other producers have headers of this name too.
-                named = json_object(text or b"").items()
-                types = widened(types, {one: of_change_record(str(kind)) for one, kind in named})
-        elif name == TYPES and (name, text) != IS_TEXT:
-            try:
-                core_type(declared := json_object(text or b""))
-                for kind in declared.values():
-                    nulls(0, kind)
-                types = widened(types, declared)
-            except (ValueError, TypeError, LookupError, OverflowError, RecursionError) as error:
-                warn(f"an invalid header {TYPES} is ignored: {error}")
-    return types
+def declared_types(batch: Any, headers: Headers) -> Columns:
+    """Return the columns of a frame for all that a batch with these `distinct_headers` declares."""
+    declared = (frame_columns(own) for own, _ in _declarations(batch, headers))
+    return reduce(widened_columns, declared, Columns())
+
+
+def frame_columns(headers: Headers) -> Columns:
+    """Return the columns of a frame for those that one record declares."""
+    try:
+        return {name: frame_type(kind) for name, kind in layout_of(headers).columns.items()}
+    except ValueError as error:
+        warn(f"the declared types of a record are ignored: {error}")
+        return {}
+
+
+def frame_type(kind: Type) -> Type:
+    """Return the type with which a frame starts for a declared one; null if the values decide."""
+    if kind.form in ("uuid", "document"):
+        return TEXT
+    if kind.kind == "decimal" and not 0 < kind.precision <= MOST_DIGITS:
+        return Type("decimal", precision=USUAL_DIGITS)
+    return NULL if kind.kind == "json" else kind.with_members(frame_type)
+
+
+def _declarations(batch: Any, headers: Headers) -> Iterator[tuple[Headers, Callable[[], Any]]]:
+    """Yield the headers with types that occur together, and what finds the rows with them."""
+    typed = [header for header in headers if header[0] in (COLUMNS, TYPES)]
+    if len(dict(typed)) < 2:
+        yield from (([header], partial(_rows_with, batch, header)) for header in typed)
+        return
+    masks: dict[str, list[tuple[Headers, Any]]] = {}
+    for name in (COLUMNS, TYPES):
+        masks[name] = [([own], _rows_with(batch, own)) for own in typed if own[0] == name]
+        masks[name].append(([], pc.invert(reduce(pc.or_, (rows for _, rows in masks[name])))))
+    for (columns, rows), (types, other_rows) in product(*masks.values()):
+        if pc.and_(rows, other_rows).true_count:
+            yield [*columns, *types], partial(pc.and_, rows, other_rows)
+
+
+def _rows_with(batch: Any, header: Header) -> Any:
+    names, values = batch["headers"].flatten().flatten()
+    is_header = pc.and_(pc.equal(names, header[0]), pc.equal(values, header[1]))
+    return mask_of(pc.list_parent_indices(batch["headers"]).filter(is_header), len(batch))
 
 
 def pandas_notes(headers: Headers) -> dict[str, Any]:
     """Return the index and dtypes of the last pandas frame that was written."""
     with suppress(ValueError):
-        notes = json_object(dict(headers).get(PANDAS) or b"")
+        named = dict(headers)  # Up to format 7, results of programs kept the notes of their input.
+        notes = {} if COLUMNS in named else json_object(named.get(PANDAS) or b"")
         return {name: note for name, note in notes.items() if isinstance(note, dict)}
     return {}
 
 
-def lookalikes(kind: FieldType, path: tuple[str, ...] = ()) -> Iterator[Lookalike]:
+def lookalikes(kind: Type, path: tuple[str, ...] = ()) -> Iterator[Lookalike]:
     """Yield the fields with bytes, which look like text, or durations, which look like numbers.
 
     Examples
     --------
-    >>> list(lookalikes({"user": {"photos": ["list", "binary"], "name": "string"}}))
-    [(('user', 'photos'), 'binary')]
+    >>> list(lookalikes(structure_of({"photo": Type("bytes"), "name": TEXT})))
+    [(('photo',), 'binary')]
     """
-    if isinstance(kind, dict):
-        for name, one in kind.items():
-            yield from lookalikes(one, (*path, name))
-    elif isinstance(kind, list):
-        yield from lookalikes(kind[1], path)
-    elif kind.startswith(("binary", "duration")):
-        yield path, kind.partition("[")[0]
+    for field in kind.fields:
+        yield from lookalikes(field.type, path if kind.kind == "list" else (*path, field.name))
+    if kind.kind in ("bytes", "duration"):
+        yield path, "binary" if kind.kind == "bytes" else "duration"
 
 
 def declaring_rows(batch: Any, headers: Headers) -> dict[Lookalike, Any]:
     """Return which rows declare each of the `lookalikes` in a header, as truth values."""
-    texts: dict[Lookalike, list[bytes | None]] = {}
-    for name, text in headers:
-        for field in lookalikes(declared_types([(name, text)])):
-            texts.setdefault(field, []).append(text)
-    masks = {}
-    for field, own in texts.items():
-        values = batch["headers"].flatten().flatten()[1]
-        rows = pc.list_parent_indices(batch["headers"]).filter(
-            pc.is_in(values, pa.array(own, values.type))
-        )
-        masks[field] = mask_of(rows.to_pylist(), len(batch))
+    masks: dict[Lookalike, Any] = {}
+    for own, find_rows in _declarations(batch, headers):
+        for field in lookalikes(structure_of(frame_columns(own))):
+            masks[field] = pc.or_(find_rows(), masks.get(field, False))
     return masks
 
 
 def mixed_types(columns: dict[str, Any], declaring: dict[Lookalike, Any]) -> dict[int, str]:
     """Return the rows that only seem to fit, because they disagree about the `lookalikes`."""
-    present = [*lookalikes({name: field_type(one.type) for name, one in columns.items()})]
+    types = {name: field_type(column.type) for name, column in columns.items()}
+    present = [*lookalikes(structure_of(types))]
     reasons = {}
     for field in dict.fromkeys([*present, *declaring]):
         path, family = field

@@ -12,9 +12,9 @@ from pabal._base.notices import warn
 from pabal._base.plurals import counted
 from pabal.records import Record
 from pabal.rows.json_values import from_json
+from pabal.rows.layout import IS_TEXT
 from pabal.search.decoding import Decoder, Encoded, Part, framed
 from pabal.serializers import RegistryUnavailableError, SerializationError, deserializer_of
-from pabal.tables.field_types import IS_TEXT
 from pabal.tables.options import ReadOptions, WaitOptions
 from pabal.tables.row import Row
 from pabal.tables.row_headers import RowHeaders

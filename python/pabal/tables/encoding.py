@@ -10,9 +10,10 @@ from typing import Any
 
 from pabal._base.frame_values import is_missing, python_value
 from pabal.rows.changes import Headers
+from pabal.rows.inference import shows_type, type_of
 from pabal.rows.json_values import to_json, to_text
+from pabal.rows.layout import IS_TEXT, Layout
 from pabal.tables.decoding import parsed
-from pabal.tables.field_types import IS_TEXT, declaration, shows_type, type_of
 
 
 def as_data(value: Any, *, keeps_nan: bool = False) -> Any:
@@ -76,7 +77,7 @@ def encoded(data: Any) -> tuple[bytes | None, Headers]:
     """Return the value of a record for the result of `as_data`, and the header that it needs."""
     if isinstance(data, dict):
         hidden = {name: item for name, item in data.items() if not shows_type(item)}
-        return to_json(data).encode(), declaration(type_of(hidden))
+        return to_json(data).encode(), Layout(type_of(hidden).columns).headers() if hidden else []
     if isinstance(data, str):
         return data.encode(), [] if isinstance(parsed(data), str | dict | list) else [IS_TEXT]
     if isinstance(data, bytes | bytearray | memoryview):

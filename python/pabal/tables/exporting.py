@@ -13,7 +13,7 @@ from tempfile import TemporaryDirectory, TemporaryFile
 from typing import Any
 
 from pabal._base.libraries import library
-from pabal.tables.arrow_types import pa
+from pabal.rows.arrow_types import pa
 from pabal.tables.frame_reading import FrameReader
 
 Writer = Callable[[Path, Any, Iterable[Any]], None]

@@ -15,13 +15,13 @@ from pabal._base.arguments import flag, items
 from pabal._base.guesses import did_you_mean
 from pabal._base.libraries import library
 from pabal._base.notices import warn
+from pabal.rows.arrow_types import arrow_type, chosen_types, pa, pc
 from pabal.rows.changes import Headers
+from pabal.rows.column_types import NULL, Columns
 from pabal.search.decoding import Part
-from pabal.tables.arrow_types import arrow_type, chosen_types, pa, pc
 from pabal.tables.core_columns import nulls
-from pabal.tables.declarations import declared_types, distinct_headers, pandas_notes
+from pabal.tables.declarations import distinct_headers, frame_columns, pandas_notes
 from pabal.tables.decoding import RowDecoder
-from pabal.tables.field_types import FieldTypes
 from pabal.tables.held_rows import HeldRows
 from pabal.tables.json_columns import JsonColumns, mask_of
 from pabal.tables.pandas_frames import to_pandas
@@ -77,9 +77,8 @@ class FrameReader:
         polars = library("polars", "polars")
         frame = polars.concat(self._runs(to_polars, keep), rechunk=False)
         for name, kind in self._values.types.items():
-            match kind:
-                case ["category", "string", True, listed] if name in frame:
-                    frame = frame.with_columns(frame[name].cast(polars.Enum(listed)))
+            if kind.kind == "text" and kind.categories is not None and name in frame:
+                frame = frame.with_columns(frame[name].cast(polars.Enum(kind.categories)))
         return frame
 
     def to_pandas(self) -> Any:
@@ -161,7 +160,7 @@ class FrameReader:
             sample = batch_of(scan.newest(_SAMPLE_RECORDS))
             self._values.read(sample, distinct_headers(sample))
         if not self._values.types:
-            self._fields.declare(declared_types(self._written))
+            self._fields.declare(frame_columns(self._written))
             self._notes = pandas_notes(self._written)
         known = list(self._values.types)
         chosen = self._chosen_fields() if known else self._fields.chosen
@@ -174,11 +173,11 @@ class FrameReader:
         if known and (missing := [name for name in self._wanted or () if name not in names]):
             raise ValueError(f"{scan.topic} has no column {missing[0]!r}, only {', '.join(names)}")
 
-    def _chosen_fields(self) -> FieldTypes:
+    def _chosen_fields(self) -> Columns:
         """Return the caller's types. The schema of a whole frame also has the record's columns."""
         chosen = self._fields.chosen
         usual = {one.name: one.type for one in batch_of([]).schema}
-        usual["key"] = arrow_type(self._keys.types.get("key", "null"))
+        usual["key"] = arrow_type(self._keys.types.get("key", NULL))
         own = {name: usual[one] for name, one in self._own_names().items() if one in METADATA}
         is_whole = all(name in chosen and arrow_type(chosen[name]) == own[name] for name in own)
         return {name: kind for name, kind in chosen.items() if not (is_whole and name in own)}
@@ -196,7 +195,7 @@ class FrameReader:
                 name, read, types = "key", keys, self._keys.types
             elif name in own:
                 return batch[own[name]]
-            return read[name] if name in read else nulls(len(batch), types.get(name, "null"))
+            return read[name] if name in read else nulls(len(batch), types.get(name, NULL))
 
         shown = [name for name in own if self._has_metadata and own[name] in METADATA]
         names = [*shown, *self._values.types] if self._wanted is None else self._wanted

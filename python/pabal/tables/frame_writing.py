@@ -8,13 +8,14 @@ from typing import Any
 
 from pabal import _core
 from pabal._base.libraries import library
-from pabal.rows.column_types import Field, Type
+from pabal.rows.arrow_types import column_type, pa, pc
+from pabal.rows.column_types import REAL, TEXT, Columns, Field, Type
 from pabal.rows.frames import library_of
+from pabal.rows.inference import PLAIN
 from pabal.rows.json_values import to_json
-from pabal.tables.arrow_types import column_type, pa, pc
+from pabal.rows.layout import PANDAS, Layout
 from pabal.tables.chunks import CHUNK_ROWS, Chunk, Recipe, chunks_of_values, milliseconds
 from pabal.tables.core_columns import write_json
-from pabal.tables.field_types import PANDAS, PLAIN, FieldTypes, declaration
 from pabal.tables.pandas_frames import from_pandas
 
 
@@ -32,7 +33,10 @@ def chunks_of_frame(frame: Any, recipe: Recipe) -> Iterator[Chunk]:
         recipe.check_fields(types)
         recipe.check_metadata(types)
         hidden = {name: kind for name, kind in types.items() if not _shows(batch[name], kind)}
-        headers = [*declaration(hidden), *([(PANDAS, to_json(notes).encode())] if notes else [])]
+        headers = [
+            *Layout(hidden).headers(),
+            *([(PANDAS, to_json(notes).encode())] if notes else []),
+        ]
         times = None if recipe.timestamp is None else _timestamps(batch, recipe.timestamp)
         values = write_json(batch, types) if types else [b"{}"] * len(batch)
         yield Chunk(values, _keys(batch, recipe), times, headers)
@@ -67,8 +71,8 @@ def _batches(frame: Any) -> Iterator[Any]:
         yield pa.record_batch([pa.nulls(0, one.type) for one in schema], schema.names)
 
 
-def _types(batch: Any) -> FieldTypes:
-    types: FieldTypes = {}
+def _types(batch: Any) -> Columns:
+    types: Columns = {}
     for name, column in zip(batch.schema.names, batch.columns, strict=True):
         if name in types:
             raise ValueError(f"two columns are named {name}: rename one")
@@ -83,7 +87,7 @@ def _shows(column: Any, kind: object) -> bool:
     """Return whether a reader infers the type from the JSON alone."""
     if kind not in PLAIN.values() or column.null_count == len(column):
         return False
-    return kind != "double" or not pc.is_finite(column).false_count
+    return kind != REAL or not pc.is_finite(column).false_count
 
 
 def _keys(batch: Any, recipe: Recipe) -> list[bytes | None] | None:
@@ -93,8 +97,8 @@ def _keys(batch: Any, recipe: Recipe) -> list[bytes | None] | None:
         batch = batch.select(recipe.key_fields)
     if len(recipe.key_fields) == 1 and not recipe.key_serializer:
         kind = column_type(column := batch[0])
-        if pa.types.is_integer(column.type) or kind == "string":  # Without a call for each row.
-            texts = pa.record_batch({"key": column if kind == "string" else column.cast("string")})
+        if pa.types.is_integer(column.type) or kind == TEXT:  # Without a call for each row.
+            texts = pa.record_batch({"key": column if kind == TEXT else column.cast("string")})
             return _core.Frame.from_arrow(texts, (Field("key", Type("text")),)).encode("plain")
     return list(map(recipe.key_of, batch.to_pylist()))
 

@@ -8,14 +8,17 @@ from __future__ import annotations
 import math
 from collections.abc import Collection
 from contextlib import suppress
+from decimal import Decimal
+from functools import reduce
 from typing import Any
 
+from pabal.rows.arrow_types import arrow_type, pa, pc
+from pabal.rows.column_types import ANY, NULL, Columns, Type, list_of, structure_of
 from pabal.rows.csv_layout import MAX_COLUMNS
+from pabal.rows.inference import USUAL_DIGITS, type_of, widened
 from pabal.rows.json_values import from_json, to_json, to_text
 from pabal.rows.type_names import is_real
-from pabal.tables.arrow_types import pa, pc
 from pabal.tables.core_columns import read_json
-from pabal.tables.field_types import TEMPORAL, FieldType, FieldTypes, type_of, widened
 
 _MAX_DEPTH = 48  # Arrow allows 64.
 _LOCAL = r"^\d{4}-\d\d-\d\d([Tt ][\d:.,]+)?$"
@@ -28,26 +31,26 @@ class JsonColumns:
     anything.
     """
 
-    def __init__(self, chosen: FieldTypes, wanted: Collection[str] | None) -> None:
-        self.types: FieldTypes = {}
+    def __init__(self, chosen: Columns, wanted: Collection[str] | None) -> None:
+        self.types: Columns = {}
         self.chosen = chosen
         self._wanted = wanted
 
     def is_learned(self, name: str) -> bool:
         """Return whether the records decide the type of a field."""
-        return name not in self.chosen and self.types[name] != "any"
+        return name not in self.chosen and self.types[name] != ANY
 
-    def declare(self, types: FieldTypes) -> None:
+    def declare(self, types: Columns) -> None:
         """Make the columns fit these types too."""
         self.types = self.types | {name: self._wider(name, kind) for name, kind in types.items()}
 
-    def read(self, values: Any, declared: FieldTypes) -> tuple[dict[str, Any], dict[int, str]]:
+    def read(self, values: Any, declared: Columns) -> tuple[dict[str, Any], dict[int, str]]:
         """Return the columns, and why some rows do not fit them. A null is a row of nulls."""
         present = values.drop_null()
         self._add_names(present[:1])  # So that the columns are in the order of the fields.
         self.declare(declared)
         values = values.fill_null(b"{}") if values.null_count else values
-        if "null" in self.types.values() and len(present):
+        if NULL in self.types.values() and len(present):
             with suppress(ValueError, RecursionError):  # Saves a pass in which every row fails.
                 self._learn(present[0].as_py())
         examined: dict[int, str] = {}
@@ -70,38 +73,37 @@ class JsonColumns:
 
     def _without_zone(self, values: Any) -> dict[int, str]:
         """Return the rows with a time that the core takes for UTC, against the caller's zone."""
-        zones = {name: TEMPORAL.fullmatch(str(self.chosen.get(name))) for name in self.types}
-        names = [name for name, time in zones.items() if time and time[3] not in (None, "UTC")]
-        texts = read_json(values, dict.fromkeys(self.types, "any"))[0] if names else {}
+        names = [name for name in self.types if self.chosen.get(name, NULL).zone]
+        texts = read_json(values, dict.fromkeys(self.types, ANY))[0] if names else {}
         return {
             row: f"field '{name}' has no time zone: choose a type without one in schema"
             for name in names
-            if self.types[name] != "any"
+            if self.types[name] != ANY
             for row in pc.indices_nonzero(pc.match_substring_regex(texts[name], _LOCAL)).to_pylist()
         }
 
-    def _wider(self, name: str, kind: FieldType) -> FieldType:
+    def _wider(self, name: str, kind: Type) -> Type:
         if self._wanted is not None and name not in self._wanted:
-            return "any"
-        return self.chosen.get(name) or widened(self.types.get(name, "null"), kind)
+            return ANY
+        return self.chosen.get(name) or widened(self.types.get(name, NULL), kind)
 
     def _add_names(self, values: Any) -> None:
         for text in values.to_pylist():
             with suppress(ValueError):
-                self.declare(dict.fromkeys(json_object(text), "null"))
+                self.declare(dict.fromkeys(json_object(text), NULL))
 
     def _learn(self, text: bytes) -> bytes:
         """Widen the types for an object, and return it with numbers that the core accepts."""
         row, types = json_object(text), dict(self.types)
         to_json(row).encode()  # Refuses half a surrogate pair.
         for name, value in row.items():
-            old = types.get(name, "null")
-            new = old if old == "any" else self._wider(name, type_of(value))
+            old = types.get(name, NULL)
+            new = old if old == ANY else self._wider(name, _type_in(old, value))
             row[name] = _respelled(value, new, may_round=name in self.chosen)
-            if old in ("null", new) or not _fits(row[name], old):
+            if old in (NULL, new) or not _fits(row[name], old):
                 types[name] = new
         most = max(MAX_COLUMNS, 2 * len(row))  # It is meant for names that are data, such as ids.
-        if types != self.types and _field_count(types) > most:
+        if types != self.types and _field_count(structure_of(types)) > most:
             raise ValueError(
                 f"the records have more than {most} different fields; "
                 "schema={name: str} keeps an object as text"
@@ -120,35 +122,52 @@ def json_object(text: bytes) -> dict[str, Any]:
 
 def mask_of(rows: Collection[int], count: int) -> Any:
     """Return ``count`` truth values, of which those at these indexes are true."""
-    return pc.is_in(pc.cumulative_sum(pa.repeat(1, count), start=-1), pa.array(list(rows), "int64"))
+    indexes = rows if isinstance(rows, pa.Array) else pa.array(list(rows), "int64")
+    return pc.is_in(pc.cumulative_sum(pa.repeat(1, count), start=-1), indexes)
 
 
 def _array(texts: list[bytes]) -> Any:
     return pa.array(texts, pa.large_binary())
 
 
-def _fits(value: object, kind: FieldType) -> bool:
+def _fits(value: object, kind: Type) -> bool:
     return not read_json(_array([to_json({"value": value}).encode()]), {"value": kind})[1]
 
 
-def _respelled(value: Any, kind: FieldType, *, may_round: bool) -> object:
+def _type_in(column: Type, value: Any) -> Type:
+    """Return the type of a JSON value. A decimal without a limit takes the scale of its values."""
+    match value, column.kind:
+        case dict(), "structure":
+            known = column.columns
+            return structure_of({n: _type_in(known.get(n, NULL), v) for n, v in value.items()})
+        case list(), "list":
+            return list_of(reduce(widened, (_type_in(column.item, item) for item in value), NULL))
+        case str() | float(), "decimal" if column.precision >= USUAL_DIGITS:
+            with suppress(ArithmeticError):
+                return type_of(Decimal(to_text(value)))
+    return type_of(value)
+
+
+def _respelled(value: Any, kind: Type, *, may_round: bool) -> object:
     """Return floats in their shortest form. Programs in C write 0.1 as 0.10000000000000001."""
-    match value, kind:
-        case dict(), dict():
-            return {n: _respelled(v, kind.get(n), may_round=may_round) for n, v in value.items()}
-        case list(), [_, item, *_]:
-            return [_respelled(one, item, may_round=may_round) for one in value]
-        case float(), "string" if not math.isfinite(value):  # `to_json` would make it a text.
+    match value, kind.kind:
+        case dict(), "structure":
+            known = kind.columns
+            return {
+                name: _respelled(member, known.get(name, NULL), may_round=may_round)
+                for name, member in value.items()
+            }
+        case list(), "list":
+            return [_respelled(item, kind.item, may_round=may_round) for item in value]
+        case float(), "text" if not math.isfinite(value):  # `to_json` would make it a text.
             raise ValueError(f"expected a text, found {value}; schema={{name: str}} accepts it")
-        case int() | float(), "double" | "float" if not isinstance(value, bool):
-            if may_round or is_real(value, "float32" if kind == "float" else "float64"):
-                return pa.scalar(float(to_text(value)), kind).as_py()
+        case int() | float(), "real" if not (isinstance(value, bool) or kind.storage):
+            if may_round or is_real(value, kind.name):
+                return pa.scalar(float(to_text(value)), arrow_type(kind.values)).as_py()
     return value
 
 
-def _field_count(kind: FieldType, depth: int = 0) -> int:
+def _field_count(kind: Type, depth: int = 0) -> int:
     if depth > _MAX_DEPTH:
         raise ValueError("a field is nested too deeply; schema={name: str} keeps it as text")
-    if isinstance(kind, dict):
-        return sum(_field_count(one, depth + 1) for one in kind.values())
-    return _field_count(kind[1], depth + 1) if isinstance(kind, list) else 1
+    return sum(_field_count(field.type, depth + 1) for field in kind.fields) or 1

@@ -8,7 +8,7 @@ from typing import Any
 from pabal._base.frame_values import is_missing, python_value
 from pabal._base.libraries import library
 from pabal._base.notices import warn
-from pabal.tables.arrow_types import pa
+from pabal.rows.arrow_types import pa
 
 _NULLABLE_DTYPES = (
     *(f"{sign}Int{bits}" for sign in ("", "U") for bits in (8, 16, 32, 64)),

@@ -7,10 +7,13 @@ from types import SimpleNamespace
 from typing import Any, Literal
 
 from pabal._base.notices import warn
+from pabal.rows.arrow_types import pa, pc
 from pabal.rows.changes import Headers
+from pabal.rows.column_types import BOOLEAN, BYTES, INTEGER, NULL, REAL, TEXT, Columns
+from pabal.rows.inference import type_of, widened_columns
 from pabal.rows.json_values import to_json
+from pabal.rows.layout import IS_TEXT
 from pabal.search.decoding import Part
-from pabal.tables.arrow_types import pa, pc
 from pabal.tables.core_columns import read_json
 from pabal.tables.declarations import (
     SCHEMA_IDS,
@@ -22,7 +25,6 @@ from pabal.tables.declarations import (
 )
 from pabal.tables.decoding import RowDecoder
 from pabal.tables.encoding import as_data
-from pabal.tables.field_types import IS_TEXT, FieldTypes, type_of, widened
 from pabal.tables.json_columns import JsonColumns, json_object, mask_of
 
 Form = Literal["plain", "objects", "deserialized"]
@@ -30,10 +32,10 @@ _Result = tuple[dict[str, Any], dict[int, str]]
 
 # The types to try for plain values, after those that had a type already.
 _PLAIN_TYPES = {
-    "null": ("int64", "double", "bool"),
-    "int64": ("int64", "double"),
-    "double": ("double",),
-    "bool": ("bool",),
+    NULL: (INTEGER, REAL, BOOLEAN),
+    INTEGER: (INTEGER, REAL),
+    REAL: (REAL,),
+    BOOLEAN: (BOOLEAN,),
 }
 _OBJECT_START = r"^(\xEF\xBB\xBF)?\s*\{"
 _SCHEMA_ID = r"(?s)^\x00\x00.(.[^\x00]|[^\x00].)"  # Most ids are between 1 and 2**24.
@@ -48,12 +50,12 @@ class PartColumns:
         self._decoder = decoder
         self._fields = fields
         self._form: Form = "deserialized" if decoder.has_deserializer(part) else "plain"
-        self._plain = "string" if part == "key" else "null"
+        self._plain = TEXT if part == "key" else NULL
 
     @property
-    def types(self) -> FieldTypes:
+    def types(self) -> Columns:
         """The columns that are known so far."""
-        is_plain = self._form == "plain" and self._plain != "null"
+        is_plain = self._form == "plain" and self._plain != NULL
         return {self._part: self._plain} if is_plain else self._fields.types
 
     @property
@@ -75,7 +77,9 @@ class PartColumns:
         if self._form == "deserialized":
             return self._read_deserialized(batch, headers)
         if self._form == "objects":
-            return self._read_objects(data, declared_types(headers), declaring_rows(batch, headers))
+            return self._read_objects(
+                data, declared_types(batch, headers), declaring_rows(batch, headers)
+            )
         return {self._part: self._read_plain(data, headers)}, {}
 
     def _has_schemas(self, data: Any, headers: Headers) -> bool:
@@ -85,7 +89,7 @@ class PartColumns:
         return bool(pc.match_substring_regex(marked, _FRAMED).true_count)
 
     def _read_objects(
-        self, texts: Any, declared: FieldTypes, declaring: dict[Lookalike, Any]
+        self, texts: Any, declared: Columns, declaring: dict[Lookalike, Any]
     ) -> _Result:
         columns, reasons = self._fields.read(texts, declared)
         learned = {name: one for name, one in columns.items() if self._fields.is_learned(name)}
@@ -93,8 +97,8 @@ class PartColumns:
         return columns, mixed_types(learned, declaring) | misfits
 
     def _read_deserialized(self, batch: Any, headers: Headers) -> _Result:
-        declared = declared_types(headers) if self._part == "value" else {}
-        inferred: FieldTypes = {}
+        declared = declared_types(batch, headers) if self._part == "value" else {}
+        inferred: Columns = {}
         texts: list[bytes | None] = [None] * len(batch)
         failures = {}
         decoded_as: dict[Lookalike, list[int]] = {}
@@ -108,7 +112,7 @@ class PartColumns:
                 if self._part == "key" or not isinstance(data, dict):
                     data, declared = {self._part: data}, {}
                 texts[row] = to_json(data).encode()
-                inferred = widened(inferred, kind := type_of(data))
+                inferred = widened_columns(inferred, (kind := type_of(data)).columns)
                 for field in lookalikes(kind):
                     decoded_as.setdefault(field, []).append(row)
             except (ValueError, TypeError) as error:
@@ -129,19 +133,19 @@ class PartColumns:
             for kind in kinds:
                 columns, reasons = read_json(objects, {"v": kind})
                 is_whole = not reasons and columns["v"].null_count == data.null_count
-                if is_whole and not (kind == "int64" and has_point):
+                if is_whole and not (kind == INTEGER and has_point):
                     self._plain = kind
                     return columns["v"]
-        if self._plain != "binary":
+        if self._plain != BYTES:
             with suppress(ValueError):
                 if not pc.match_substring(data, "\0").true_count:
-                    texts, self._plain = data.cast(pa.string()), "string"
+                    texts, self._plain = data.cast(pa.string()), TEXT
                     return texts
             if self._part == "value" and not pc.match_substring_regex(data, _SCHEMA_ID).false_count:
                 warn(
                     "the values seem to be Avro or Protobuf: pass registry=URL to get their fields"
                 )
-        self._plain = "binary"
+        self._plain = BYTES
         return data.cast(pa.binary())
 
 

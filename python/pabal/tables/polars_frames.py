@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 from typing import Any
 
 from pabal._base.libraries import library
 from pabal._base.notices import warn
-from pabal.rows.json_values import from_json, to_json
-from pabal.tables.arrow_types import arrow_type, field_type
+from pabal.rows.arrow_types import arrow_type, field_type
+from pabal.rows.column_types import Type
 
-_ODD_ZONE = re.compile(r", tz=[+-]\d\d:(?!00)\d\d\]")  # Polars names only offsets of whole hours.
+_ODD_ZONE = re.compile(r"[+-]\d\d:(?!00)\d\d")  # Polars names only offsets of whole hours.
 
 
 def to_polars(batch: Any) -> Any:
@@ -21,10 +22,15 @@ def to_polars(batch: Any) -> Any:
                 f"column {column.name!r} has numbers with more than the 38 digits of Polars: "
                 f"use schema={{{column.name!r}: str}}, to_pandas() or to_arrow()"
             )
-        if _ODD_ZONE.search(name):
+        if _ODD_ZONE.search(name) and "tz=" in name:
             warn(f"column {column.name!r} is in UTC, since Polars lacks the zone of {name}")
-            kind = from_json(_ODD_ZONE.sub(", tz=UTC]", to_json(field_type(column.type))))
+            kind = _in_known_zone(field_type(column.type))
             batch = batch.set_column(index, column.name, batch[index].cast(arrow_type(kind)))
     frame = library("polars", "polars").from_arrow(batch)
     frame.columns = batch.schema.names  # Polars replaces an empty name.
     return frame
+
+
+def _in_known_zone(kind: Type) -> Type:
+    is_odd = _ODD_ZONE.fullmatch(kind.zone)
+    return replace(kind, zone="") if is_odd else kind.with_members(_in_known_zone)

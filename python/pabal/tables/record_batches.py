@@ -10,7 +10,7 @@ from typing import Any
 
 from pabal._base.positions import ALL_TIMES
 from pabal.records import Record
-from pabal.tables.arrow_types import pa, pc
+from pabal.rows.arrow_types import pa, pc
 from pabal.tables.chunks import CHUNK_ROWS
 from pabal.tables.decoding import RowDecoder
 from pabal.tables.row import Row

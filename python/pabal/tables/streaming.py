@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from copy import copy
 from typing import Any
 
+from pabal.rows.arrow_types import pa
 from pabal.rows.changes import Headers
-from pabal.tables.arrow_types import pa
 from pabal.tables.frame_reading import FrameReader
 from pabal.tables.scan import Scan
 

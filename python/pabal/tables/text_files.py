@@ -10,11 +10,12 @@ from typing import Any
 
 from pabal._base.notices import warn
 from pabal._base.text_lines import READ_ERRORS, LineReader, UnreadableText, check_encoding, unpacked
+from pabal.rows.column_types import BOOLEAN, INTEGER, TEXT, type_named
 from pabal.rows.csv_rows import CsvFormat, CsvRows
 from pabal.rows.file_rows import BadRow, FileRows, JsonRows, written
 from pabal.rows.json_values import from_json
+from pabal.rows.layout import Layout
 from pabal.tables.chunks import CHUNK_ROWS, Chunk, Recipe, chunks_of_values
-from pabal.tables.field_types import declaration, of_change_record
 
 _JSON_SUFFIXES = (".json", ".jsonl", ".ndjson")
 
@@ -43,12 +44,12 @@ def chunks_of_file(path: Path, recipe: Recipe, options: Mapping[str, Any]) -> It
     if not any(table.kinds().values()):
         warn(f"{path} has no values")
     kinds = {name: kind or "text" for name, kind in table.kinds().items()}
-    types = {} if is_json else {name: of_change_record(kind) for name, kind in kinds.items()}
+    types = {} if is_json else {name: type_named(kind) for name, kind in kinds.items()}
     # A column of floats may have only whole numbers, so it is declared too.
-    hidden = {name: one for name, one in types.items() if one not in ("bool", "int64", "string")}
+    hidden = {name: one for name, one in types.items() if one not in (BOOLEAN, INTEGER, TEXT)}
     with _opened(path, encoding) as reader:
         objects = map(from_json, _texts(table, reader, kinds))
-        yield from chunks_of_values(objects, recipe, declaration(hidden))
+        yield from chunks_of_values(objects, recipe, Layout(hidden).headers())
 
 
 @contextmanager

@@ -14,9 +14,9 @@ from pabal.connect.api import ConfigError, RecordOrPlace
 from pabal.connect.sinks.arrow_rows import in_groups, pc, with_schema
 from pabal.connect.sinks.arrow_types import pa
 from pabal.connect.sinks.targets import without_metadata_names
-from pabal.rows.changes import KEY_COLUMNS, ROW_KEY
-from pabal.rows.decoding import decode
 from pabal.rows.json_values import from_json, to_json
+from pabal.rows.keys import row_identity
+from pabal.rows.layout import ROW_KEY, layout_of
 
 __all__ = ["Merge", "plan_merge", "with_row_keys"]
 
@@ -56,19 +56,10 @@ def with_row_keys(records: Any, reject: Callable[[RecordOrPlace, str], None]) ->
 
 def _row_key(record: dict[str, Any]) -> bytes | None:
     key: bytes | None = record["key"]
-    headers = {header["key"]: header["value"] for header in record["headers"]}
-    if ROW_KEY not in headers or KEY_COLUMNS in headers:
+    headers = [(header["key"], header["value"]) for header in record["headers"]]
+    if layout_of(headers).row_key is None:
         return key
-    change = decode(key, record["value"], headers.items(), lazy_key=True)
-    if change.row is None and not change.row_key:
-        raise ValueError(
-            "the key of the tombstone does not tell which row to delete; for sessions, keep the "
-            "columns of their key and window_start, or use emit='final'"
-        )
-    if (names := change.row_key) is None:
-        return key
-    row = change.logged_row()
-    return to_json({name: row[name] for name in names}).encode() if names else None
+    return row_identity(key, record["value"], headers)
 
 
 def plan_merge(changes: Any, scan: Scan) -> Merge:
