@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from datetime import timezone
-from functools import partial
-from typing import Any
 
 from pabal._base.notices import warn
 from pabal._base.plurals import counted
 from pabal.records import Record
 from pabal.rows.json_values import from_json
 from pabal.rows.layout import IS_TEXT
+from pabal.rows.protobuf_types import message_fields
 from pabal.search.decoding import Decoder, Encoded, Part, framed
 from pabal.serializers import RegistryUnavailableError, SerializationError, deserializer_of
 from pabal.tables.options import ReadOptions, WaitOptions
@@ -93,10 +91,10 @@ class RowDecoder:
             return None
         try:
             if deserializer := self._chosen[part]:
-                return _fields(deserializer(data))
+                return message_fields(deserializer(data))
             # Registries start at the id 1, and small binary numbers with zeros.
             if self._schemas and (frame := framed(record, part)) and frame[0]:
-                return _fields(self._schemas.deserialize(*frame))
+                return message_fields(self._schemas.deserialize(*frame))
         except (RegistryUnavailableError, ImportError):
             raise
         except Exception as error:  # A deserializer may raise anything.
@@ -123,30 +121,3 @@ def parsed(text: str) -> object:
             if (value := from_json(text)) is not None and not isinstance(value, str):
                 return value
     return text
-
-
-def _fields(message: Any) -> object:
-    """Return a Protobuf message as a dict. Its JSON form would have long integers as text."""
-    if not hasattr(message, "DESCRIPTOR"):
-        return message
-    if message.DESCRIPTOR.full_name == "google.protobuf.Timestamp":
-        is_exact = message.nanos % 1000 == 0
-        return message.ToDatetime(timezone.utc) if is_exact else message.ToJsonString()
-    return {
-        one.name: None
-        if one.has_presence and not message.HasField(one.name)
-        else _field(one, getattr(message, one.name))
-        for one in message.DESCRIPTOR.fields
-    }
-
-
-def _field(field: Any, value: Any) -> object:
-    if hasattr(value, "DESCRIPTOR"):
-        return _fields(value)
-    if isinstance(value, Mapping):
-        return {name: _field(field.message_type.fields[1], value[name]) for name in value}
-    if not isinstance(value, str | bytes | int | float):
-        return list(map(partial(_field, field), value))
-    if field.enum_type:
-        return getattr(field.enum_type.values_by_number.get(value), "name", str(value))
-    return value
