@@ -9,8 +9,25 @@
 namespace pabal::streams {
 namespace {
 
-// These describe the row of a source record, which a program may have changed.
-constexpr std::string_view row_headers[] = {"columns", "key_columns", "unchanged", "before"};
+// These describe the row of a source record, which a program may have changed. For their meanings,
+// see python/pabal/rows/layout.py and changes.py.
+constexpr std::string_view row_headers[] = {
+    "columns", "pabal.types", "pabal.frame", "pabal.pandas", "key_columns", "unchanged", "before"};
+constexpr std::string_view key_header = "pabal.key";
+
+bool has_header(std::string_view headers, std::string_view name) {
+    return columns::last_header(headers, name).data() != nullptr;
+}
+
+// Other producers have headers such as "columns" and "before" too.
+bool describes_row(std::string_view headers) {
+    if (columns::last_header(headers, "columns").starts_with("{\"")) return true;
+    const auto is_present = [&](std::string_view name) {
+        return name.starts_with("pabal.") && has_header(headers, name);
+    };
+    return std::ranges::any_of(row_headers, is_present) || is_present(key_header) ||
+           !unchanged_header(headers).empty();
+}
 
 void append_quoted(std::string_view text, std::string* out) {
     columns::spell_json_string(text, [&](auto part) { *out += part; });
@@ -25,11 +42,24 @@ std::string json_array(const std::vector<std::string>& names) {
     return all + ']';
 }
 
+std::string json_types(const columns::Schema& schema) {
+    std::string all = "{";
+    for (const columns::Field& field : schema) {
+        if (all.size() > 1) all += ',';
+        append_quoted(field.name, &all);
+        all += ':';
+        append_quoted(name_of(field.type), &all);
+    }
+    return all + '}';
+}
+
 // Returns true if a reader cannot tell the type from the JSON of its values.
 bool is_hidden_in_json(const columns::Type& type) {
     using columns::Kind;
     switch (type.kind) {
-        case Kind::list: return is_hidden_in_json(type.fields.front().type);
+        case Kind::list:
+        case Kind::structure:
+            return std::ranges::any_of(type.fields, is_hidden_in_json, &columns::Field::type);
         case Kind::decimal:
         case Kind::date:
         case Kind::time:
@@ -95,44 +125,54 @@ bool looks_foreign(std::string_view bytes) {
 ResultHeaders::ResultHeaders(const Shape& shape, const Sink& sink) {
     if (sink.format == columns::Format::json) {
         if (sink.row_key) row_key_ = json_array(*sink.row_key);
-        needs_columns_ = shape.is_table;
-        columns_ = "{";
-        for (const columns::Field& field : shape.schema) {
-            if (columns_.size() > 1) columns_ += ',';
-            append_quoted(field.name, &columns_);
-            columns_ += ':';
-            append_quoted(name_of(field.type), &columns_);
-            needs_columns_ = needs_columns_ || is_hidden_in_json(field.type);
-        }
-        columns_ += '}';
+        needs_columns_ = shape.is_table || std::ranges::any_of(shape.schema, is_hidden_in_json,
+                                                               &columns::Field::type);
+        columns_ = json_types(shape.schema);
+        detailed_types_ = sink.detailed_types;
     }
-    const bool is_key_a_column =
-        !shape.key.empty() && find_field(shape.schema, shape.key.front().name, "").ok();
+    const auto is_column = [&](const columns::Field& field) {
+        return find_field(shape.schema, field.name, "").ok();
+    };
+    const bool is_key_a_column = !shape.key.empty() && is_column(shape.key.front());
     if (shape.is_table && (is_key_a_column || !is_opaque(shape.key))) {
         std::vector<std::string> names;
         for (const columns::Field& field : shape.key) names.push_back(field.name);
         key_columns_ = json_array(names);
     }
+    // The other headers lack the types of the key's own columns, and the names for a stream's
+    // array.
+    const bool needs_key = shape.is_table
+                               ? !is_opaque(shape.key) && !std::ranges::all_of(shape.key, is_column)
+                               : shape.key.size() > 1 && shape.key_form != KeyForm::object;
+    if (needs_key && !sink.key_serializer) key_ = json_types(shape.key);
+    keeps_key_ = !shape.is_table && !sink.key_serializer && key_.empty() &&
+                 (shape.key.empty() || shape.key_form != KeyForm::own);
     own_ = encoded({}, false);
 }
 
 std::string_view ResultHeaders::of(std::string_view headers, columns::Arena* arena) const {
     if (headers.empty()) return own_;
     // A value that is not read as columns passes on whole, so its headers stay true.
-    const bool has_source_types =
-        !columns_.empty() && (columns::last_header(headers, "columns").starts_with("{\"") ||
-                              !unchanged_header(headers).empty());
-    if (!has_source_types && own_.empty()) return headers;
-    return arena->copy(encoded(headers, has_source_types));
+    const bool is_described = !columns_.empty() && describes_row(headers);
+    if (!is_described && own_.empty() && (keeps_key_ || !has_header(headers, key_header)))
+        return headers;
+    return arena->copy(encoded(headers, is_described));
 }
 
-std::string ResultHeaders::encoded(std::string_view headers, bool has_source_types) const {
+std::string ResultHeaders::encoded(std::string_view headers, bool is_described) const {
     std::vector<columns::Header> added;
-    if (!columns_.empty() && (needs_columns_ || has_source_types))
+    if (needs_columns_ || is_described) {
         added.push_back({"columns", columns_});
+        if (!detailed_types_.empty()) added.push_back({"pabal.types", detailed_types_});
+    }
+    if (!key_.empty()) added.push_back({key_header, key_});
     if (!key_columns_.empty()) added.push_back({"key_columns", key_columns_});
     if (!row_key_.empty()) added.push_back({"row_key", row_key_});
-    const auto removed = std::span(row_headers).first(has_source_types ? 4 : 0);
+    std::vector<std::string_view> removed;
+    removed.reserve(std::size(row_headers) + 2);
+    if (is_described) removed.assign(std::begin(row_headers), std::end(row_headers));
+    if (!keeps_key_) removed.push_back(key_header);
+    if (!row_key_.empty()) removed.emplace_back("row_key");
     return columns::changed_headers(headers, removed, added);
 }
 

@@ -37,13 +37,16 @@ public:
     std::string_view of(std::string_view headers, columns::Arena* arena) const;
 
 private:
-    std::string encoded(std::string_view headers, bool has_source_types) const;
+    std::string encoded(std::string_view headers, bool is_described) const;
 
     std::string columns_;  // Empty unless the format is JSON.
+    std::string detailed_types_;
+    std::string key_;
     std::string key_columns_;
     std::string row_key_;
     bool needs_columns_ = false;
-    std::string own_;  // For a source record without headers.
+    bool keeps_key_ = false;  // The key has the fields that it had in the source record.
+    std::string own_;         // For a source record without headers.
 };
 
 }  // namespace pabal::streams

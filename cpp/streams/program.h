@@ -71,6 +71,8 @@ struct Source {
     // or all.
     enum class Translation { foreign, new_columns, all };
     Translation translation = Translation::foreign;
+    // The schema was inferred from some records, so the source warns of what it loses of others.
+    bool is_inferred = false;
 };
 
 // Computes columns. It may also set "@branch", "@headers" and "@destination".
@@ -243,6 +245,7 @@ struct Sink {
     std::vector<std::string> topics;
     // The columns that identify a row, if the record's key does not. Empty if no columns do.
     std::optional<std::vector<std::string>> row_key;
+    std::string detailed_types;  // The header "pabal.types"; empty if "columns" says it all.
 };
 
 // Only the planner adds the next six.

@@ -134,12 +134,11 @@ def test_results_declare_the_types_that_json_hides_and_the_key_of_a_table():
     ]
 
 
-def test_a_source_without_a_class_needs_declared_columns(cluster):
+def test_a_source_without_a_class_needs_a_record(cluster):
     with pytest.raises(TypeError, match="pass a class after the topic, or servers="):
         Streams("site").table("pages")
-    with cluster.producer() as producer:
-        producer.send("pages", '{"views": 1}')
-    with pytest.raises(ValueError, match="none of its records declares them"):
+    cluster.create_topic("pages")
+    with pytest.raises(ValueError, match="because it has no values"):
         Streams("site", servers=cluster).table("pages")
 
 

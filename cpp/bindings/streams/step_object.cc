@@ -81,6 +81,7 @@ streams::Source source_action(const StepOptions& options, py::handle deserialize
     }
     source.is_key_guessed = !options.flag("is_key_declared");
     source.needs_plain_keys = options.flag("needs_plain_keys");
+    source.is_inferred = options.has("inferred");
     source.translator = options.function("translator");
     using Translation = streams::Source::Translation;
     const std::string translation = options.text("translation");
@@ -196,10 +197,12 @@ streams::Action action_from(py::handle step) {
     }
     if (kind == "sink") {
         using Names = std::vector<std::string>;
-        return streams::Sink{options.text("topic"), format_from(options["format"]),
+        return streams::Sink{options.text("topic"),
+                             format_from(options["format"]),
                              call.is_none() ? nullptr : function_from(call),
                              options["topics"].cast<Names>(),
-                             options["row_key"].cast<std::optional<Names>>()};
+                             options["row_key"].cast<std::optional<Names>>(),
+                             options.text("detailed_types")};
     }
     throw py::value_error("unknown kind of step: " + kind);
 }

@@ -5,11 +5,14 @@
 #include <array>
 #include <charconv>
 #include <functional>
+#include <set>
 
 #include "base/crc32c.h"
 #include "base/plural.h"
+#include "columns/append.h"
 #include "columns/headers.h"
 #include "columns/json_cursor.h"
+#include "columns/json_reader.h"
 #include "streams/change_records.h"
 #include "streams/record_keys.h"
 #include "streams/stages/stage.h"
@@ -25,6 +28,7 @@ constexpr std::int64_t widest_timestamp = 1'000'000'000'000'000;
 // The years 1985 to 2128 in seconds, which as milliseconds are days in the first months of 1970.
 constexpr std::int64_t earliest_seconds = 500'000'000;
 constexpr std::int64_t latest_seconds = 5'000'000'000;
+constexpr std::size_t most_losses = 16;  // Of the warnings about inferred columns, for each task.
 
 Time clamped_time(std::int64_t milliseconds) {
     return std::clamp(milliseconds, -widest_timestamp, widest_timestamp) * 1000;
@@ -277,7 +281,45 @@ private:
         for (columns::RowError& error : *errors) {
             if (is_deletion(error)) error.message += "; only a table reads that as a deletion";
         }
+        if (source_.is_inferred && source_.format == columns::Format::json)
+            warn_of_losses(rows, *errors);
         return with_values(std::move(rows), decoded.columns);
+    }
+
+    // Finds the members that are no columns, and the digits that a column cannot hold.
+    void warn_of_losses(const Frame& rows, const std::vector<columns::RowError>& errors) {
+        columns::Schema schema = source_.schema;
+        std::vector<columns::Column> values(schema.size());
+        std::vector<columns::Column*> targets;
+        for (std::size_t index = 0; index < schema.size(); ++index) {
+            if (!wanted_[index]) schema[index].type = {columns::Kind::json};
+            values[index] = columns::nulls(schema[index].type, 0);
+            targets.push_back(&values[index]);
+        }
+        columns::JsonReader reader(columns::JsonLayout::object, columns::JsonReader::Nulls::allowed,
+                                   schema, targets, arena());
+        reader.require_exact_values();
+        std::vector<bool> has_failed(rows.row_count);
+        for (const columns::RowError& error : errors) has_failed[error.row] = true;
+        const columns::Column& texts = *rows.columns.back();
+        for (std::uint32_t row = 0; row < rows.row_count && losses_.size() < most_losses; ++row) {
+            if (has_failed[row] || !texts.is_valid(row) || reader.read(texts.texts[row])) continue;
+            for (columns::Column& column : values) columns::truncate(0, &column);
+            const columns::RowError loss = reader.error(row);
+            if (!losses_.insert(loss.field).second) continue;
+            report(
+                {.step = node_.step.label,
+                 .topic = source_.topic,
+                 .partition = static_cast<std::int32_t>(numbers_in(rows, meta::partition)[row]),
+                 .offset = numbers_in(rows, meta::offset)[row],
+                 .field = loss.field,
+                 .message = fmt::format(
+                     "the columns that were taken from the topic lose a part of this record ({}); "
+                     "start the program again if a field is new, or pass a class after the topic",
+                     loss.message),
+                 .reason = Drop::ignored,
+                 .count = 0});
+        }
     }
 
     void read_change_headers(Frame* rows) const {
@@ -399,6 +441,7 @@ private:
     std::vector<bool> wanted_;
     std::array<Types, 2> last_types_;  // Of the latest row, and of the latest tombstone.
     bool has_warned_of_seconds_ = false;
+    std::set<std::string> losses_;  // The fields that were warned of.
     const std::string tag_;
     std::optional<columns::Computation> time_;
     std::map<std::int32_t, SourceTime> times_;  // By partition.

@@ -19,8 +19,8 @@ from pabal.registry_client import RegistryClient, RegistryError
 from pabal.rows import changes
 from pabal.rows.avro import UnfitSchema, avro_value, reading_also, to_avro
 from pabal.rows.avro_reading import AvroReader, latest_schema
-from pabal.rows.decoding import types_in_header
 from pabal.rows.json_values import from_json, to_json
+from pabal.rows.layout import layout_of
 from pabal.rows.schema_making import GrowingSchema
 from pabal.schemas import AvroSerializer
 
@@ -86,7 +86,7 @@ class Encoder:
     def _with_own_schema(self, record: ConnectRecord, document: Any) -> bytes | None:
         topic, headers = record.topic, dict(record.headers)
         header = headers.get(changes.COLUMNS)
-        columns = types_in_header(header) if header else {}
+        columns = dict(layout_of(record.headers).listed)
         # A table's key must not keep the fields of an earlier one, as a schema that grows would.
         is_table_key = self._side == "key" and header and isinstance(document, dict)
         layout = topic, header, tuple(document) if is_table_key else ()

@@ -9,10 +9,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from pabal.connect.api import ConfigError, Headers, Rejected
-from pabal.rows.changes import COLUMNS, KEY_COLUMNS, encode_columns, names_in, with_headers
+from pabal.rows.changes import with_headers, with_types
 from pabal.rows.connect_json import has_schema
-from pabal.rows.decoding import types_in_header
 from pabal.rows.json_values import from_json, to_json
+from pabal.rows.layout import KEY, Layout, layout_of
 from pabal.rows.type_names import type_for
 
 
@@ -46,7 +46,7 @@ class ConnectRecord:
     def replace(self, **changes: Any) -> ConnectRecord:
         """Return a copy with other attributes. Objects as key or value become JSON.
 
-        The header ``columns`` follows a new value: it loses the columns that are gone, and a column
+        The declared types follow a new value: they lose the columns that are gone, and a column
         whose type cannot hold its new value gets another.
         """
         for name in changes.keys() & {"key", "value"}:
@@ -55,29 +55,27 @@ class ConnectRecord:
             changes["headers"] = header_list(changes["headers"])
         result = dataclasses.replace(self, **changes)
         if "value" in changes and self.value and result.value:
-            headers = dict(result.headers)
-            if (columns := headers.get(COLUMNS)) and (COLUMNS, columns) in self.headers:
-                with suppress(ValueError):  # Only rows in JSON have columns.
-                    types = _revised(types_in_header(columns), self.value, result.value, headers)
-                    if (revised := encode_columns(types)) != columns:
-                        revised_headers = with_headers(result.headers, {COLUMNS: revised})
-                        return dataclasses.replace(result, headers=revised_headers)
+            with suppress(ValueError):  # Only rows in JSON have columns.
+                layout = layout_of(result.headers)
+                if layout.columns and layout.columns == layout_of(self.headers).columns:
+                    types = _revised(layout, self.value, result.value)
+                    headers = with_types(result.headers, layout, types)
+                    result = dataclasses.replace(result, headers=headers)
+        if "key" in changes and KEY in dict(self.headers):
+            result = dataclasses.replace(result, headers=with_headers(result.headers, {KEY: None}))
         return result
 
 
-def _revised(
-    types: Mapping[str, str], old_value: bytes, value: bytes, headers: Mapping[str, bytes | None]
-) -> Mapping[str, str]:
+def _revised(layout: Layout, old_value: bytes, value: bytes) -> Mapping[str, str]:
     old, new = from_json(old_value), from_json(value)
     if not (isinstance(old, dict) and isinstance(new, dict)) or has_schema(old):
-        return types
-    named = names_in(headers, KEY_COLUMNS)
+        return layout.type_names
     revised = {}
-    for name, kind in types.items():
+    for name, kind in layout.type_names.items():
         if name in new:
             is_same = type(new[name]) is type(old.get(name)) and new[name] == old.get(name)
             revised[name] = kind if is_same else type_for(kind, new[name])
-        elif name not in old or name in named:
+        elif name not in old or (layout.is_table and name in layout.key):
             revised[name] = kind
     return revised
 

@@ -18,9 +18,10 @@ from pabal.rows import changes
 from pabal.rows.avro import from_avro, own_name
 from pabal.rows.changes import Headers
 from pabal.rows.column_types import Field, Type, list_of, type_named
-from pabal.rows.decoding import restore_variants, types_in_header
+from pabal.rows.decoding import restore_variants
 from pabal.rows.integer_encodings import DAY, decimal_text, iso_time
 from pabal.rows.json_values import spelled, to_text
+from pabal.rows.layout import layout_of
 from pabal.rows.type_names import FLOATS, INTEGER_DIGITS, is_type, widened
 from pabal.schemas import AvroExtension
 from pabal.schemas.schema_ids import Field as Side
@@ -83,10 +84,10 @@ class AvroReader(AvroExtension):
         if reading.connect_schema:
             document = {"schema": reading.connect_schema, "payload": document}
         elif isinstance(document, dict):
-            declared = types_in_header(named.get(changes.COLUMNS) or b"{}")
+            declared = layout_of(headers).listed
             restore_variants(document, declared, reading.names)
             if not reading.names.keys() <= declared.keys():
-                columns = changes.encode_columns(reading.names | declared)
+                columns = changes.encode_columns({**reading.names, **declared})
                 headers = changes.with_headers(headers, {changes.COLUMNS: columns})
             # Avro has null for a column that an update left out, which would erase it.
             for name in changes.names_in(named, changes.UNCHANGED) if side == "value" else ():

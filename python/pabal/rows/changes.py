@@ -73,6 +73,24 @@ class Change:
         """Return the fields of the key; none if it is a single value."""
         return self.key if isinstance(self.key, dict) else {}
 
+    def key_types(self) -> dict[str, str]:
+        """Return the types of the fields of a program's key; empty where none is declared."""
+        declared = dict(zip(self.key_fields(), self.layout.key.values(), strict=False))
+        # Tables hold such a single key as the text that it has in the record.
+        unread = ("timestamp", "bytes", "json", "list", "structure") if len(declared) == 1 else ()
+        return {
+            name: self.types.get(name) or ("" if kind.kind in ("null", *unread) else kind.name)
+            for name, kind in declared.items()
+        }
+
+    def identifying_columns(self) -> Sequence[str]:
+        """Return the columns in which all versions of the row are equal; none for an event."""
+        if self.row_key is not None:
+            return self.row_key
+        # The key of `Topic.write` only chooses a partition, however many fields it has.
+        is_event = self.layout.key and not self.has_named_key and self.operation is None
+        return () if is_event else tuple(self.key_fields())
+
     def logged_row(self) -> Row:
         """Return the row for a log of changes; for a delete, what is known of the old row."""
         return self.row if self.row is not None else self.before or self.key_fields()

@@ -69,10 +69,6 @@ def decode(
     return change
 
 
-def types_in_header(header: bytes) -> dict[str, str]:
-    return dict(layout_of([(changes.COLUMNS, header)]).type_names)
-
-
 def _as_row(document: object) -> Row | None:
     if document is None or isinstance(document, dict):
         return document

@@ -31,16 +31,16 @@ def is_key(wanted: object, key: Any, layout: Layout) -> bool:
         return bool(key == wanted)
     if isinstance(key, bytes):
         key = key_text(key)
-    if _is_equal(wanted, key):
-        return True
-    if isinstance(key, str) and key.startswith(("{", "[", '"')):
+    if isinstance(key, str) and key != wanted and key.startswith(("{", "[", '"')):
         with suppress(ValueError, LookupError, TypeError):
             if not (key[0] == '"' and isinstance(wanted, str)):  # A text may have quotes.
                 key = unwrapped(from_json(key))[0]
+    if _is_equal(wanted, key):
+        return True
     if isinstance(key, dict):
         names, values = list(key), list(key.values())
     else:
-        names, values = list(layout.key), key if isinstance(key, list) else [key]
+        names, values = list(layout.key), key if isinstance(key, list) and key[1:] else [key]
     if isinstance(wanted, dict):
         is_named = wanted.keys() == set(names)
         return is_named and _is_equal([wanted[name] for name in names], values)

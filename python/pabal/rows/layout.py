@@ -46,6 +46,11 @@ class Layout:
         """The `Type.name` of each column whose type is known."""
         return {name: kind.name for name, kind in self.columns.items() if kind != NULL}
 
+    @property
+    def listed(self) -> Mapping[str, str]:
+        """The `type_names` if the row has no other columns, and otherwise nothing."""
+        return self.type_names if self.is_complete else {}
+
     def headers(self) -> list[Header]:
         """Return the headers from which `layout_of` reads this layout.
 
@@ -57,7 +62,7 @@ class Layout:
         detailed = {
             name: kind
             for name, kind in self.columns.items()
-            if not self.is_complete or kind != _core.type_named(kind.name)
+            if not self.is_complete or kind not in (NULL, _core.type_named(kind.name))
         }
         key = {name: None if kind == NULL else kind.name for name, kind in self.key.items()}
         values = {
@@ -97,7 +102,7 @@ def _declared(*describing: Header) -> Layout:
     listed = headers.get(COLUMNS) or b""
     if is_complete := listed.startswith(b"{"):  # Other producers have headers of this name too.
         names = from_json(listed, f"the header {COLUMNS}")
-        columns = {name: _refined(kind, columns.get(name)) for name, kind in names.items()}
+        columns = {name: _refined(kind, columns.get(name, NULL)) for name, kind in names.items()}
     of_key, key_columns = _types_in(headers, KEY), names_in(headers, KEY_COLUMNS)
     key = {
         name: columns.get(name, NULL) if of_key.get(name, NULL) == NULL else of_key[name]
@@ -109,9 +114,9 @@ def _declared(*describing: Header) -> Layout:
     return Layout(columns, key, row_key, is_complete, bool(key_columns), FRAME in headers)
 
 
-def _refined(name: object, detailed: Type | None) -> Type:
+def _refined(name: object, detailed: Type) -> Type:
     """The header COLUMNS wins: up to format 7, results kept the header TYPES of their input."""
-    if detailed is not None and detailed.name == name:
+    if detailed != NULL and detailed.name == name:
         return detailed
     return _core.type_named(str(name)) or TEXT
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import chain
 from typing import TYPE_CHECKING, Any
@@ -13,19 +13,18 @@ from pabal.descriptions import TopicPartition
 from pabal.internal_topics.clients import Clients
 from pabal.records import Record
 from pabal.rows import announced_columns, changes
-from pabal.rows.column_types import Type, type_named
+from pabal.rows.column_types import Columns, Type, type_named
 from pabal.rows.connect_json import column_of, fields_of, has_schema
-from pabal.rows.decoding import is_debezium, table_of, types_in_header
+from pabal.rows.decoding import is_debezium, table_of
 from pabal.rows.json_values import from_json
+from pabal.rows.layout import layout_of
 from pabal.rows.translation import Translator
 
 if TYPE_CHECKING:
     from pabal.registry_client import RegistryClient
     from pabal.rows.avro_reading import Reading
 
-__all__ = ["TopicTypes", "describe"]
-
-Columns = dict[str, Type]
+__all__ = ["TopicTypes", "describe", "outer_records"]
 
 # How many offsets to look back in a partition, until one has a value. Markers, tombstones and
 # aborted records take offsets too.
@@ -96,7 +95,7 @@ def describe(
 def _announced(clients: Clients, topic: str) -> list[TopicTypes]:
     if (announced := announced_columns.read(clients, topic)) is None:
         return []
-    columns = _typed(announced.columns)
+    columns = {name: type_named(kind) for name, kind in announced.columns.items()}
     key = {name: columns[name] for name in announced.key if name in columns} or None
     return [TopicTypes(columns or None, key, announced.format != "json")]
 
@@ -117,20 +116,16 @@ def _position(record: Record) -> tuple[int, int]:
     return record.timestamp or 0, record.offset
 
 
-def _typed(names: Mapping[str, str]) -> Columns:
-    return {name: type_named(kind) for name, kind in names.items()}
-
-
 def _of_record(record: Record, translator: Translator) -> TopicTypes:
     value, columns, is_foreign = _document(record, "value", translator)
     key, key_types, is_foreign_key = _document(record, "key", translator)
-    headers = dict(record.headers)
-    if header := headers.get(changes.COLUMNS):
-        columns = _typed(types_in_header(header))
+    headers, layout = dict(record.headers), layout_of(record.headers)
+    if layout.is_complete:
+        columns = dict(layout.columns)
     # A schema that was inferred from Debezium's envelope does not know the types of the row.
     if columns and ("" in columns or (is_debezium(value) and "after" in columns)):
         columns = None
-    names = changes.names_in(headers, changes.KEY_COLUMNS)
+    names = list(layout.key) if layout.is_table else []
     is_key_bare = bool(names) and not (isinstance(key, dict) and list(key) == names)
     names = names or list(key if isinstance(key, dict) else ())
     if names and columns and columns.keys() >= set(names):
@@ -139,10 +134,7 @@ def _of_record(record: Record, translator: Translator) -> TopicTypes:
     is_repaired = changes.POSITION in headers or (
         is_debezium(value) and value["source"].get("version") == changes.DEBEZIUM_VERSION
     )
-    if is_debezium(value):
-        row = value.get("after") or value.get("before")
-    else:
-        row = types_in_header(header) if header else None
+    row = value.get("after") or value.get("before") if is_debezium(value) else layout.listed
     rows = ((table_of(value, headers), frozenset[str](row)),) if row else ()
     may_be_outdated = is_repaired and is_debezium(value) and value["op"] == "d"
     return TopicTypes(
@@ -164,7 +156,9 @@ def _document(
     """Return a key or value, the types in its schema, and whether it has a schema."""
     if (data := getattr(record, side)) is None:
         return None, None, False
-    if translator.is_avro(data, record.headers, side):
+    if translator.has_schema(data, record.headers, side):
+        if read := translator.unless_avro(data, record.headers, side):
+            return read[0], read[1] and _fields(read[1]), True
         document, reading = translator.avro(data, record.headers, side)
         return document, _of_avro(reading), True
     if side == "value" and data[:1] == b"\0" and len(data) >= 5:
@@ -198,7 +192,7 @@ def _of_connect(schema: Mapping[str, Any]) -> Columns | None:
 
 
 def _fields(row: Type) -> Columns:
-    return {one.name: one.type for one in row.fields} if row.kind == "structure" else {"": row}
+    return row.columns if row.kind == "structure" else {"": row}
 
 
 def _newest_records(
@@ -228,6 +222,24 @@ def _newest_records(
                     break
             ends |= {at: offsets.start for at, offsets in ranges.items()}
     return [sorted(log, key=lambda one: one.offset) for log in found.values()], log_ends
+
+
+def outer_records(
+    clients: Clients, topic: str, partitions: Iterable[int], count: int
+) -> Iterator[Record]:
+    """Yield the records at the oldest and the newest ``count`` offsets of some partitions."""
+    named = [TopicPartition(topic, index) for index in partitions]
+    with clients.consumer(fetch_max_wait_ms=10) as consumer:
+        starts, ends = consumer.beginning_offsets(*named), consumer.end_offsets(*named)
+        logs = {at: range(starts[at], ends[at]) for at in named}
+        oldest = {at: log[:count] for at, log in logs.items() if log}
+        newest = {at: log[count:][-count:] for at, log in logs.items() if log[count:]}
+        for ranges in filter(None, (oldest, newest)):
+            bytes_left = _MOST_BYTES
+            for record in consumer.read(ranges, timeout=clients.timeout):
+                yield record
+                if (bytes_left := bytes_left - len(record.value or b"")) <= 0:
+                    break
 
 
 def _values(records: Sequence[Record]) -> list[Record]:

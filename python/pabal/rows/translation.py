@@ -5,14 +5,19 @@ from __future__ import annotations
 from collections.abc import Callable
 from datetime import datetime
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Literal
+from types import SimpleNamespace
+from typing import TYPE_CHECKING, Any
 
-from pabal.rows.changes import Headers, Message
+from pabal.registry_client import RegistryClient, RegistryError
+from pabal.rows.changes import COLUMNS, Headers, Message, encode_columns, with_headers
+from pabal.rows.column_types import Type
 from pabal.rows.decoding import decode, table_of
 from pabal.rows.json_values import to_json, to_text
+from pabal.rows.layout import layout_of
+from pabal.rows.protobuf_types import message_fields, message_type
+from pabal.rows.registry_formats import Decoder, Part, framed
 
 if TYPE_CHECKING:
-    from pabal.registry_client import RegistryClient
     from pabal.rows.avro_reading import AvroReader
 
 __all__ = ["Translator"]
@@ -26,7 +31,7 @@ class Translator:
     Parameters
     ----------
     registry : str or RegistryClient, optional
-        The schema registry, for Avro.
+        The schema registry, for Avro, Protobuf and JSON Schema.
     key_deserializer : callable, optional
         From the bytes of a key to a value, dict, tuple or Protobuf message.
 
@@ -45,12 +50,12 @@ class Translator:
         self._key_deserializer = key_deserializer
 
     def __call__(self, key: bytes | None, value: bytes | None, headers: Headers = ()) -> Message:
-        if value is not None and self.is_avro(value, headers, "value"):
-            value, headers = self.avro.as_json(value, headers, "value")
+        if value is not None and self.has_schema(value, headers, "value"):
+            value, headers = self._as_json(value, headers, "value")
         if key is not None and self._key_deserializer:
             key = self._deserialized(key, self._key_deserializer)
-        elif key is not None and self.is_avro(key, headers, "key"):
-            key, headers = self.avro.as_json(key, headers, "key")
+        elif key is not None and self.has_schema(key, headers, "key"):
+            key, headers = self._as_json(key, headers, "key")
         change = decode(key, value, headers)
         new_key, value, headers = change.encoded(headers)
         # Other keys stay as they are: they need not be text.
@@ -58,8 +63,8 @@ class Translator:
 
     def table(self, value: bytes | None, headers: Headers) -> str:
         """Return the table that a record is from; empty if it does not say."""
-        if value is not None and self.is_avro(value, headers, "value"):
-            value, headers = self.avro.as_json(value, headers, "value")
+        if value is not None and self.has_schema(value, headers, "value"):
+            value, headers = self._as_json(value, headers, "value")
         return table_of(decode(None, value, headers).envelope, dict(headers))
 
     @cached_property
@@ -69,18 +74,46 @@ class Translator:
 
         return AvroReader(registry=self.registry)
 
-    def is_avro(self, data: bytes, headers: Headers, side: Literal["key", "value"]) -> bool:
-        """Return whether a key or value is to be read as Avro."""
+    def has_schema(self, data: bytes, headers: Headers, side: Part) -> bool:
+        """Return whether a key or value is to be read by a schema of the registry."""
         if self.registry is None:
             return False
         # No schema has the id 0, with which Java's small numbers begin.
         is_framed = len(data) >= 5 and data[0] == 0 and any(data[1:5])
         return is_framed or any(name == f"__{side}_schema_id" for name, _ in headers)
 
+    def unless_avro(
+        self, data: bytes, headers: Headers, side: Part
+    ) -> tuple[Any, Type | None] | None:
+        """Return the data and the type of Protobuf or JSON Schema; None for Avro."""
+        frame = framed(SimpleNamespace(key=data, value=data, headers=headers), side)
+        if frame is None or self._decoder.type_of(frame[0]) == "AVRO":
+            return None
+        try:
+            message: Any = self._decoder.deserialize(*frame)
+            kind = message_type(message.DESCRIPTOR) if hasattr(message, "DESCRIPTOR") else None
+            return message_fields(message), kind
+        except (OSError, RegistryError, ImportError):
+            raise
+        except Exception as error:
+            raise ValueError(f"the {side} does not match its schema: {error}") from None
+
+    @cached_property
+    def _decoder(self) -> Decoder:
+        assert self.registry is not None
+        return Decoder(self.registry)
+
+    def _as_json(self, data: bytes, headers: Headers, side: Part) -> tuple[bytes | None, Headers]:
+        if (read := self.unless_avro(data, headers, side)) is None:
+            return self.avro.as_json(data, headers, side)
+        document, kind = read
+        if side == "value" and kind is not None:
+            columns = encode_columns(layout_of(headers, kind).listed)
+            headers = with_headers(headers, {COLUMNS: columns})
+        return to_text(document).encode(), headers
+
     @staticmethod
     def _deserialized(data: bytes, deserializer: Callable[[bytes], Any]) -> bytes | None:
-        from pabal.registry_client import RegistryError
-
         try:
             key = deserializer(data)
             if hasattr(key, "DESCRIPTOR"):

@@ -56,12 +56,12 @@ class FailureHandler:
         self._lock = threading.Lock()
         self._quiet_until: dict[tuple[str, str], float] = {}  # By step and reason.
         self._unlogged: Counter[tuple[str, str]] = Counter()
-        self._warned: set[str] = set()  # Steps.
+        self._warned: set[tuple[str, str | None]] = set()  # Steps and fields.
 
     def __call__(self, failure: Failure) -> bool:
         if failure.count == 0 and failure.reason != "lost":  # About a record that is not dropped.
-            if failure.step not in self._warned:
-                self._warned.add(failure.step)
+            if (failure.step, failure.field) not in self._warned:
+                self._warned.add((failure.step, failure.field))
                 _log.warning("%s: %s", self._id, failure)
             return True
         has_failed = failure.reason == "failed"

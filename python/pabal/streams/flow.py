@@ -21,6 +21,7 @@ from pabal.streams.grouped import Grouped, as_table
 from pabal.streams.node import Columns, Exprs, Node, key_of, labelled
 from pabal.streams.offline import preview
 from pabal.streams.over import with_other_rows
+from pabal.streams.result_types import detailed_types
 from pabal.streams.row_identity import row_key
 from pabal.streams.sources import OPAQUE_KEY
 from pabal.streams.windows import optional_microseconds
@@ -215,6 +216,7 @@ class Flow(Generic[T]):
         key = node.step.shape.key or OPAQUE_KEY
         writes = key_serializer and stateless.key_serializer_call(key_serializer, key, name)
         options = {"topic": name, "topics": names, "format": node.format, "row_key": identity}
+        options["detailed_types"] = detailed_types(node.step)
         node.then("sink", label, name=None, call=writes, rows=None, **options).keep()
         return None
 

@@ -10,8 +10,6 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from pabal import _core, serializers
-from pabal.internal_topics.clients import Clients
-from pabal.rows import topic_types
 from pabal.rows.changes import Message
 from pabal.rows.column_types import Field, Schema, Type
 from pabal.rows.json_values import from_json, to_json
@@ -19,7 +17,7 @@ from pabal.streams.functions.translation import Translation
 from pabal.streams.sources import key_options
 from pabal.streams.steps import Step
 
-__all__ = ["Sample", "SampledKeys", "sample_in"]
+__all__ = ["Sample", "SampledKeys"]
 
 _log = logging.getLogger("pabal.streams")
 _JAVA_NUMBERS = {
@@ -36,15 +34,6 @@ class Sample(NamedTuple):
     records: Sequence[Message]
     types: Mapping[str, Type] | None = None  # As its source or the registry declares them.
     may_grow: bool = False  # Nobody will look at the records that come later.
-
-
-def sample_in(clients: Clients, source: Step) -> Sample:
-    """Return the sample of a source's topic in a cluster."""
-    options = source.options
-    found = topic_types.describe(clients, options["topic"], options["key_translator"].registry)
-    by_time = sorted(found.sample, key=lambda one: one.timestamp or 0)  # The key may have changed.
-    records = [(record.key, record.value, record.headers) for record in by_time]
-    return Sample(records, found.key, may_grow=True)
 
 
 class SampledKeys:

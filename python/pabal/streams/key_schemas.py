@@ -11,9 +11,8 @@ import logging
 from dataclasses import replace
 
 from pabal import errors
-from pabal.descriptions import TopicPartition
 from pabal.internal_topics.clients import Clients
-from pabal.records import Record
+from pabal.rows.topic_types import outer_records
 from pabal.schemas.schema_ids import registry_of
 from pabal.streams.expressions.functions import record
 from pabal.streams.functions.key_order import KeyOrder
@@ -36,7 +35,7 @@ def ordered_across_key_schemas(step: Step, clients: Clients) -> Step:
     is_in_log_order = step.kind == "source" and options["is_table"] and options["time"] is None
     if not is_in_log_order or not options["key"]:
         return step
-    partitions = _partitions(clients, options["topic"])
+    partitions = range(_partition_count(clients, options["topic"]))
     if len(partitions) <= 1:
         return step
     translation = options["translator"]
@@ -44,7 +43,7 @@ def ordered_across_key_schemas(step: Step, clients: Clients) -> Step:
     registry = translation.registry if deserializer is None else registry_of(deserializer)
     key = {field.name: field.type for field in options["key"]}
     order = KeyOrder(options["topic"], key, has_schema_ids=registry is not None)
-    sample = _outer_records(clients, partitions)
+    sample = list(outer_records(clients, options["topic"], partitions, _SAMPLE_OFFSETS))
     schemas = {order.schema_of(one.key) for one in sample if one.key is not None}
     # A transform may change the types of the rows, but not those that their deletes declare.
     rows = (dict(one.headers) for one in sample if one.value is not None)
@@ -55,25 +54,8 @@ def ordered_across_key_schemas(step: Step, clients: Clients) -> Step:
     return replace(step, options={**options, "translator": replace(translation, key_order=order)})
 
 
-def _partitions(clients: Clients, topic: str) -> list[TopicPartition]:
+def _partition_count(clients: Clients, topic: str) -> int:
     try:
-        count = len(clients.admin.describe_topic(topic).partitions)
+        return len(clients.admin.describe_topic(topic).partitions)
     except errors.UnknownTopicOrPartitionError:
-        return []
-    return [TopicPartition(topic, index) for index in range(count)]
-
-
-def _outer_records(clients: Clients, partitions: list[TopicPartition]) -> list[Record]:
-    """Return the oldest and the newest records."""
-    with clients.consumer(fetch_max_wait_ms=10) as consumer:
-        starts, ends = consumer.beginning_offsets(*partitions), consumer.end_offsets(*partitions)
-        logs = {at: range(starts[at], ends[at]) for at in partitions if starts[at] < ends[at]}
-        if not logs:
-            return []
-        oldest = {at: log[:_SAMPLE_OFFSETS] for at, log in logs.items()}
-        newest = {at: log[-_SAMPLE_OFFSETS:] for at, log in logs.items()}
-        return [
-            one
-            for ranges in (oldest, newest)
-            for one in consumer.read(ranges, timeout=clients.timeout)
-        ]
+        return 0

@@ -46,8 +46,7 @@ class Program(Protocol):
         self,
         steps: Mapping[Step, list[int]],
         on_failure: Callable[[_core.Failure], bool],
-        sample_of: Callable[[Step], Any] | None = None,
-        list_topics: Callable[[], Iterable[str]] = ...,
+        catalog: Any = None,
     ) -> _core.Plan: ...
     def _stream(self, node: Node) -> Any: ...
     def _table(self, node: Node) -> Any: ...

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextvars import ContextVar
 from functools import partial
 from typing import TYPE_CHECKING, Any, Literal, TypeVar
@@ -12,10 +12,11 @@ from pabal._base.arguments import either, flag, topic_name
 from pabal._base.duration import Duration
 from pabal._base.guesses import guiding
 from pabal._base.plurals import counted
-from pabal.rows import announced_columns, topic_types
+from pabal.rows import announced_columns
 from pabal.rows.row_types import RowType, row_type
 from pabal.serializers import Deserializer, Format
 from pabal.streams import description, drawing
+from pabal.streams.catalog import Catalog, ClusterCatalog
 from pabal.streams.collations import collation_warnings
 from pabal.streams.destinations import with_existing_topics
 from pabal.streams.digests import digests_of
@@ -25,8 +26,6 @@ from pabal.streams.flow import HISTORY, stored
 from pabal.streams.functions import stateless
 from pabal.streams.functions.worker_guard import refuse_in_worker
 from pabal.streams.joined_keys import with_joined_keys
-from pabal.streams.key_schemas import ordered_across_key_schemas
-from pabal.streams.key_samples import Sample, sample_in
 from pabal.streams.live import running
 from pabal.streams.live.clients import Clients
 from pabal.streams.live.edits import Defined, Edit
@@ -36,7 +35,7 @@ from pabal.streams.live.topics import Preparation
 from pabal.streams.node import Node, checked_name
 from pabal.streams.offline import applying
 from pabal.streams.settings import checked_settings, merged_settings
-from pabal.streams.sources import Describe, Key, Reading, following_its_table, require_prefix
+from pabal.streams.sources import Key, Reading
 from pabal.streams.steps import Step, Steps
 from pabal.streams.stream import Stream
 from pabal.streams.table import Table
@@ -145,8 +144,8 @@ class Streams:
             A union such as ``Click | Purchase`` has the columns of all its classes, which a field
             with a ``Literal`` tells apart; see `Stream.of_type`.
             ``str``, ``bytes``, ``int``, ``float`` and ``dict`` give the single column ``value``.
-            By default the columns and the key are those that the topic's source or its schema
-            declares, which needs the program's ``servers``.
+            By default the columns and the key are those that the topic's records declare or show,
+            which needs the program's ``servers``.
         time : str or expression, optional
             When the event happened: a datetime, or milliseconds since 1970. By default the
             record's timestamp. ``record.processing_time`` is the time at which it is read.
@@ -165,7 +164,7 @@ class Streams:
         key_deserializer : str or callable, optional
             Turns the bytes of a key into a value, tuple or dict, e.g. ``long_deserializer``.
         registry : str or RegistryClient, optional
-            The schema registry, for keys and values in Avro.
+            The schema registry, for keys and values in Avro, Protobuf or JSON Schema.
 
         Examples
         --------
@@ -387,33 +386,28 @@ class Streams:
         self,
         steps: Mapping[Step, list[int]],
         on_failure: Callable[[_core.Failure], bool],
-        sample_of: Callable[[Step], Sample] | None = None,
-        list_topics: Callable[[], Iterable[str]] = tuple,
-        describe: Describe | None = None,
-        ordered: Callable[[Step], Step] = lambda step: step,
+        catalog: Catalog | None = None,
     ) -> _core.Plan:
         if not steps:
             raise ValueError(
                 f"the program {self.id} has no result; end a stream with to(topic) or table(name)"
             )
-        listed = [*steps] if sample_of is None else with_joined_keys(steps, sample_of)
-        listed = [
-            ordered(following_its_table(step, used, describe))
-            for step, used in zip(listed, used_columns(steps), strict=True)
-        ]
-        listed = with_existing_topics(listed, self.id, list_topics)
+        listed = [*steps]
+        if catalog is not None:
+            listed = with_joined_keys(steps, catalog.sample)
+            listed = list(map(catalog.guarded, listed, used_columns(steps)))
+            listed = with_existing_topics(listed, self.id, catalog.topics)
         dead_letters = self.dead_letters or ""
         return _core.make_plan(self.id, listed, [*steps.values()], dead_letters, on_failure)
 
     def _defined(self, clients: Clients, failures: FailureHandler | None = None) -> Defined:
         """Return the plan for the topics that a cluster has, and for their keys."""
-        steps, sample_of = self._steps.ordered(), partial(sample_in, clients)
-        handler = failures or FailureHandler(self)
-        describe = partial(_described, clients.servers, clients.given)
-        ordered = partial(ordered_across_key_schemas, clients=clients)
-        plan = self._plan(steps, handler, sample_of, clients.admin.list_topics, describe, ordered)
+        steps = self._steps.ordered()
+        plan = self._plan(steps, failures or FailureHandler(self), ClusterCatalog(clients))
         warnings = collation_warnings(steps, partial(announced_columns.read, clients))
-        return Defined(plan, digests_of(steps), warnings)
+        sources = [step.options for step in steps if step.options.get("inferred")]
+        inferred = {options["topic"]: options["inferred"] for options in sources}
+        return Defined(plan, digests_of(steps), warnings, inferred)
 
     def _source(
         self,
@@ -426,7 +420,9 @@ class Streams:
         is_global: bool = False,
     ) -> Node:
         topic, deserializer = reading.topic, reading.deserializer
-        rows, options = reading.resolved(partial(self._topic_types, reading), is_table=is_table)
+        if reading.kind is None and deserializer is None:
+            reading = self._described(reading)
+        rows, options = reading.resolved(is_table=is_table)
         options |= {
             "topic": topic,
             "schema": rows.schema,
@@ -442,7 +438,7 @@ class Streams:
         self._source_types[topic] = rows.as_input() if deserializer is None else row_type(bytes)
         return Node(self, step, rows, rows.format)
 
-    def _topic_types(self, reading: Reading) -> topic_types.TopicTypes:
+    def _described(self, reading: Reading) -> Reading:
         connection = command_line.get()
         servers, settings = connection(self) if connection else (self.servers, self.settings)
         if servers is None:
@@ -451,10 +447,7 @@ class Streams:
                 "servers= to Streams() to take them from the cluster"
             )
         with Clients(servers, settings) as clients:
-            found = topic_types.describe(clients, reading.topic, reading.registry)
-            if not found.columns:
-                require_prefix(reading.topic, clients.admin.list_topics())
-            return found
+            return ClusterCatalog(clients).described(self.id, reading)
 
     def _starting(self, servers: Servers | None, settings: StreamsSettings) -> Servers:
         """Remember where the program runs, for `Flow.head`, and return the servers."""
@@ -474,15 +467,6 @@ class Streams:
 
     def _table(self, node: Node) -> Table[Any]:
         return Table(node)
-
-
-def _described(
-    servers: Servers, settings: Mapping[str, Any], source: Step, before: Mapping[int, int] | None
-) -> topic_types.TopicTypes:
-    """Look at a source's topic while the program runs, when the clients of its start are closed."""
-    with Clients(servers, settings) as clients:
-        registry = source.options["key_translator"].registry
-        return topic_types.describe(clients, source.options["topic"], registry, before)
 
 
 def preparation_of(program: Streams, clients: Clients) -> Preparation:

@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pabal._base.arguments import topic_name
 from pabal._base.guesses import did_you_mean
 from pabal.rows.class_fields import class_fields
-from pabal.rows.column_types import Field, Schema, Type
+from pabal.rows.column_types import NULL, VARIANT, Field, Schema, Type, structure_of
+from pabal.rows.inference import OF_CLASS
 from pabal.rows.row_types import RowType, column_type, row_type, untyped
 from pabal.rows.topic_types import TopicTypes
 from pabal.schemas.schema_ids import registry_of
@@ -30,6 +31,16 @@ Describe = Callable[[Step, Mapping[int, int] | None], TopicTypes]
 OPAQUE_KEY = (Field("key", Type("bytes")),)
 # The members of Debezium's and JsonConverter's envelopes, besides "before" and "after".
 _ENVELOPE = {"schema", "payload", "op", "source", "ts_ms", "ts_us", "ts_ns", "transaction"}
+# A program spells keys of these kinds as `Topic.write` does, so they keep their bytes.
+_SPELLED_ALIKE = ("integer", "text", "date", "boolean")
+
+
+class Inferred(NamedTuple):
+    """The rows of a source without a class, where the header ``columns`` does not tell them."""
+
+    topic_id: str
+    type: Type  # A structure, or the type of plain values.
+    key: tuple[str, ...] = ()  # The columns that the keys hold.
 
 
 @dataclass(frozen=True)
@@ -42,6 +53,9 @@ class Reading:
     deserializer: Deserializer | None
     key_deserializer: Deserializer | None
     registry: str | RegistryClient | None
+    # For a source without a class, what the topic declares and what its records show.
+    found: TopicTypes = TopicTypes()
+    inferred: Inferred | None = None
 
     @classmethod
     def of(
@@ -61,9 +75,7 @@ class Reading:
             of_keys = deserializer_of(of_keys, "key_deserializer")
         return cls(topic_name(topic), kind, key, of_values, of_keys, registry)
 
-    def resolved(
-        self, describe: Callable[[], TopicTypes], *, is_table: bool
-    ) -> tuple[RowType, dict[str, Any]]:
+    def resolved(self, *, is_table: bool) -> tuple[RowType, dict[str, Any]]:
         """Return the type of the rows, and the options of the step that follow from it."""
         for name in ("deserializer", "key_deserializer"):
             if not (getattr(self, name) is None or callable(getattr(self, name))):
@@ -72,21 +84,33 @@ class Reading:
             return self._with_key(row_type(self.kind), TopicTypes())
         if self.deserializer is not None:
             raise TypeError(f"say which type the deserializer of {self.topic} returns")
-        found = describe()
-        if not found.columns:
-            reason = "start its source first"
+        found, inferred = self.found, self.inferred
+        if not (found.columns or inferred):
+            cause, remedy = "it has no values", "write to it or start its source first"
             if found.needs_translation:
-                reason = "give registry= for Avro, or value.converter.schemas.enable to Debezium"
+                cause, remedy = "its values are not JSON objects", "give registry= for Avro"
             raise ValueError(
-                f"the columns of {self.topic} are not known, because none of its records declares "
-                f"them; pass a class after the topic, or {reason}"
+                f"the columns of {self.topic} are not known, because {cause}; pass a class after "
+                f"the topic, or {remedy}"
             )
         if is_table and _is_keyless(found):
             raise ValueError(
-                f"{self.topic} cannot be read as a table, because its records have no keys; give "
-                "the database's table a primary key, or read the topic as a stream"
+                f"{self.topic} cannot be read as a table, because its records have no keys; write "
+                "them with key=, give the database's table a primary key, or read the topic as a "
+                "stream"
             )
-        return self._with_key(untyped(_fields(found.columns)), found)
+        if found.columns or inferred is None:
+            return self._with_key(untyped(_fields(found.columns or {})), found)
+        if inferred.type.kind != "structure":
+            plain = next(cls for cls, kind in OF_CLASS.items() if kind == inferred.type)
+            return self._with_key(row_type(plain), found)
+        row = _open(inferred.type.plain)
+        key = {name: row.columns.get(name, NULL) for name in inferred.key}
+        # The key of a stream only chooses the partition, and the next write may choose another.
+        if is_table and key and all(kind.kind in _SPELLED_ALIKE for kind in key.values()):
+            is_bare = len(key) == 1 and not found.needs_translation
+            found = replace(found, key=key, is_key_bare=is_bare)
+        return self._with_key(untyped(row.fields), found)
 
     def _with_key(self, rows: RowType, found: TopicTypes) -> tuple[RowType, dict[str, Any]]:
         key, names_key = self._key_columns(rows, found)
@@ -104,7 +128,7 @@ class Reading:
             reads_values and (self.kind is None or is_foreign or not _is_envelope(rows.schema)),
             self.registry,
             self.key_deserializer,
-            known if self.kind is None else None,
+            known if found.columns else None,
             _class_fields(self.kind),
             is_key_given=self.key is not None,
         )
@@ -114,6 +138,7 @@ class Reading:
             "translation": "all" if is_foreign or self.key_deserializer else which,
             "is_key_declared": self.key is not None or bool(found.key),
             "needs_plain_keys": False,
+            "inferred": self.inferred,
             "registry_of_values": registry_of(self.deserializer),
         }
 
@@ -141,6 +166,11 @@ class Reading:
         if declared.format == "json":
             return _fields({field.name: field.type for field in declared.schema}), True
         return _fields({"": declared.schema[0].type}), False
+
+
+def _open(kind: Type) -> Type:
+    """Return a type that takes any JSON where no record has shown a value."""
+    return VARIANT if kind in (NULL, structure_of({})) else kind.with_members(_open)
 
 
 def _is_keyless(found: TopicTypes) -> bool:
@@ -213,7 +243,7 @@ def _is_envelope(schema: Schema) -> bool:
 
 
 def _fields(types: Mapping[str, Type]) -> Schema:
-    return tuple(Field(name or "key", kind) for name, kind in types.items())
+    return tuple(Field(name or "key", kind.plain) for name, kind in types.items())
 
 
 def require_prefix(topic: str, existing: Collection[str]) -> None:

@@ -17,6 +17,7 @@ from pabal.rows.changes import Change, Row
 from pabal.rows.decoding import decode
 from pabal.rows.integer_encodings import iso_time
 from pabal.rows.json_values import to_json, to_text
+from pabal.rows.layout import KEY
 
 # Alters a change in place. The record is the one that the change came from.
 Step = Callable[[Change, ConnectRecord], None]
@@ -98,6 +99,8 @@ class KafkaTransforms:
         is_unknown = change.key is None or None in change.key_fields().values()
         if change.row is None and is_new_key and is_unknown and not self._for_jdbc:
             raise ValueError("the delete lacks the fields from which a transform makes its key")
+        if change.key is not old_key:
+            headers = changes.with_headers(headers, {KEY: None})
         key, value, headers = change.encoded(headers)
         if change.row and _BARE in change.row:
             value = None if change.row[_BARE] is None else to_text(change.row[_BARE]).encode()

@@ -16,11 +16,12 @@ from pabal.connect.api import RecordOrPlace, require
 from pabal.connect.sinks import arrow_types
 from pabal.connect.sinks.arrow_types import MAX_PRECISION, arrow_type, pa
 from pabal.connect.sinks.targets import METADATA, without_metadata_names
-from pabal.connect.sinks.values import check_column_count, check_column_name
+from pabal.connect.sinks.values import check_column_count, check_column_name, sorts_as_text
 from pabal.records import TopicPartition
 from pabal.rows import changes, decoding
 from pabal.rows.changes import Change, Row
 from pabal.rows.json_values import to_json
+from pabal.rows.layout import TYPES, Layout, layout_of
 from pabal.rows.type_names import declared_types, inferred_type, precision_and_scale, widened
 
 pc = require("pyarrow.compute", "pyarrow")
@@ -53,6 +54,14 @@ def by_partition(batch: Any) -> Iterator[tuple[TopicPartition, Any]]:
 def next_offset(records: Any) -> int:
     """Return the offset after the records of one partition."""
     return int(records["offset"][-1].as_py()) + 1
+
+
+def origins(records: Any) -> Iterator[tuple[str, changes.Headers]]:
+    """Yield the topic and the headers of one record for each table that the records are from."""
+    for partition, run in by_partition(records):
+        for lists in run["headers"].chunks:
+            for headers in _Headers(lists).examples(changes.TABLE):
+                yield partition.topic, headers
 
 
 class RowReader:
@@ -123,6 +132,8 @@ class RowReader:
         for name, kind in zip(rows.schema.names, rows.schema.types, strict=True):
             if self._declared.get(name) == "bytes" and kind in arrow_types.TEXTS:
                 yield f"column {name} is text, so it gets the source's bytes as base64"
+            elif kind in arrow_types.TEXTS and name not in self._chosen:
+                yield from sorts_as_text(name, self._declared.get(name, ""))
 
     def _add(self, records: Any) -> None:
         self._order = []
@@ -153,7 +164,13 @@ class RowReader:
             raise ValueError("unchanged columns without an operation")
         for header in headers.distinct(changes.UNCHANGED):
             changes.names_in({changes.UNCHANGED: header}, changes.UNCHANGED)
-        declared = declared_types(map(decoding.types_in_header, headers.distinct(changes.COLUMNS)))
+        layouts = [*map(layout_of, headers.examples(changes.COLUMNS) + headers.examples(TYPES))]
+        declared = declared_types(layout.type_names for layout in layouts if layout.is_complete)
+        for layout in layouts:
+            if not layout.is_complete:
+                declared = declared_types([declared, _lake_types(layout, layout.type_names)])
+                if not declared.keys() <= {*self._fixed, *self.learned}:
+                    raise ValueError("only a row has the order of the new columns")
         learned = self._learn(declared, {})
         markers = decoding.markers({*self._fixed, *learned}, operations.null_count > 0)
         if values.null_count:
@@ -196,7 +213,7 @@ class RowReader:
     def _respelled(self, change: Change) -> tuple[dict[str, str], bytes]:
         change = self._in_known_case(change)
         row = without_metadata_names(change.logged_row())
-        learned = self._learn(change.types, row)
+        learned = self._learn(change.types, row, not change.layout.is_complete)
         written, replaced = {}, {}
         for name, value in row.items():
             if value is None:
@@ -238,11 +255,13 @@ class RowReader:
         is_replaced = substitute is not value and substitute != value
         return arrow_types.respelled(substitute, field), is_replaced
 
-    def _learn(self, declared: Mapping[str, str], row: Row) -> dict[str, str]:
+    def _learn(
+        self, declared: Mapping[str, str], row: Row, is_partial: bool = False
+    ) -> dict[str, str]:
         """Return `learned` with the columns and the wider types that a row needs."""
         declared = without_metadata_names(dict(declared))
         learned = dict(self.learned)
-        names = declared | row
+        names = row if row.keys() > declared.keys() and is_partial else declared | row
         check_column_count(len({*names, *learned, *self._fixed}))
         for name in names:
             old = learned.get(name)
@@ -327,6 +346,13 @@ class RowReader:
         return reasons
 
 
+def _lake_types(layout: Layout, types: Mapping[str, str]) -> Mapping[str, str]:
+    """Lakes have no durations. Those of `Topic.write` are always seconds, so they need no text."""
+    if layout.is_complete:
+        return types
+    return {name: kind.replace("duration", "float64") for name, kind in types.items()}
+
+
 def _has_further_dimension(value: object, kind: str) -> bool:
     """PostgreSQL's types do not say how many dimensions an array has."""
     is_flat = kind.count("[]") == 1 and not kind.startswith("variant")
@@ -344,7 +370,8 @@ def _decoded(records: Any, indexes: Sequence[int]) -> tuple[dict[int, Change], d
     for index, key, value, listed in zip(indexes, *columns, strict=True):
         headers = [(header["key"], header["value"]) for header in listed]
         try:
-            decoded[index] = decoding.decode(key, value, headers, lazy_key=True)
+            decoded[index] = change = decoding.decode(key, value, headers, lazy_key=True)
+            change.types = _lake_types(change.layout, change.types)
         except ValueError as error:
             reasons[index] = str(error)
     return decoded, reasons
@@ -395,7 +422,7 @@ class _Headers:
     """The headers of some records, by name."""
 
     def __init__(self, lists: Any) -> None:
-        self._count = len(lists)
+        self._lists, self._count = lists, len(lists)
         self._names, self._values = lists.flatten().flatten()
         self._rows = pc.list_parent_indices(lists)
 
@@ -403,6 +430,15 @@ class _Headers:
         """Return the different values of a header."""
         runs = pc.run_end_encode(self._values.take(self._positions(name)))  # Cheaper than hashing.
         return list(runs.values.unique().drop_null().to_pylist())
+
+    def examples(self, name: str) -> list[changes.Headers]:
+        """Return all headers of one record for each of the `distinct` values of a header."""
+        positions = self._positions(name)
+        runs = pc.run_end_encode(self._values.take(positions))
+        ends = runs.run_ends.take(pc.index_in(runs.values.unique(), runs.values))
+        rows = self._rows.take(positions.take(pc.subtract(ends, 1)))
+        lists = self._lists.take(rows).to_pylist()
+        return [[(header["key"], header["value"]) for header in own] for own in lists]
 
     def _positions(self, name: str) -> Any:
         return pc.indices_nonzero(pc.equal(self._names, pa.scalar(name, self._names.type)))

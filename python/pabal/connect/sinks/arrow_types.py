@@ -7,29 +7,16 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from functools import lru_cache
-from types import SimpleNamespace
 from typing import Any
 
-from pabal import _core
-from pabal.connect.api import require
 from pabal.connect.sinks.values import NOT_FINITE, converted
-from pabal.rows.column_types import Field, Type, type_named
+from pabal.rows import arrow_types
+from pabal.rows.arrow_types import pa as pa
+from pabal.rows.column_types import TEXT, Field, Type, type_named
+from pabal.rows.inference import USUAL_DIGITS
 from pabal.rows.json_values import from_json, to_text
-from pabal.rows.type_names import precision_and_scale
 
-pa = require("pyarrow", "pyarrow")
-
-MAX_PRECISION = 38
-# All numbers have 64 bits, because a lake cannot always widen a column. Other types are text.
-_TYPES = {
-    **dict.fromkeys(("int16", "int32", "int64"), pa.int64()),
-    **dict.fromkeys(("float32", "float64"), pa.float64()),
-    "boolean": pa.bool_(),
-    "bytes": pa.binary(),
-    "date": pa.date32(),
-    "timestamp": pa.timestamp("us"),
-    "timestamptz": pa.timestamp("us", "UTC"),
-}
+MAX_PRECISION = USUAL_DIGITS
 # What stands for the values that databases have and lakes lack.
 _SUBSTITUTES: dict[str, Mapping[str, str | None]] = {
     "decimal": dict.fromkeys(NOT_FINITE),
@@ -49,12 +36,14 @@ def arrow_type(kind: str) -> Any:
     >>> print(arrow_type("decimal(8,2)[]"), arrow_type("decimal"))
     list<item: decimal128(8, 2)> string
     """
-    if kind.endswith("[]"):
-        return pa.list_(arrow_type(kind[:-2]))
-    digits = precision_and_scale(kind)
-    if digits and digits[0] <= MAX_PRECISION:
-        return pa.decimal128(*digits)
-    return _TYPES.get(kind, pa.string())
+    return arrow_types.arrow_type(_in_lakes(type_named(kind)))
+
+
+def _in_lakes(kind: Type) -> Type:
+    if kind.kind in ("integer", "real"):  # With 64 bits, as a lake cannot always widen a column.
+        return Type(kind.kind)
+    is_long = kind.kind == "decimal" and not 0 < kind.precision <= MAX_PRECISION
+    return TEXT if is_long or kind.kind in ("time", "duration") else kind.with_members(_in_lakes)
 
 
 @lru_cache(maxsize=4096)
@@ -127,14 +116,9 @@ def _name_of(column_type: Type) -> str:
 def read_json(
     values: Any, fields: Sequence[Any], declared: Mapping[str, str], markers: Sequence[bytes] = ()
 ) -> tuple[list[Any], dict[int, str]]:
-    """Return a column for each field, and the reasons for the rows that are of no use.
-
-    These are the objects with another field, a value that would change, or one of the ``markers``.
-    """
+    """Return a column for each field, and the reasons for the rows that are of no use."""
     schema = tuple(field_to_read(field, declared.get(field.name, "")) for field in fields)
-    capsule, reasons = _core.json_to_arrow(schema, values, markers)
-    stream = SimpleNamespace(__arrow_c_stream__=lambda requested_schema=None: capsule)
-    read = pa.RecordBatchReader.from_stream(stream).read_next_batch()
+    read, reasons = arrow_types.json_batch(schema, values, markers)
     columns = []
     for column, field in zip(read.columns, fields, strict=True):
         try:

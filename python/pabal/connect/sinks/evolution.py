@@ -10,6 +10,9 @@ from pabal.connect.sinks.edits import Edit
 from pabal.connect.sinks.values import check_column_count, check_column_name, converter, fits
 from pabal.rows.type_names import declared_types, inferred_type, widened
 
+# The types that the durations of `Topic.write` got up to format 7, when sinks inferred them.
+_SECONDS = ("int64", "float64", "decimal", "decimal(38,18)", "decimal(65,30)")
+
 
 def fold(name: str) -> bytes:
     """Return what is equal in names that differ only in the case of ASCII letters."""
@@ -59,6 +62,8 @@ def narrow_columns(database: Database, table: Table, edits: Sequence[Edit]) -> d
     narrow = {}
     for column, old in table.types.items():
         new = old
+        if declared.get(column) == "duration" and edits[-1].is_plain and old in _SECONDS:
+            del declared[column]
         if column in declared and old != "bytes":  # Bytes hold text, but text does not hold bytes.
             new = widened(old, database.kind_of(database.sql_type(declared[column])))
             if (old, new) == ("int64", "float64") and database.has_long_integers(table, column):

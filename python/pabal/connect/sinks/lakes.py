@@ -152,11 +152,13 @@ class LakeSink(Sink, ABC):
             self.context.reject(places[0], reason)
 
     def _write(self, name: str, records: Any) -> None:
-        from pabal.connect.sinks.arrow_rows import RowReader, by_partition, next_offset
+        from pabal.connect.sinks.arrow_rows import RowReader, by_partition, next_offset, origins
         from pabal.connect.sinks.current_rows import with_row_keys
 
         offsets = {partition: next_offset(run) for partition, run in by_partition(records)}
         if self.mode == "upsert":
+            for topic, headers in origins(records):
+                self._shared.check_origin(topic, headers, self.context._warn)
             records = with_row_keys(records, self.context.reject)
         if not len(records):
             return

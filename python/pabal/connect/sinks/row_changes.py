@@ -55,7 +55,7 @@ def messages_of(
             changes = [change.renamed(str.lower) for change in changes]
         last = changes[-1]
         names = tuple(last.key) if isinstance(last.key, dict) else last.key
-        kind = (place[0], last.types, names, last.row is None)
+        kind = (place[0], last.types, last.layout, names, last.row is None)
         if kind != known or not last.types:
             key, known = _key_of(last, run[-1]), kind
         yield Message(place, changes, run[0].timestamp or 0, key)
@@ -73,8 +73,8 @@ def oldest_partition_first(messages: Iterable[Message]) -> list[Message]:
 def _key_of(change: Change, record: Record) -> Key | None:
     if not isinstance(change.key, dict | None):
         return None
-    if change.has_named_key:  # The type of a column that only the key has is not declared.
-        return {name: change.types.get(name, "") for name in change.key_fields()}
+    if change.has_named_key:
+        return change.key_types()
     if change.envelope:
         is_from_pabal = change.envelope["source"].get("version") == "pabal"
     elif change.row is None and change.key:  # Debezium's tombstones do not name their source.

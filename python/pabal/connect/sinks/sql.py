@@ -19,7 +19,7 @@ from pabal.connect.sinks.edits import Edit, read_as_declared
 from pabal.connect.sinks.row_changes import Message, messages_of, oldest_partition_first
 from pabal.connect.sinks.sql_writer import SqlWriter
 from pabal.connect.sinks.targets import METADATA, SharedTargets, table_name
-from pabal.connect.sinks.values import check_choices, check_types, converter, fits
+from pabal.connect.sinks.values import check_choices, check_types, converter, fits, sorts_as_text
 from pabal.records import Record, TopicPartition
 from pabal.rows.changes import Change, Row
 from pabal.rows.json_values import to_text
@@ -140,6 +140,10 @@ class SqlSink(Sink, ABC):
         self._writer.set_offsets(offsets)
 
     def write(self, records: Sequence[Record]) -> None:
+        if self.mode == "upsert" and self.key_from == "auto" and not self.key:
+            for record in records:
+                if (record.key or b"").startswith(b"{"):
+                    self._shared.check_origin(record.topic, record.headers, self.context._warn)
         messages = messages_of(records, self.context.reject, lower_case=self.lower_case)
         self._writer.write(oldest_partition_first(messages))
 
@@ -181,6 +185,11 @@ class SqlSink(Sink, ABC):
             read_as_declared(table, edits, self.types)
             if table.is_ours and messages[-1].key is not None and not messages[-1].is_of_program:
                 self._warn_of_base64(table, edits)
+            if table.is_ours and edits and any(self._database.MAX_DECIMAL):
+                for column, kind in edits[-1].types.items():
+                    if table.types.get(column) == "text" and column not in self.types:
+                        for warning in sorts_as_text(column, kind):
+                            self.context._warn(f"table {table}: {warning}")
         return table, edits
 
     def _with_nullable_key(self, table: Table, edits: Sequence[Edit]) -> Table:
@@ -249,11 +258,14 @@ class SqlSink(Sink, ABC):
         key = self._key_of(change, place, self._primary_key(change, table))
         if table and key and change.row_key is not None:
             self._check_row_key(table, key, change.row_key)
+        if self.key and (change.operation == "update" or change.has_named_key):
+            self._check_chosen_key(change, place[0])
         types = change.types
         if change.key_type and len(key) == 1:
             types = {**dict.fromkeys(key, change.key_type), **types}
         if change.has_named_key and change.row is not None and not key.keys() <= types.keys():
-            types = _text_columns(key, table.types if table else {}) | {**types}
+            of_key = {name: kind for name, kind in change.key_types().items() if kind}
+            types = _text_columns(key, table.types if table else {}) | of_key | {**types}
         is_plain = change.operation is None
         if (unchanged := change.unchanged) and self.columns:
             unchanged = [one for one in unchanged if one in self.columns]
@@ -289,6 +301,17 @@ class SqlSink(Sink, ABC):
             f"key ({', '.join(key)}); {remedy}, or name its columns in the setting key to accept "
             "that"
         )
+
+    def _check_chosen_key(self, change: Change, topic: str) -> None:
+        """Warn if an update may have changed the chosen key, whose old value it does not tell."""
+        own = change.key_fields()
+        if own and self.key_from in ("auto", "value") and self.mode != "insert":
+            if others := [name for name in self.key if name not in own]:
+                self.context._warn(
+                    f"the rows of {topic} are identified by ({', '.join(own)}), so an update that "
+                    f"changes {', '.join(others)} leaves the old row in the table; remove the "
+                    "setting key, unless such values never change"
+                )
 
     def _primary_key(self, change: Change, table: Table | None) -> tuple[str, ...]:
         """Return the table's key, unless rows that differ at their source could be equal in it."""
@@ -331,8 +354,7 @@ class SqlSink(Sink, ABC):
             if change.has_named_key:
                 _require_equal_key(in_key, in_value, change.types)
             has_primary_key = primary_key and all(name in fields for name in primary_key)
-            own = in_key if change.row_key is None else change.row_key
-            names = self.key or (primary_key if has_primary_key else tuple(own))
+            names = self.key or (primary_key if has_primary_key else change.identifying_columns())
         else:
             fields = in_key if self.key_from == "key" else in_value
             names = self.key or tuple(fields)

@@ -10,6 +10,7 @@ from typing import TypeVar
 from pabal.connect.api import ConfigError
 from pabal.connect.tasks.blocked_topics import Blocked
 from pabal.records import TopicPartition
+from pabal.rows.changes import KEY_COLUMNS, OPERATION, ROW_KEY, TABLE, Headers
 
 T = TypeVar("T")
 
@@ -41,12 +42,13 @@ def blocking(partitions: Iterable[TopicPartition], *errors: type[Exception]) -> 
 
 
 class SharedTargets:
-    """Warns of topics that a template, which should keep them apart, gives the same table."""
+    """Warns of rows from several topics or tables that meet in one table."""
 
     def __init__(self, template: object) -> None:
         self._is_template = "{topic}" in str(template) or "{table}" in str(template)
         self._topics: dict[str, str] = {}  # The first topic of each table.
         self._seen: set[str] = set()
+        self._origins: dict[str, bytes] = {}  # The first table that each topic had changes of.
 
     def check(
         self, topics: Iterable[str], table_of: Callable[[str], str], log: logging.Logger
@@ -60,6 +62,20 @@ class SharedTargets:
                     "told apart; use {topic} in the table's name to separate them",
                     *(other, topic, table),
                 )
+
+    def check_origin(self, topic: str, headers: Headers, warn: Callable[[str], None]) -> None:
+        """Look at the headers of a record whose key is taken to identify its row."""
+        named = dict(headers)
+        # A program's table has the headers of whichever input has changed.
+        if not (origin := named.get(TABLE)) or KEY_COLUMNS in named or ROW_KEY in named:
+            return
+        if OPERATION in named and (first := self._origins.setdefault(topic, origin)) != origin:
+            both = b" and ".join(sorted((first, origin))).decode(errors="replace")
+            warn(
+                f"{topic} has changes of the tables {both}, whose rows replace each other if "
+                "their keys are equal; write them to separate topics, or add a column that tells "
+                "them apart to the key"
+            )
 
 
 def table_name(template: str, topic: str) -> str:

@@ -13,7 +13,7 @@ import json
 import re
 import reprlib
 from array import array
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from decimal import Decimal
 from functools import partial
 from typing import Any
@@ -254,6 +254,15 @@ def converted(
                 f"column {column} has the type {kind}, which cannot hold {shown}"
             ) from None
     return result
+
+
+def sorts_as_text(column: str, declared: str) -> Iterator[str]:
+    """Yield a warning if a column of text holds numbers of this type."""
+    if declared.startswith("decimal"):
+        yield (
+            f"column {column} holds decimals as text, so that 9.5 sorts after 10; for a new table, "
+            f'choose their digits as in types={{"{column}": "decimal(38,9)"}}'
+        )
 
 
 def check_column_name(name: str, max_bytes: int = 255) -> None:

@@ -8,10 +8,10 @@ from dataclasses import dataclass, field
 from datetime import datetime
 
 from pabal.rows import changes
-from pabal.rows.column_types import Type, type_named
+from pabal.rows.column_types import Type
 from pabal.rows.connect_json import has_schema
-from pabal.rows.decoding import types_in_header
 from pabal.rows.json_values import from_json, to_json
+from pabal.rows.layout import layout_of
 from pabal.streams.functions.calls import ChangedTableError
 from pabal.streams.functions.context import Context
 
@@ -54,12 +54,9 @@ class KeyOrder:
         return tuple((one.kind, one.scale) for one in self._declared(headers).values())
 
     def _declared(self, headers: Mapping[str, bytes | None]) -> dict[str, Type]:
-        columns = headers.get(changes.COLUMNS) or b""
-        if changes.POSITION not in headers or not columns.startswith(b"{"):
-            return {}
-        types = types_in_header(columns)
+        types = layout_of(headers.items()).columns if changes.POSITION in headers else {}
         has_all = types.keys() >= self.key.keys()
-        return {name: type_named(types[name]) for name in self.key if has_all}
+        return {name: types[name] for name in self.key if has_all}
 
     def schema_of(self, key: bytes) -> bytes | str | None:
         """Return the schema in a key, or its id; None if it has neither."""

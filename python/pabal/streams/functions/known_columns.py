@@ -11,8 +11,8 @@ from typing import Any
 from pabal import _core
 from pabal.rows import changes
 from pabal.rows.column_types import Field, Type, type_named
-from pabal.rows.decoding import types_in_header
 from pabal.rows.json_values import from_json, to_json, to_text
+from pabal.rows.layout import layout_of
 from pabal.streams.functions.calls import ChangedTableError
 
 __all__ = ["KnownColumns"]
@@ -51,10 +51,8 @@ class KnownColumns:
             If a column that the program uses is gone, or has a type that it cannot follow.
         """
         key, value, headers = message
-        header = dict(headers).get(changes.COLUMNS) or b""
-        if not header.startswith(b"{"):
+        if not (declared := layout_of(headers).listed):
             return message
-        declared = types_in_header(header)
         # A repair deletes rows with the columns that they were written with.
         is_new = value is not None and offset > self.newest.get(partition, -1)
         if is_new:
@@ -67,7 +65,7 @@ class KnownColumns:
             name: type_named(declared[name])
             for name, known in self.types.items()
             if name in declared
-            and type_named(declared[name]) != known
+            and declared[name] != known.name
             and (self.is_own_format or known.kind not in _NESTED)
         }
         if not differing:

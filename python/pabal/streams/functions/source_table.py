@@ -9,8 +9,9 @@ from dataclasses import dataclass, field
 
 from pabal.errors import PabalError
 from pabal.rows import changes
-from pabal.rows.decoding import table_of, types_in_header
+from pabal.rows.decoding import table_of
 from pabal.rows.json_values import from_json, to_json
+from pabal.rows.layout import layout_of
 from pabal.rows.topic_types import TopicTypes
 from pabal.streams.functions.calls import ChangedTableError
 from pabal.streams.functions.context import Context
@@ -53,16 +54,16 @@ class SourceTable:
         """
         key, value, translated = message
         headers = dict(record.headers)
-        columns = headers.get(changes.COLUMNS) or b""
+        layout = layout_of(record.headers)
         # Other streams may have events of several kinds, each with its own columns.
         is_of_table = self.is_table or changes.POSITION in headers
-        if is_of_table and value is not None and columns.startswith(b"{"):
-            self._require_fields(types_in_header(columns), value, record, table, self.required)
+        if is_of_table and value is not None and layout.is_complete:
+            self._require_fields(layout.columns, value, record, table, self.required)
         elif value is not None and changes.OPERATION not in headers:
             own = dict(translated)
             if changes.OPERATION in own:  # Debezium's row has all columns, also if they are null.
                 self._require_fields(changes.names_in(own, changes.UNCHANGED), value, record, table)
-        if not self.key or changes.KEY_COLUMNS in headers:
+        if not self.key or layout.is_table:
             return message
         names = _columns_of(key)
         if names is None or (key is None and not self.is_table):
@@ -129,8 +130,8 @@ class SourceTable:
         before = dict.fromkeys(self._newest.ends, 1) | {record.partition or 0: record.offset or 0}
         earlier = self._described(before)
         deletes = (dict(one.headers) for one in earlier.sample if one.value is None)
-        listed = ((table_of(None, one), _columns_of(one.get(changes.COLUMNS))) for one in deletes)
-        return any(one == table and name in (has or ()) for one, has in (*listed, *earlier.rows))
+        listed = ((table_of(None, one), layout_of(one.items()).listed) for one in deletes)
+        return any(one == table and name in has for one, has in (*listed, *earlier.rows))
 
     def _refuse_new_key(self, key: Collection[str], delete: Context) -> None:
         """Stop before a repair's deletes empty the results, unless the old key has come back."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import timedelta
 
@@ -12,6 +12,7 @@ from pabal.errors import TopicAuthorizationFailedError
 from pabal.rows import changes
 from pabal.streams.live.clients import Clients
 from pabal.streams.live.program_topic import ProgramTopic, Version
+from pabal.streams.sources import Inferred
 
 __all__ = ["Branch", "Defined", "Edit"]
 
@@ -23,6 +24,7 @@ class Defined:
     plan: _core.Plan
     digests: Sequence[str]
     warnings: Sequence[str]
+    inferred: Mapping[str, Inferred]  # By topic.
 
 
 class Branch:

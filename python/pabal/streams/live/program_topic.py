@@ -2,8 +2,9 @@
 
 A key is ``store/NAME``, ``topic/NAME`` or ``instance/HOST:FOLDER``, and a value is a JSON object.
 Stores and topics of earlier versions stay listed, so that a reset finds them. The keys ``version``,
-``output/TOPIC`` and ``claim/ID`` serve `recomputing`. All this is in the first partition; the
-second one is the program's `commit_log`.
+``output/TOPIC`` and ``claim/ID`` serve `recomputing`, and ``rows/TOPIC`` has the columns that were
+inferred for a source. All this is in the first partition; the second one is the program's
+`commit_log`.
 """
 
 from __future__ import annotations
@@ -16,8 +17,10 @@ from typing import Any, NamedTuple
 from pabal import _core
 from pabal.errors import PabalError
 from pabal.internal_topics.table import Table
+from pabal.rows.arrow_names import spelling_of, type_spelled
 from pabal.streams.changes import FieldHistory, StoreDescription
 from pabal.streams.live.clients import Clients
+from pabal.streams.sources import Inferred
 
 # Small segments, because the active one is not compacted and every start reads it.
 TOPIC_CONFIG = {"cleanup.policy": "compact", "segment.bytes": 1 << 20}
@@ -89,6 +92,22 @@ class ProgramTopic:
         """When each claim to recompute was last renewed, in the order in which they were made."""
         return {name: entry["at"] for name, entry in self._listed("claim").items()}
 
+    @property
+    def inferred(self) -> dict[str, Inferred]:
+        """The rows that earlier starts have inferred, by topic."""
+        return {
+            topic: Inferred(entry["topic_id"], type_spelled(entry["type"]), tuple(entry["key"]))
+            for topic, entry in self._listed("rows").items()
+        }
+
+    def set_inferred(self, inferred: Mapping[str, Inferred]) -> None:
+        """List the rows of some topics, since the next start may sample other records."""
+        entries = {
+            f"rows/{topic}": {"topic_id": topic_id, "type": spelling_of(kind), "key": list(key)}
+            for topic, (topic_id, kind, key) in inferred.items()
+        }
+        self._write(entries, self._clients.timeout)
+
     def set_version(self, version: Version | None, outputs: Mapping[str, Output]) -> None:
         """List some outputs, and then a version unless it is None."""
         entries: dict[str, dict[str, Any]] = {
@@ -141,7 +160,7 @@ class ProgramTopic:
     def _parsed(self, record: _core.Record) -> tuple[str, dict[str, Any] | None]:
         members = {"store": {"definition", "fields"}, "topic": {"kind"}, "instance": {"url"}}
         members |= {"version": {*Version._fields}, "claim": {"at"}}
-        members |= {"output": {"is_own", "stale_before"}}
+        members |= {"output": {"is_own", "stale_before"}, "rows": {*Inferred._fields}}
         try:
             key = record.key.decode()
             entry = None if record.value is None else json.loads(record.value)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import warnings
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from functools import partial
 from typing import Any
 
 from pabal import _core
@@ -51,7 +50,7 @@ def apply(
             raise TypeError(f'the table {topic} needs keys: add key={{"{topic}": "COLUMN"}}')
         rows, time = program._source_types[topic], 0 if is_table else now
         records[topic] = in_memory.records_of(data, rows, key.get(topic), at.get(topic), time)
-    plan = program._plan(steps, failures, partial(in_memory.sample_of, records))
+    plan = program._plan(steps, failures, in_memory.InputCatalog(records))
     driver = _core.Driver(plan, 1, {}, now, None, False)
     for topic, listed in records.items():
         driver.append(topic, listed)

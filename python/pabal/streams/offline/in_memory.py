@@ -15,6 +15,7 @@ from pabal.rows.row_types import RowType, column_type, untyped
 from pabal.streams.destinations import topics_of
 from pabal.streams.key_samples import Sample
 from pabal.streams.queries import Page, TableLayout, TableView, find_table, tables_of
+from pabal.streams.sources import following_its_table
 from pabal.streams.steps import Step
 
 Moment = datetime | str | int
@@ -60,10 +61,20 @@ def sources_of(steps: Mapping[Step, object]) -> dict[str, Step]:
     return {step.options["topic"]: step for step in steps if step.kind == "source"}
 
 
-def sample_of(records: Mapping[str, Sequence[NewRecord]], source: Step) -> Sample:
-    """Return the sample of a source among the records of some topics."""
-    first = records.get(source.options["topic"], ())[:_SAMPLED_RECORDS]
-    return Sample([(key, value, ()) for key, value, *_ in first])
+class InputCatalog(NamedTuple):
+    """The `Catalog` of some records, by topic."""
+
+    records: Mapping[str, Sequence[NewRecord]]
+
+    def topics(self) -> list[str]:
+        return []
+
+    def sample(self, source: Step) -> Sample:
+        first = self.records.get(source.options["topic"], ())[:_SAMPLED_RECORDS]
+        return Sample([(key, value, ()) for key, value, *_ in first])
+
+    def guarded(self, step: Step, used: frozenset[str]) -> Step:
+        return following_its_table(step, used, None)
 
 
 def values_of(output: Output | None, values: Sequence[bytes | None]) -> list[Any]:

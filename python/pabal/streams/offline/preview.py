@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
@@ -12,7 +11,7 @@ from pabal._base.arguments import whole
 from pabal._base.real_time import since_1970
 from pabal.display import html_table
 from pabal.streams.failures import FailureHandler
-from pabal.streams.key_samples import sample_in
+from pabal.streams.catalog import ClusterCatalog
 from pabal.streams.live.clients import Clients
 from pabal.streams.node import Node
 from pabal.streams.offline import in_memory
@@ -50,6 +49,7 @@ def head(node: Node, n: int, servers: Servers | None) -> Preview:
         "topic": _RESULT,
         "format": node.format,
         "row_key": None,
+        "detailed_types": "",
     }
     steps = program._steps.ordered(Step("sink", "head()", (node.step,), options))
     sources = in_memory.sources_of(steps)
@@ -59,7 +59,7 @@ def head(node: Node, n: int, servers: Servers | None) -> Preview:
         clients.consumer() as consumer,
     ):
         failures = FailureHandler(program, only_logs=True)
-        plan = program._plan(steps, failures, partial(sample_in, clients))
+        plan = program._plan(steps, failures, ClusterCatalog(clients))
         has_state = bool(plan.stores)
         counts = {topic: len(clients.admin.describe_topic(topic).partitions) for topic in sources}
         driver = _core.Driver(plan, 1, counts, int(since_1970() * 1000), None, False)

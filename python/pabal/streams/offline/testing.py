@@ -358,7 +358,7 @@ class _Version:
         self._sources = {name: program._source_types[name] for name in in_memory.sources_of(steps)}
 
     def plan_for(self, records: Mapping[str, list[in_memory.NewRecord]]) -> _core.Plan:
-        return self._plan(partial(in_memory.sample_of, records))
+        return self._plan(in_memory.InputCatalog(records))
 
     def source_type(self, topic: str) -> RowType:
         if topic not in self._sources:

@@ -1,0 +1,129 @@
+"""Turns keys and values in the wire format of a schema registry into JSON."""
+
+from __future__ import annotations
+
+import uuid
+from collections.abc import Callable, Sequence
+from typing import Any, Literal, NamedTuple, Protocol
+
+from pabal._base.libraries import library
+from pabal.registry_client import RegistryClient, RegistryError, RegistryUnavailableError
+from pabal.rows.json_values import from_json, to_json
+
+Part = Literal["key", "value"]
+
+# Binary data may start like an id, and each new one costs a request.
+_MOST_UNKNOWN_IDS = 100
+_FORMATS = {"AVRO": "Avro", "PROTOBUF": "Protobuf", "JSON": "JSON Schema"}
+
+
+class Encoded(Protocol):
+    """A record, or anything else that has its headers and the part to decode."""
+
+    @property
+    def key(self) -> bytes | None:
+        """In the brokers' own topics, it holds the type of the value."""
+        ...
+
+    @property
+    def headers(self) -> Sequence[tuple[str, bytes | None]]:
+        """They may hold the id of the schema."""
+        ...
+
+
+class Decoded(NamedTuple):
+    """A key or value as JSON, with its format and the id of its schema."""
+
+    json: bytes
+    format: str
+    schema_id: int | uuid.UUID | None
+
+    @property
+    def label(self) -> str:
+        """The format and the id, for a person."""
+        return self.format if self.schema_id is None else f"{self.format}, schema {self.schema_id}"
+
+
+def framed(record: Encoded, part: Part) -> tuple[int | uuid.UUID, bytes, int] | None:
+    """Return the schema's id, the data with the id before it, and the size of that prefix."""
+    data = getattr(record, part)
+    if data is None:
+        return None
+    data = (dict(record.headers).get(f"__{part}_schema_id") or b"") + data
+    if data[:1] == b"\0" and len(data) >= 5:
+        return int.from_bytes(data[1:5], "big"), data, 5
+    if data[:1] == b"\1" and len(data) >= 17:
+        return uuid.UUID(bytes=data[1:17]), data, 17
+    return None
+
+
+class Decoder:
+    """Decodes by the schemas of a registry. It asks once for each id, also if that fails."""
+
+    def __init__(self, registry: str | RegistryClient) -> None:
+        if not isinstance(registry, str | RegistryClient):
+            kind = type(registry).__name__
+            raise TypeError(f"registry must be a URL or a RegistryClient, not {kind}")
+        self._registry = RegistryClient(registry) if isinstance(registry, str) else registry
+        self._types: dict[int | uuid.UUID, str] = {}
+        self._unknown: dict[int | uuid.UUID, str] = {}
+        self._outage = ""
+        self._readers: dict[str, Callable[[bytes], object]] = {}
+
+    def decode(self, record: Encoded, part: Part) -> Decoded | None:
+        """Return None for a part without a schema's id, or raise a `ValueError` with the reason."""
+        if (frame := framed(record, part)) is None:
+            return None
+        schema_id, data, prefix_bytes = frame
+        if schema_id == 0:  # Registries start at 1, and small binary numbers with zeros.
+            return None
+        try:
+            kind = self.type_of(schema_id)
+            if kind == "JSON":  # Parsing it would change its numbers.
+                return Decoded(data[prefix_bytes:], _FORMATS[kind], schema_id)
+            value = self.deserialize(*frame)
+            text = to_json(value if kind == "AVRO" else _fields_of(value))
+            return Decoded(text.encode(), _FORMATS[kind], schema_id)
+        except Exception as error:  # The libraries raise all kinds of errors for damaged data.
+            reason = str(error) or type(error).__name__
+            if isinstance(error, RegistryUnavailableError):
+                self._outage = reason
+            if isinstance(error, RegistryError | RegistryUnavailableError):
+                self._types.pop(schema_id, None)
+                self._unknown[schema_id] = reason
+            raise ValueError(f"schema {schema_id}: {reason}") from error
+
+    def deserialize(self, schema_id: int | uuid.UUID, data: bytes, prefix_bytes: int) -> object:
+        """Return the object for a result of `framed`. The errors of the registry pass through."""
+        if (kind := self.type_of(schema_id)) == "JSON":
+            return from_json(data[prefix_bytes:])
+        if kind not in self._readers:
+            self._readers[kind] = self._reader(kind)
+        return self._readers[kind](data)
+
+    def type_of(self, schema_id: int | uuid.UUID) -> str:
+        """Return AVRO, PROTOBUF or JSON."""
+        if schema_id not in self._types:
+            if reason := self._unknown.get(schema_id) or self._outage:
+                raise ValueError(reason)
+            if len(self._unknown) >= _MOST_UNKNOWN_IDS:
+                raise ValueError(f"not looked up after {_MOST_UNKNOWN_IDS} unknown ids")
+            self._types[schema_id] = self._registry.schema(schema_id).schema_type
+        return self._types[schema_id]
+
+    def _reader(self, kind: str) -> Callable[[bytes], object]:
+        from pabal.schemas import AvroDeserializer, ProtobufDeserializer
+
+        if kind == "AVRO":
+            return AvroDeserializer(registry=self._registry)
+        return ProtobufDeserializer(registry=self._registry)
+
+
+def _fields_of(message: Any) -> object:
+    # Without the defaults, `amount == 0` would find nothing.
+    return library("google.protobuf.json_format", "protobuf").MessageToDict(
+        message,
+        always_print_fields_with_no_presence=True,
+        preserving_proto_field_name=True,
+        descriptor_pool=message.DESCRIPTOR.file.pool,
+    )

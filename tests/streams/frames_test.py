@@ -1,0 +1,127 @@
+"""Programs without a class, between `Topic.write` and `Topic.to_polars`."""
+
+from dataclasses import dataclass
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal
+
+import pandas as pd
+import polars as pl
+import pytest
+from polars.testing import assert_frame_equal
+
+from pabal.rows.layout import DESCRIBING
+from pabal.streams import catalog, col
+
+NOON = datetime(2026, 1, 31, 12)
+SALES = pl.DataFrame(
+    {
+        "id": [1, 2],
+        "till": pl.Series([3, 4], dtype=pl.UInt8),
+        "serial": pl.Series([2**64 - 1, None], dtype=pl.UInt64),
+        "size": pl.Series(["S", "L"], dtype=pl.Enum(["S", "M", "L"])),
+        "price": [Decimal("9.50"), Decimal("10.25")],
+        "weight": pl.Series([0.1, 2], dtype=pl.Float32),
+        "at": pl.Series([NOON, None], dtype=pl.Datetime("ns")),
+        "local": pl.Series([NOON] * 2, dtype=pl.Datetime("ms", "Asia/Seoul")),
+        "opens": [time(9), None],
+        "took": [timedelta(seconds=1.5), None],
+        "photo": [b"\xff", b""],
+        "buyer": [{"born": date(2000, 1, 1), "tags": ["a"]}, None],
+        "note": [None, None],
+    }
+)
+
+
+def run(cluster, steps=lambda rows: rows, source="sales", target="out", read="stream", kind=None):
+    program = cluster.streams(f"to-{target}", application_server="off", on_error="stop")
+    steps(getattr(program, read)(source, kind)).to(target)
+    program.run(until="end")
+    return cluster.topic(target).to_polars(metadata=False)
+
+
+def test_a_frame_passes_two_programs_unchanged(cluster, caplog):
+    cluster.create_topic("sales", 1).write(SALES, key="price")
+    assert_frame_equal(run(cluster, lambda rows: rows.filter(col("id") > 0)), SALES)
+    assert_frame_equal(run(cluster, source="out", target="again"), SALES)
+    assert cluster.topic("again").read().keys == ["9.50", "10.25"]
+    assert not caplog.messages
+
+
+def test_a_result_describes_its_own_columns(cluster):
+    cluster.create_topic("sales", 1).write(SALES)
+    columns = {"till": col("till") * 1000, "at": col("at").dt.date(), "fit": col("size")}
+    columns |= {"price": col("price") * Decimal("1.19"), "hour": col("local").dt.hour()}
+    result = run(cluster, lambda rows: rows.select(**columns))
+    assert result.row(0) == (3000, NOON.date(), "S", Decimal("11.305"), SALES["local"][0].hour)
+    assert result["fit"].dtype == SALES["size"].dtype
+
+
+@dataclass
+class Sale:
+    id: int
+    price: Decimal
+
+
+def test_a_result_keeps_no_header_that_describes_its_input(cluster):
+    frame = pd.DataFrame({"id": [1], "price": [Decimal(1)]}, pd.DatetimeIndex([NOON], name="at"))
+    cluster.create_topic("sales", 1).write(frame, key="price")
+    run(cluster, lambda rows: rows.select("id").with_key("id"), kind=Sale)
+    (row,) = cluster.topic("out").read()
+    assert DESCRIBING.intersection(dict(row.headers)) == {"columns"}
+
+
+@pytest.mark.parametrize("kind", [Sale, None])
+def test_sums_and_means_of_money_are_decimals(cluster, kind):
+    prices = [(1, "9"), (1, "0.5"), (1, "0.5"), (2, "1E+2"), (3, "0.001")]
+    cluster.create_topic("sales", 1).write([Sale(id, Decimal(price)) for id, price in prices])
+    totals = {"sum": col("price").sum(), "mean": col("price").mean()}
+    run(cluster, lambda rows: rows.group_by("id").agg(**totals), kind=kind)
+    result = cluster.topic("out").to_polars(latest=True).sort("mean")
+    assert result["sum"].to_list() == [Decimal("0.001"), 10, 100]
+
+
+@pytest.mark.parametrize("key", [["id"], ["id", "size"]])
+def test_a_table_has_the_key_that_it_was_written_with(cluster, key):
+    sales = cluster.create_topic("sales", 1)
+    sales.write(SALES, key=key)
+    run(cluster, lambda rows: rows.select("price"), read="table")
+    out = cluster.topic("out")
+    assert out.read().keys == sales.read().keys
+    assert out.read(key=SALES.select(key).row(0, named=True)).values == [{"price": "9.50"}]
+
+
+@pytest.mark.parametrize(
+    "values",
+    [
+        [{"n": 42, "a": None}, {"n": 42.5, "a": {"b": []}}, {"a": {"b": [1], "c": "x"}, "d": True}],
+        [1, 2.5],
+        ["1", "2"],
+        ["a", b"\xff"],
+    ],
+)
+def test_columns_are_inferred_as_for_a_frame(cluster, values):
+    sales = cluster.create_topic("sales", 1)
+    sales.write(values)
+    assert_frame_equal(run(cluster), sales.to_polars(metadata=False))
+
+
+def test_a_restart_keeps_the_columns_that_its_sample_lacks(cluster, monkeypatch):
+    monkeypatch.setattr(catalog, "_SAMPLED_OFFSETS", 0)
+    sales = cluster.create_topic("sales", 1)
+    sales.write([{"n": 1}, {"n": 1.5, "tip": 1}])
+    run(cluster)
+    sales.write([{"n": 2.5, "tip": 2}, {"n": 3}])
+    assert run(cluster).rows() == [(1, None), (1.5, 1), (2.5, 2), (3, None)]
+    cluster.create_topic("sales", 1, replace=True).write({"item": "tea"})
+    assert cluster.streams("to-out").stream("sales").columns == ["item"]
+
+
+def test_what_inferred_columns_lose_is_a_warning(cluster, caplog):
+    sales = cluster.create_topic("sales", 1)
+    sales.write(pl.DataFrame({"at": pl.Series([1001]).cast(pl.Datetime("ns"))}))
+    program = cluster.streams("copy", application_server="off")
+    program.stream("sales").to("out")
+    sales.write({"tip": 1})
+    program.run(until="end")
+    assert ".000001001" in caplog.text
+    assert 'unknown member "tip"' in caplog.text
