@@ -39,6 +39,8 @@ PYBIND11_MODULE(_core, module) {
     if (!require_main_interpreter()) throw pybind11::error_already_set();
     module.doc() = "The native part of pabal. Private: use the classes of the package.";
     pybind11::register_local_exception_translator(translate_refusal);
+    pabal::bindings::bind_avro(module);
+    pabal::bindings::bind_csv(module);
     pabal::bindings::bind_security(module);
     pabal::bindings::bind_faults(module);
     pabal::bindings::bind_broker(module);

@@ -11,6 +11,8 @@
 namespace pabal::columns {
 namespace {
 
+constexpr std::size_t always_kept_digits = 15;
+
 // Returns the digits of a number from the first to the last that is not zero.
 std::string significant_digits(std::string_view number) {
     std::string digits;
@@ -34,7 +36,6 @@ bool is_exact_real(std::string_view number, double value, Form form) {
         const auto narrow = static_cast<float>(value);
         if (static_cast<double>(narrow) != value) return prints_as(narrow, number);
     }
-    constexpr std::size_t always_kept_digits = 15;
     return (number.size() <= always_kept_digits && std::isnormal(value)) ||
            prints_as(value, number);
 }
@@ -90,6 +91,19 @@ bool keep_exactly(std::string_view json, const Type& type, Column* column, Arena
             return true;
         default: return true;
     }
+}
+
+bool is_kept_by_real(std::string_view number) {
+    if (number.size() <= always_kept_digits) return true;
+    const double value = parse_real(number).value_or(0);
+    char shortest[max_number_bytes];
+    if (number == std::string_view(shortest, write_real(shortest, value))) return true;
+    if (prints_as(value, number)) return true;
+    const std::string digits = significant_digits(number);
+    std::string text(digits.size() + max_number_bytes, ' ');
+    std::to_chars(text.data(), text.data() + text.size(), value, std::chars_format::scientific,
+                  static_cast<int>(digits.size()) - 1);
+    return significant_digits(text) == digits;
 }
 
 }  // namespace pabal::columns

@@ -20,4 +20,8 @@ constexpr bool needs_exact_check(Kind kind) {
 // guess. JSON loses its white space, and an untyped string its quotes.
 bool keep_exactly(std::string_view json, const Type& type, Column* column, Arena* arena);
 
+// Returns true if the nearest real gives a number back, when asked for as many digits. The number
+// has no exponent.
+bool is_kept_by_real(std::string_view number);
+
 }  // namespace pabal::columns

@@ -1,0 +1,205 @@
+#include "columns/csv_block.h"
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <unordered_set>
+#include <utility>
+
+#include "columns/exact_values.h"
+#include "columns/json_syntax.h"
+#include "columns/numbers.h"
+#include "columns/timestamps.h"
+
+namespace pabal::columns {
+namespace {
+
+constexpr std::size_t iso_date_bytes = 10;
+constexpr std::size_t iso_minute_bytes = 16;
+
+struct CellShape {
+    CellForm form = CellForm::text;
+    std::size_t mark = 0;  // Where the whole digits of a number end, or the zone of a time starts.
+};
+
+std::size_t end_of_digits(std::string_view cell, std::size_t at) {
+    while (at < cell.size() && cell[at] >= '0' && cell[at] <= '9') ++at;
+    return at;
+}
+
+// A digit of the pattern stands for any up to itself.
+bool is_like(std::string_view text, std::string_view pattern) {
+    return std::ranges::equal(text, pattern, [](char c, char most) {
+        return c == most || (c >= '0' && c < most && most <= '9');
+    });
+}
+
+CellShape shape_of_number(std::string_view cell) {
+    const std::size_t start = cell.starts_with('-') ? 1 : 0;
+    const std::size_t point = end_of_digits(cell, start);
+    if (point == start || (cell[start] == '0' && point > start + 1) || cell.size() > 100) return {};
+    if (point == cell.size()) {
+        const bool fits = point < 19 ? cell != "-0" : parse_integer(cell).has_value();
+        return {fits ? CellForm::integer : CellForm::real, point};
+    }
+    if (cell[point] != '.' || cell.ends_with('.') || end_of_digits(cell, point + 1) != cell.size())
+        return {};
+    return {CellForm::real, point};
+}
+
+bool is_zone_offset(std::string_view zone) {
+    const std::string_view digits = zone.substr(1);
+    return (zone[0] == '+' || zone[0] == '-') &&
+           (is_like(digits, "19:59") || is_like(digits, "1959") || is_like(digits, "19"));
+}
+
+CellShape shape_of_time(std::string_view cell) {
+    const std::string_view day = cell.substr(0, iso_date_bytes);
+    // These years have four digits in every zone.
+    if (!is_like(day, "8999-19-39") || day[0] == '0' || !parse_date(day)) return {};
+    if (cell == day) return {CellForm::date};
+    const char joint = cell[iso_date_bytes];
+    const std::string_view clock = cell.substr(iso_date_bytes + 1, 5);
+    if ((joint != 'T' && joint != ' ') || !is_like(clock, "29:59") || clock >= "24") return {};
+    std::size_t end = iso_minute_bytes;
+    if (is_like(cell.substr(end, 3), ":59")) {
+        end += 3;
+        if (is_like(cell.substr(end, 2), ".9"))
+            end = end_of_digits(cell.substr(0, end + 7), end + 1);
+    }
+    const std::string_view zone = cell.substr(end);
+    if (zone.empty()) return {CellForm::timestamp, end};
+    return zone == "Z" || is_zone_offset(zone) ? CellShape{CellForm::timestamptz, end}
+                                               : CellShape{};
+}
+
+CellShape shape_of_cell(std::string_view cell) {
+    return cell.size() > 4 && cell[4] == '-' ? shape_of_time(cell) : shape_of_number(cell);
+}
+
+// Returns the same number for standard cells that the same spellings fit.
+std::size_t spelling_class(std::string_view cell, CellShape shape) {
+    const bool is_number = shape.form == CellForm::integer || shape.form == CellForm::real;
+    const bool is_rounded = is_number && !is_kept_by_real(cell);
+    return cell.size() << 16 | shape.mark << 8 | static_cast<std::size_t>(shape.form) << 2 |
+           (cell[0] == '-' ? 2U : 0U) | (is_rounded ? 1U : 0U);
+}
+
+// The seconds keep their digits, and a time with a zone is in UTC.
+bool append_time_cell(std::string_view cell, CellShape shape, std::string* json) {
+    std::array<char, max_time_bytes> minute{};
+    if (cell.size() > shape.mark + 1) {
+        const std::optional<std::int64_t> instant = parse_timestamp(cell);
+        if (!instant) return false;
+        write_local_timestamp(minute.data(), *instant);
+    } else {
+        cell.copy(minute.data(), iso_minute_bytes);
+        minute[iso_date_bytes] = 'T';
+    }
+    const std::string_view seconds = cell.substr(iso_minute_bytes, shape.mark - iso_minute_bytes);
+    json->append(1, '"').append(minute.data(), iso_minute_bytes);
+    json->append(seconds.empty() ? ":00" : seconds);
+    json->append(shape.form == CellForm::timestamptz ? "Z\"" : "\"");
+    return true;
+}
+
+bool is_line_end(char c) {
+    return c == '\n' || c == '\r';
+}
+
+}  // namespace
+
+std::optional<CsvBlock> CsvBlock::split(std::string_view text, CsvSyntax syntax) {
+    if (text.size() >= INT32_MAX || syntax.width == 0) return std::nullopt;
+    CsvBlock block;
+    block.syntax_ = std::move(syntax);
+    block.text_.reserve(text.size() + 1);
+    block.text_.append(text).push_back('\n');
+    std::size_t column = 0;
+    for (std::size_t at = 0; at < block.text_.size(); ++at) {
+        if (column == 0 && is_line_end(block.text_[at])) continue;
+        const auto end = block.text_[at] == '"' ? block.add_quoted(at) : block.add_bare(at);
+        if (!end) return std::nullopt;
+        at = *end;
+        if (++column == block.syntax_.width) column = 0;
+        const char next = block.text_[at];
+        if (column == 0 ? !is_line_end(next) : next != block.syntax_.delimiter) return std::nullopt;
+    }
+    return block;
+}
+
+std::optional<std::size_t> CsvBlock::add_bare(std::size_t at) {
+    const std::size_t start = at;
+    for (; text_[at] != syntax_.delimiter && !is_line_end(text_[at]); ++at)
+        if (text_[at] == '"') return std::nullopt;
+    const auto size = static_cast<std::int32_t>(at - start);
+    cells_.push_back({static_cast<std::uint32_t>(start), size == 0 ? -1 : size});
+    return at;
+}
+
+std::optional<std::size_t> CsvBlock::add_quoted(std::size_t at) {
+    const std::size_t start = ++at;
+    if (text_.compare(start, 3, R"(="")") == 0) return std::nullopt;  // A spreadsheet's formula.
+    for (std::size_t end = start; at < text_.size(); text_[end++] = text_[at++]) {
+        if (text_[at] != '"') continue;
+        if (text_[++at] == '"') continue;
+        const auto size = static_cast<std::int32_t>(end - start);
+        const bool is_empty = size == 0 && syntax_.quotes_all;
+        cells_.push_back({static_cast<std::uint32_t>(start), is_empty ? -1 : size});
+        return at;
+    }
+    return std::nullopt;
+}
+
+std::optional<std::string_view> CsvBlock::cell(std::size_t row, std::size_t column) const {
+    const Span span = cells_.at((row * syntax_.width) + column);
+    if (span.size < 0) return std::nullopt;
+    return std::string_view(text_.data() + span.start, static_cast<std::size_t>(span.size));
+}
+
+std::optional<std::string_view> CsvBlock::value(std::size_t row, std::size_t column) const {
+    const auto text = cell(row, column);
+    return text && std::ranges::count(syntax_.null_values, *text) == 0 ? text : std::nullopt;
+}
+
+std::vector<std::string_view> CsvBlock::samples(std::size_t column) const {
+    std::vector<std::string_view> found;
+    std::unordered_set<std::string_view> others;
+    std::map<std::size_t, std::pair<std::string_view, std::string_view>> ranges;
+    for (std::size_t row = 0, count = row_count(); row < count; ++row) {
+        const auto text = value(row, column);
+        if (!text) continue;
+        if (const CellShape shape = shape_of_cell(*text); shape.form != CellForm::text) {
+            auto& range =
+                ranges.try_emplace(spelling_class(*text, shape), *text, *text).first->second;
+            range.first = std::min(range.first, *text);
+            range.second = std::max(range.second, *text);
+        } else if (others.insert(*text).second) {
+            found.push_back(*text);
+        }
+    }
+    for (const auto& [_, range] : ranges) found.insert(found.end(), {range.first, range.second});
+    return found;
+}
+
+bool CsvBlock::append_json(std::size_t row, std::size_t column, CellForm form,
+                           std::string* json) const {
+    const auto text = value(row, column);
+    if (!text) {
+        json->append("null");
+        return true;
+    }
+    const CellShape shape = form == CellForm::text ? CellShape{} : shape_of_cell(*text);
+    if (shape.form != form && (shape.form != CellForm::integer || form != CellForm::real))
+        return false;
+    if (form == CellForm::timestamp || form == CellForm::timestamptz)
+        return append_time_cell(*text, shape, json);
+    if (form == CellForm::integer || form == CellForm::real) {
+        json->append(*text);
+    } else {
+        spell_json_string(*text, [json](auto part) { *json += part; });
+    }
+    return true;
+}
+
+}  // namespace pabal::columns
