@@ -178,8 +178,16 @@ private:
         return {key, KeyUse::join, !keeps_unmatched && is_record_key(key)};
     }
 
-    void join_tables(std::size_t left, std::size_t right, bool feeds_join, bool keeps_versions) {
-        for (const std::size_t table : {left, right}) {
+    void pass_checks_to_tables(const Step& join) {
+        for (const KeyCheck& check : join.checks) {
+            Action& table = plan_.nodes[join.inputs[check.side]].step.action;
+            std::get<Table>(table).checks.push_back(check);
+        }
+    }
+
+    void join_tables(const Step& join, bool feeds_join, bool keeps_versions) {
+        pass_checks_to_tables(join);
+        for (const std::size_t table : join.inputs) {
             if (feeds_join) plan_.nodes[table].is_eager = true;
             if (keeps_versions) plan_.nodes[table].is_joined = true;
         }
@@ -195,6 +203,7 @@ private:
             PABAL_TRY_ASSIGN(right, by_key(*step, right_key, right, "-right"));
         } else if (const auto* lookup = std::get_if<JoinTable>(&step->action)) {
             PABAL_TRY_ASSIGN(right, stored(*step, right, "-table"));
+            pass_checks_to_tables(*step);
             if (places_[right].is_global) return {};
             plan_.nodes[right].is_joined = true;
             const WithKey key = join_key(lookup->key, lookup->kind != JoinKind::inner);
@@ -202,7 +211,7 @@ private:
         } else {
             PABAL_TRY_ASSIGN(left, stored(*step, left, "-left"));
             PABAL_TRY_ASSIGN(right, stored(*step, right, "-right"));
-            join_tables(left, right, feeds_join, keeps_versions);
+            join_tables(*step, feeds_join, keeps_versions);
             step->name += "-updates";
         }
         require_same_partitioning(places_[left], places_[right]);
@@ -215,7 +224,7 @@ private:
         std::size_t& right = step->inputs[1];
         PABAL_TRY_ASSIGN(left, stored(*step, left, "-left", keeps_versions));
         PABAL_TRY_ASSIGN(right, stored(*step, right, "-right", keeps_versions));
-        join_tables(left, right, feeds_join, keeps_versions);
+        join_tables(*step, feeds_join, keeps_versions);
 
         const Subscribe subscribe{std::get<JoinForeign>(step->action).key};
         PABAL_TRY_ASSIGN(std::size_t requests, add_before(*step, subscribe, left, "-keys"));
@@ -433,7 +442,8 @@ private:
         } else if (!is_one_of<Filter, JoinTable, Send, Order, Over>(step)) {
             place.key_column.reset();
         }
-        if (is_one_of<Subscribe, Answer>(step) || explodes_table(step))
+        const bool merges_tables = is_one_of<Merge>(step) && input_shape(plan_, node).is_table;
+        if (is_one_of<Subscribe, Answer>(step) || explodes_table(step) || merges_tables)
             place.by = Placement::By::nothing;
         if (is_one_of<Order>(step)) place.is_mixed = false;
         if (const Aggregate* one = aggregate_of(step); one && goes_by_time(one->window)) {
@@ -444,7 +454,7 @@ private:
         }
         if (!is_one_of<Order, Over>(step)) place.gathered_by.clear();
         const auto* call = std::get_if<Call>(&step.action);
-        if (is_one_of<Filter, JoinTables>(step) || (call && !call->serializes)) {
+        if (is_one_of<Filter, Merge, JoinTables>(step) || (call && !call->serializes)) {
             place.has_idle_deletions = plan_.nodes[step.inputs[0]].shape.is_table;
         } else if (!is_one_of<Select, Call, Send, Sink>(step)) {
             place.has_idle_deletions = false;

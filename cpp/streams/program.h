@@ -94,6 +94,7 @@ struct Explode {
     bool keeps_empty = false;  // Of a table: an empty or null list yields one row with a null.
 };
 
+// The rows of tables stay apart: their key becomes their old key and the index of their input.
 struct Merge {};
 
 // What a null in a key means.
@@ -189,12 +190,21 @@ struct Process {
 
 inline constexpr Duration usual_history = Duration::seconds(86'400);
 
+// Columns in whose place a join compares the key of a table. A row in which they differ fails.
+struct KeyCheck {
+    std::size_t side = 0;
+    Key columns;
+    std::string message;
+    bool only_warns = false;
+};
+
 // Keeps the newest row of each key of a stream or table, for joins and for queries.
 struct Table {
     // How long replaced versions are kept for joins. With nothing, the table ignores timestamps:
     // the last update wins, and a join sees the newest row.
     std::optional<Duration> history = usual_history;
     std::optional<Duration> ttl;  // A key is deleted so long after its last update.
+    std::vector<KeyCheck> checks;  // The planner adds those of the joins that read the table.
 };
 
 enum class JoinKind { inner, left, full };
@@ -278,6 +288,7 @@ struct Step {
     std::vector<std::size_t> inputs;  // Indexes of earlier steps.
     std::string label;                // Names the step in errors, e.g. "map(invoice)".
     std::string name;                 // Of its state. Derived from the sources and keys if empty.
+    std::vector<KeyCheck> checks;     // Of a join.
 };
 
 // What a step yields.

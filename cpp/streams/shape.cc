@@ -21,6 +21,12 @@ Error mistake(std::string message) {
     return {ErrorCode::invalid_request, std::move(message)};
 }
 
+void extend_key(Shape* shape, std::string name, Kind kind) {
+    while (find_field(shape->key, name, "").ok() || find_field(shape->schema, name, "").ok())
+        name += '_';
+    shape->key.push_back({std::move(name), {kind}});
+}
+
 class ShapeOf {
 public:
     ShapeOf(const Step& step, std::span<const Shape> inputs) : step_(step), inputs_(inputs) {}
@@ -84,17 +90,14 @@ public:
         shape.schema[index] = {explode.column, list.fields.front().type};
         if (!shape.is_table) return shape;
         if (shape.key.empty()) shape.key.push_back({"key", {Kind::bytes}});
-        std::string part = explode.column + "_index";
-        while (find_field(shape.key, part, "").ok() || find_field(shape.schema, part, "").ok())
-            part += '_';
-        shape.key.push_back({part, {Kind::integer}});
+        extend_key(&shape, explode.column + "_index", Kind::integer);
         shape.key_form = KeyForm::own;
         shape.name += "-explode-" + explode.column;
         return shape;
     }
 
     Result<Shape> operator()(const Merge&) const {
-        PABAL_TRY(require_streams());
+        if (!std::ranges::all_of(inputs_, &Shape::is_table)) PABAL_TRY(require_streams());
         std::set<std::string> names;
         for (const Shape& other : inputs_) {
             const auto is_same = [](const columns::Field& a, const columns::Field& b) {
@@ -102,19 +105,24 @@ public:
             };
             if (!std::ranges::is_permutation(input().schema, other.schema, is_same)) {
                 return mistake(fmt::format(
-                    "merged streams need the same columns, but {} has ({}) and {} has ({}); "
+                    "merged {} need the same columns, but {} has ({}) and {} has ({}); "
                     "use select to make them equal",
-                    input().name, columns_text(input().schema), other.name,
-                    columns_text(other.schema)));
+                    input().is_table ? "tables" : "streams", input().name,
+                    columns_text(input().schema), other.name, columns_text(other.schema)));
             }
             names.insert(other.name);
         }
-        Shape shape{input().schema, {}, false, ""};
+        Shape shape{input().schema, {}, input().is_table, ""};
         const auto has_same_key = [&](const Shape& other) {
             return other.key_form == input().key_form &&
                    columns_text(other.key) == columns_text(input().key);
         };
-        if (input().key_form != KeyForm::own && std::ranges::all_of(inputs_, has_same_key)) {
+        if (shape.is_table) {
+            const bool has_bytes = std::ranges::any_of(inputs_, is_opaque, &Shape::key);
+            extend_key(&shape, "merge_key", has_bytes ? Kind::bytes : Kind::text);
+            extend_key(&shape, "merge_index", Kind::integer);
+            shape.history = std::ranges::max_element(inputs_, {}, &Shape::history)->history;
+        } else if (input().key_form != KeyForm::own && std::ranges::all_of(inputs_, has_same_key)) {
             shape.key = input().key;
             shape.key_form = input().key_form;
         }
@@ -409,7 +417,7 @@ Result<Shape> shape_of(const Step& step, std::span<const Shape> inputs) {
         }
     }
     if (!shape.is_table) shape.ttl.reset();
-    const bool combines = is_one_of<Aggregate, JoinTables, JoinForeign>(step);
+    const bool combines = is_one_of<Aggregate, Merge, JoinTables, JoinForeign>(step);
     const auto expires = [&](const Shape& input) {
         return input.has_expiring_parts || (combines && input.ttl);
     };

@@ -14,6 +14,15 @@ namespace py = pybind11;
 namespace pabal::bindings {
 namespace {
 
+std::vector<streams::NamedExpression> named_expressions(const py::object& pairs) {
+    std::vector<streams::NamedExpression> named;
+    for (const py::handle pair : pairs) {
+        named.push_back(
+            {pair[py::int_(0)].cast<std::string>(), expression_from(pair[py::int_(1)])});
+    }
+    return named;
+}
+
 class StepOptions {
 public:
     explicit StepOptions(py::handle step) : options_(step.attr("options")) {}
@@ -35,12 +44,7 @@ public:
     std::int64_t number(const char* name) const { return (*this)[name].cast<std::int64_t>(); }
 
     std::vector<streams::NamedExpression> expressions(const char* name) const {
-        std::vector<streams::NamedExpression> named;
-        for (const py::handle pair : (*this)[name]) {
-            named.push_back(
-                {pair[py::int_(0)].cast<std::string>(), expression_from(pair[py::int_(1)])});
-        }
-        return named;
+        return named_expressions((*this)[name]);
     }
 
     // Returns new names by their old ones, or none if the step lacks the option.
@@ -210,10 +214,17 @@ streams::Action action_from(py::handle step) {
 }  // namespace
 
 streams::Step step_from(py::handle step) {
+    std::vector<streams::KeyCheck> checks;
+    for (const py::handle check : step.attr("options").attr("get")("checks", py::tuple())) {
+        checks.push_back(
+            {check.attr("side").cast<std::size_t>(), named_expressions(check.attr("columns")),
+             check.attr("message").cast<std::string>(), check.attr("only_warns").cast<bool>()});
+    }
     return {action_from(step),
             {},
             step.attr("label").cast<std::string>(),
-            step.attr("name").cast<std::string>()};
+            step.attr("name").cast<std::string>(),
+            std::move(checks)};
 }
 
 std::string_view kind_of(const streams::Action& action) {

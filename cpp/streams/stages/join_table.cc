@@ -108,6 +108,11 @@ private:
                 late.push_back(row);
                 return false;
             }
+            if (!version.exists && newest[row].exists && newest[row].time > time) {
+                warn_once(rows, row,
+                          "it has no match, because the table got its key only after the row's "
+                          "time; to match the newest rows, give the table history=None");
+            }
             if (!version.exists && join_.kind == JoinKind::inner) return false;
             if (is_doubtful) doubtful.push_back(row);
             reader.read_row(version.cells);

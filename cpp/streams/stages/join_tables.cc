@@ -43,6 +43,7 @@ private:
         const columns::Column& keys = *updates.columns[meta::key];
         std::array versions = {tables_[0]->newest(keys), tables_[1]->newest(keys)};
         std::array readers = {RowReader(layouts_.data()), RowReader(&layouts_[1])};
+        const Frame parts = parts_with_nulls(keys);
         std::vector<Time> times;
         std::vector<std::int64_t> deleted;
         std::vector<std::int64_t> changes;
@@ -57,9 +58,12 @@ private:
             } else {
                 time = std::max({time, left.time, right.time});
             }
+            const auto is_null = [&](const auto& part) { return !part->is_valid(row); };
+            const bool has_null = std::ranges::any_of(parts.columns, is_null);
+            if (has_null) right = {};
             const bool exists = has_result(left.exists, right.exists);
             // A deletion is always passed on, because the partner may have gone just before.
-            if (!exists && numbers_in(updates, meta::deleted)[row] == 0) return false;
+            if (!exists && !has_null && numbers_in(updates, meta::deleted)[row] == 0) return false;
             const bool is_first =
                 (left.is_first || !left.exists) && (right.is_first || !right.exists);
             times.push_back(time);
@@ -79,6 +83,18 @@ private:
         result.columns[meta::change] = share(column_of(columns::Kind::integer, std::move(changes)));
         if (action<JoinTables>().kind == JoinKind::full) fill_key_columns(&result);
         yield(std::move(result));
+    }
+
+    // Returns the keys' parts if one may be null, which matches nothing. A full join has only one
+    // row for a key, so it lets nulls match.
+    Frame parts_with_nulls(const columns::Column& keys) {
+        const auto may_have_null = [](std::string_view key) {
+            return key == columns::null_group_key || key.find("null") != std::string_view::npos;
+        };
+        const bool is_full = action<JoinTables>().kind == JoinKind::full;
+        if (is_full || is_opaque(input().key) || std::ranges::none_of(keys.texts, may_have_null))
+            return {};
+        return decode_keys(input().key, keys, arena());
     }
 
     bool has_result(bool has_left, bool has_right) const {

@@ -62,7 +62,7 @@ public:
         if (node_.compares_times) check_times(rows, &errors);
         std::ranges::stable_sort(errors, {}, &columns::RowError::row);
         rows = without_failed(std::move(rows), errors);
-        if (time_ || node_.compares_times) warn_of_seconds(rows, partition);
+        if (time_ || node_.compares_times) warn_of_seconds(rows);
 
         SourceTime& time = times_.at(partition);
         std::vector<Time> seen = numbers_in(rows, meta::timestamp);
@@ -389,25 +389,18 @@ private:
     }
 
     // Such times still put rows in their order, so they do not fail.
-    void warn_of_seconds(const Frame& rows, std::int32_t partition) {
-        if (has_warned_of_seconds_) return;
+    void warn_of_seconds(const Frame& rows) {
         const std::vector<Time>& times = numbers_in(rows, meta::timestamp);
         const auto found = std::ranges::find_if(times, [](Time time) {
             return time >= clamped_time(earliest_seconds) && time < clamped_time(latest_seconds);
         });
         if (found == times.end()) return;
-        has_warned_of_seconds_ = true;
-        const auto row = static_cast<std::size_t>(found - times.begin());
-        report({.step = node_.step.label,
-                .topic = source_.topic,
-                .partition = partition,
-                .offset = numbers_in(rows, meta::offset)[row],
-                .message = fmt::format(
-                    "its time, {}, is read as milliseconds since 1970, but looks like seconds; if "
-                    "so, all windows and timestamps are wrong: use time=from_epoch(column, 's')",
-                    *found / 1000),
-                .reason = Drop::ignored,
-                .count = 0});
+        warn_once(rows, static_cast<std::uint32_t>(found - times.begin()),
+                  fmt::format(
+                      "its time, {}, is read as milliseconds since 1970, but looks like seconds; "
+                      "if so, all windows and timestamps are wrong: use "
+                      "time=from_epoch(column, 's')",
+                      *found / 1000));
     }
 
     Time time_limit() const { return context_.now + furthest_future.to_microseconds(); }
@@ -440,7 +433,6 @@ private:
     const columns::Schema raw_{{"value", {columns::Kind::bytes}}};
     std::vector<bool> wanted_;
     std::array<Types, 2> last_types_;  // Of the latest row, and of the latest tombstone.
-    bool has_warned_of_seconds_ = false;
     std::set<std::string> losses_;  // The fields that were warned of.
     const std::string tag_;
     std::optional<columns::Computation> time_;

@@ -141,6 +141,8 @@ protected:
     void count(Drop reason, std::size_t rows) { counts_.dropped.at(index_of(reason)) += rows; }
     // Counts and reports a failure. Returns false if that has stopped the task.
     bool report(const Failure& failure);
+    // Reports a row that is not dropped, unless the stage has done so before.
+    void warn_once(const Frame& rows, std::uint32_t row, std::string_view message);
     void write_dead_letter(Record record, const Failure& failure);
     void stop(std::string reason);
     // Returns the progress of results that come `delay` after their own time.
@@ -160,6 +162,7 @@ private:
     std::optional<Collections> collections_;
     std::vector<Frame> output_;
     const columns::Schema schema_;
+    bool has_warned_ = false;
 };
 
 // A stage that reads a topic.

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <utility>
 
 #include "base/plural.h"
 #include "columns/headers.h"
@@ -134,6 +135,15 @@ void Stage::drop(Drop reason, const Frame& rows, std::span<const std::uint32_t> 
             write_dead_letter(record, failure_of(reason, rows, row));
         }
     }
+}
+
+void Stage::warn_once(const Frame& rows, std::uint32_t row, std::string_view message) {
+    if (std::exchange(has_warned_, true)) return;
+    Failure warning = failure_of(rows, row);
+    warning.message = message;
+    warning.reason = Drop::ignored;
+    warning.count = 0;
+    report(warning);
 }
 
 bool Stage::report(const Failure& failure) {

@@ -116,12 +116,25 @@ public:
         }
     }
 
-    void accept(std::size_t side, Frame rows) override { yield(rearranged(rows, sources_[side])); }
+    void accept(std::size_t side, Frame rows) override {
+        if (node_.shape.is_table)
+            rows.columns[meta::key] = keys_with_side(*rows.columns[meta::key], side);
+        yield(rearranged(rows, sources_[side]));
+    }
     Progress advance(std::span<const Progress> inputs) override {
         return watermark_.combine(inputs);
     }
 
 private:
+    columns::ColumnPtr keys_with_side(columns::Column keys, std::size_t side) {
+        keys.kind = node_.shape.key.front().type.kind;
+        std::vector<std::int64_t> sides(keys.size, static_cast<std::int64_t>(side));
+        const Frame parts{
+            sides.size(),
+            {share(std::move(keys)), share(column_of(columns::Kind::integer, std::move(sides)))}};
+        return share(columns::encode_keys(node_.shape.key, parts, arena()));
+    }
+
     std::vector<std::vector<std::size_t>> sources_;  // By side.
     Watermark watermark_{plan().beat};
 };

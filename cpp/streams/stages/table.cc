@@ -54,10 +54,27 @@ const std::string& TableStage::newest_key(std::string_view key) {
     return key_ += key;
 }
 
+Frame TableStage::checked(Frame rows, const KeyCheck& check) {
+    std::vector<columns::RowError> errors;
+    const auto held =
+        KeyMaker::of(check.columns, input())->keys(rows, KeyUse::group, arena(), &errors);
+    for (std::uint32_t row = 0; row < rows.row_count; ++row) {
+        if (held->texts[row] == rows.columns[meta::key]->texts[row]) continue;
+        if (may_delete(input()) && numbers_in(rows, meta::deleted)[row] != 0) continue;
+        if (check.only_warns) {
+            warn_once(rows, row, check.message);
+        } else {
+            errors.push_back({row, "", check.message});
+        }
+    }
+    return check.only_warns ? rows : with_failed_deleted(std::move(rows), std::move(errors));
+}
+
 void TableStage::accept(std::size_t, Frame rows) {
     std::vector<columns::RowError> errors;
     KeyMaker().reject_nulls(*rows.columns[meta::key], &errors);
     rows = without_failed(std::move(rows), errors);
+    for (const KeyCheck& check : action<Table>().checks) rows = checked(std::move(rows), check);
     const Frame values = values_of(rows);
     columns::Rows applied;
     std::vector<Time> times;

@@ -52,6 +52,8 @@ public:
 
 private:
     const std::string& newest_key(std::string_view key);
+    // Returns the rows with deletions in place of those that fail the check.
+    Frame checked(Frame rows, const KeyCheck& check);
     // Stores an update, unless it is outdated or fails. Returns the version if that changes the
     // table.
     std::optional<Version> apply(const Frame& rows, const Frame& values, std::uint32_t row,
