@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain
 
@@ -10,8 +11,11 @@ from pabal.connect.sinks.edits import Edit
 from pabal.connect.sinks.values import check_column_count, check_column_name, converter, fits
 from pabal.rows.type_names import declared_types, inferred_type, widened
 
-# The types that the durations of `Topic.write` got up to format 7, when sinks inferred them.
-_SECONDS = ("int64", "float64", "decimal", "decimal(38,18)", "decimal(65,30)")
+# Up to format 7, sinks inferred these types of SQL for the bytes and durations of `Topic.write`.
+_INFERRED = {
+    "bytes": re.compile("text|varchar", re.IGNORECASE),
+    "duration": re.compile("bigint|integer|double|real|numeric|decimal", re.IGNORECASE),
+}
 
 
 def fold(name: str) -> bytes:
@@ -32,6 +36,16 @@ def match_case(columns: Iterable[str], edits: Sequence[Edit]) -> None:
         edit.row = row
         edit.key = tuple(names[field] for field in edit.key)
         edit.types = {names.get(field, field): kind for field, kind in edit.types.items()}
+
+
+def without_inferred(table: Table, types: Mapping[str, str]) -> Mapping[str, str]:
+    """Return the types of a frame, except those that would respell the values of a column."""
+    inferred = [
+        name
+        for name, kind in types.items()
+        if kind in _INFERRED and _INFERRED[kind].search(table.sql_types.get(name, ""))
+    ]
+    return {name: types[name] for name in types if name not in inferred} if inferred else types
 
 
 def missing_columns(
@@ -62,8 +76,6 @@ def narrow_columns(database: Database, table: Table, edits: Sequence[Edit]) -> d
     narrow = {}
     for column, old in table.types.items():
         new = old
-        if declared.get(column) == "duration" and edits[-1].is_plain and old in _SECONDS:
-            del declared[column]
         if column in declared and old != "bytes":  # Bytes hold text, but text does not hold bytes.
             new = widened(old, database.kind_of(database.sql_type(declared[column])))
             if (old, new) == ("int64", "float64") and database.has_long_integers(table, column):

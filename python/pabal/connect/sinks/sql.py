@@ -261,6 +261,8 @@ class SqlSink(Sink, ABC):
         if self.key and (change.operation == "update" or change.has_named_key):
             self._check_chosen_key(change, place[0])
         types = change.types
+        if table and change.layout.columns and not change.layout.is_complete:
+            types = evolution.without_inferred(table, types)
         if change.key_type and len(key) == 1:
             types = {**dict.fromkeys(key, change.key_type), **types}
         if change.has_named_key and change.row is not None and not key.keys() <= types.keys():
