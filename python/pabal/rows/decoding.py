@@ -53,6 +53,10 @@ def decode(
     try:
         change = _change(document, named, layout.type_names)
         change.layout = layout
+        row = change.row
+        if row and not layout.is_complete and not layout.columns.keys() <= row.keys():
+            # A function of a program may have dropped fields from a value that kept its headers.
+            change.types = {name: kind for name, kind in change.types.items() if name in row}
         if change.operation is None or change.envelope:
             if change.row and _PLACEHOLDER.search(value or b""):
                 _drop_placeholders(change, change.row)
