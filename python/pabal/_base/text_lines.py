@@ -15,7 +15,7 @@ from contextlib import suppress
 from io import BufferedIOBase, BufferedReader
 from typing import NamedTuple
 
-from pabal._base.encoding_detection import NAMES, western_encoding
+from pabal._base.encoding_detection import KOREAN, NAMES, is_korean, korean_text, western_encoding
 
 __all__ = ["READ_ERRORS", "LineReader", "Place", "UnreadableText", "check_encoding", "unpacked"]
 
@@ -66,6 +66,8 @@ def check_encoding(name: str | None) -> None:
 def _encoding_of(head: bytes, named: str | None) -> tuple[str | None, bytes]:
     """Return the encoding of a file, if it can be known, and its byte order mark."""
     named = named and codecs.lookup(named).name.removesuffix("-sig")
+    if named == "euc_kr":  # Files under this name have the further syllables of Windows too.
+        named = KOREAN
     # Binary data may start like UTF-16, but has a line feed without a zero beside it.
     may_be_wide = b"\0" in head or b"\n" not in head
     for name in ("utf-8", *(_WIDE if may_be_wide else ())):
@@ -156,12 +158,30 @@ class LineReader:
     def lines(self, *, is_complete: bool = True) -> Iterator[bytes]:
         """Yield the lines with their ends; one without an end only if the file is complete."""
         for block in self._blocks(is_complete):
-            self._block = block
+            self._enter(block)
             for line in block:
                 self._position += len(line)
                 self.line += 1
                 self._checksum = zlib.crc32(line, self._checksum)
                 yield line
+
+    def texts(self) -> Iterator[str]:
+        """Yield the `text` of many whole lines at a time. Then `seek` again."""
+        for block in self._blocks(True):
+            self._enter(block)
+            try:
+                text = (
+                    "" if self.guess == KOREAN else b"".join(block).decode(self.encoding or "utf-8")
+                )
+            except UnicodeDecodeError:
+                text = ""
+            yield text or "".join(map(self.text, block))
+
+    def _enter(self, block: list[bytes]) -> None:
+        self._block = block
+        # Some Korean lines are valid UTF-8, so this guess cannot wait for one that is not.
+        if not (self.encoding or self.guess) and is_korean(b"".join(block)):
+            self.guess = KOREAN
 
     def next_values(self, *, is_complete: bool) -> list[bytes]:
         """Return the `value` of some lines, which is faster than one by one. Then `seek` again."""
@@ -213,6 +233,8 @@ class LineReader:
 
     def text(self, line: bytes) -> str:
         """Decode a line, or raise a `ValueError`. The default is UTF-8, or else a guess."""
+        if self.guess == KOREAN and (korean := korean_text(line)):
+            return korean
         try:
             return line.decode(self.encoding or "utf-8")
         except UnicodeDecodeError as error:
@@ -223,7 +245,8 @@ class LineReader:
             except LookupError:
                 raise UnreadableText(
                     f"line {self.line} is neither UTF-8 nor Western text of Windows or the Mac: "
-                    "save the file as UTF-8, or set encoding, e.g. to cp1250, cp1251 or cp932"
+                    "save the file as UTF-8, or set encoding, e.g. to cp1250 (Central European), "
+                    "cp1251 (Cyrillic), cp932 (Japanese), cp949 (Korean), gb18030 or big5 (Chinese)"
                 ) from None
             with suppress(UnicodeDecodeError):
                 return line.decode(self.guess or "utf-8")

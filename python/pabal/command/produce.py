@@ -61,6 +61,9 @@ def add_options(parser: CommandParser) -> None:
     parser.add_argument("--decimal", choices=[".", ","], metavar="MARK", help="csv: . or ,")
     parser.add_argument("--date-order", choices=["dmy", "mdy"], help="csv: how to read 01/02/2026")
     parser.add_argument(
+        "--null-value", action="append", metavar="TEXT", help="csv: a cell that is null, e.g. NA"
+    )
+    parser.add_argument(
         "-K", "--key-separator", metavar="TEXT", help="a line is a key, this text, and a value"
     )
     parser.add_argument(
@@ -103,6 +106,7 @@ def _csv_format(options: Namespace) -> CsvFormat:
         columns=options.columns.split(",") if options.columns else (),
         decimal=options.decimal,
         date_order=options.date_order,
+        null_values=options.null_value,
         types={name: kind for name, _, kind in (one.rpartition("=") for one in options.type)},
     )
     if options.format != "csv" and form != CsvFormat():

@@ -31,6 +31,11 @@ _FIGURE = re.compile(r"\W{0,2}\d[\W\d]*\w{0,3}|(\d+\W+\w{3,9}|\w{3,9} \d\d?,)\W\
 _SHORTENED = re.compile(r"\d(?:[.,]\d{1,5})?E\+1\d")  # How Excel shows a long whole number.
 # Unlike 1,234 or the phone number 612 345 678, these can only be whole numbers.
 _CLEARLY_GROUPED = re.compile(r"['\N{RIGHT SINGLE QUOTATION MARK}\xa0\u202f]|,\d+,")
+_AS_NULL = "; add it to null_values if it marks a missing value"
+# How R, pandas, databases and spreadsheets write a missing value.
+_MISSING = frozenset(
+    ("NA", "N/A", "n/a", "#N/A", "<NA>", "NaN", "nan", "NaT", "NULL", "null", "None", r"\N")
+)
 
 
 def _is_readable_as(spelling: Spelling, kind: str) -> bool:
@@ -56,6 +61,8 @@ class Column:
         Whether ``1.234`` is a fraction if nothing else is known, as between commas.
     is_key : bool
         Whether the cells identify rows, so that ``1.1`` and ``1.10`` must not become one number.
+    null_values : list of str, optional
+        The cells that are null. By default, ``NA`` and the like are, unless the column is text.
 
     Examples
     --------
@@ -73,7 +80,11 @@ class Column:
         date_order: str | None = None,
         prefers_point: bool = True,
         is_key: bool = False,
+        null_values: Sequence[str] | None = None,
     ) -> None:
+        self._null_texts = {None, *(null_values or ())}
+        self.missing = _MISSING if null_values is None and not is_key else set(null_values or ())
+        self._markers: set[str] = set()  # The cells that may be null without the user saying so.
         self._is_key = is_key and not declared
         self._scales: set[int] = set()  # How many digits the fractions of a key have had.
         self._padded = ""  # A cell of a key whose fraction ends in a zero.
@@ -97,6 +108,8 @@ class Column:
         if not self._spellings:
             return
         values = set(map(str.strip, filter(None, cells))) - {""}
+        self._markers |= (values & self.missing) - self._null_texts
+        values -= self.missing
         if self._declared:  # The other cells are refused when they are written.
             values = {cell for cell in values if any(one.fits(cell) for one in self._spellings)}
         if not values:
@@ -155,6 +168,24 @@ class Column:
         return next((one for one in self._spellings if one.convention in self.hints), None)
 
     @property
+    def is_open(self) -> bool:
+        """Whether further cells can change how the column is read."""
+        return bool(self._spellings)
+
+    @property
+    def standard_kind(self) -> str | None:
+        """The type of the cells that mean what they say in JSON or ISO 8601, if any do."""
+        spelling = self._spelling()
+        if spelling is None or spelling.convention not in ("", "."):
+            return None
+        return spelling.kind
+
+    @property
+    def guessed_null(self) -> str:
+        """A cell such as ``NA`` that is read as null because the others are not text, if any."""
+        return "" if self._declared or self.kind == "text" else min(self._markers, default="")
+
+    @property
     def convention(self) -> str:
         """The decimal mark or the order of dates that the cells prove, if any."""
         if not self._example or not self._spellings or self._doubt():
@@ -166,7 +197,7 @@ class Column:
     def kind(self) -> str | None:
         """The name of the type; None while all cells are empty."""
         if self._declared or not self._example:
-            return self._declared
+            return self._declared or ("text" if self._markers else None)
         return spelling.kind if (spelling := self._spelling()) else "text"
 
     @property
@@ -174,7 +205,7 @@ class Column:
         """What the user should know about how the cells are read."""
         spelling = self._spelling()
         if self._misfit:
-            way_out = "; set its type to convert it" if looks_like(self._misfit) else ""
+            way_out = "; set its type to convert it" if looks_like(self._misfit) else _AS_NULL
             return f"stays text, because of {self._misfit[:50]!r}{way_out}"
         if not spelling and (doubt := self._doubt()):
             return f"stays text, since {self._example!r} is ambiguous: set {doubt}"
@@ -198,7 +229,7 @@ class Column:
             way_out = f"set {doubt}" if (doubt := self._doubt()) else "spell all cells alike"
             raise UnreadableText(f"cannot read {self._example!r} as {kind}: {way_out}")
         if spelling is None or kind == "text":
-            return _as_texts
+            return self._as_texts
         # A column of dates in one file may have times in another.
         midnight = "T00:00:00" if spelling.kind == "date" != kind else ""
         form = "%s" if kind.startswith(("int", "float", "boolean")) else f'"%s{midnight}"'
@@ -206,6 +237,7 @@ class Column:
 
         def write(cells: Sequence[str | None]) -> Iterable[str]:
             filled = {cell: bare for cell in set(cells) if cell and (bare := cell.strip())}
+            filled = {cell: bare for cell, bare in filled.items() if bare not in self.missing}
             if self._declared:
                 for cell in filled.values():
                     if not (fits(cell) and _holds(kind, form % standard(cell))):
@@ -216,9 +248,9 @@ class Column:
 
         return write
 
-
-def _as_texts(cells: Sequence[str | None]) -> Iterable[str]:
-    return ["null" if cell is None else encode_basestring(cell) for cell in cells]
+    def _as_texts(self, cells: Sequence[str | None]) -> Iterable[str]:
+        nulls = self._null_texts
+        return ["null" if cell in nulls else encode_basestring(cell or "") for cell in cells]
 
 
 def _holds(kind: str, json: str) -> bool:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from json.encoder import encode_basestring
 from operator import itemgetter
@@ -18,6 +18,8 @@ from pabal.rows.file_rows import BadRow, FileRows, Writer, check_types
 
 __all__ = ["CsvFormat", "CsvRows"]
 
+_PADDING = " \x1a\N{BYTE ORDER MARK}"
+_BLANKS = _PADDING + "\t\0\N{NO-BREAK SPACE}"
 _SAMPLE_LINES = 200
 _SAMPLE_BYTES = 1 << 20
 
@@ -32,6 +34,7 @@ class CsvFormat:
     decimal: Literal[".", ","] | None = None
     date_order: Literal["dmy", "mdy"] | None = None
     types: Mapping[str, str] = field(default_factory=dict)
+    null_values: Sequence[str] | None = None
 
     def check_format(self) -> None:
         """Raise a `ValueError` for an invalid setting."""
@@ -42,6 +45,9 @@ class CsvFormat:
             raise ValueError("header_line must be 1 or more")
         if isinstance(self.columns, str) or len(set(self.columns)) < len(self.columns):
             raise ValueError("columns must be a list of different names")
+        nulls = self.null_values or ()
+        if isinstance(nulls, str) or not all(isinstance(cell, str) for cell in nulls):
+            raise ValueError('null_values must be a list of texts, such as ["NA", "-999"]')
         if self.decimal not in (None, ".", ",") or self.date_order not in (None, "dmy", "mdy"):
             raise ValueError('decimal must be "." or ",", and date_order "dmy" or "mdy"')
 
@@ -61,29 +67,31 @@ class CsvRows(FileRows):
 
     def __init__(self, reader: LineReader, form: CsvFormat, key: Sequence[str] = ()) -> None:
         lines, is_cut = _sample(reader, _SAMPLE_LINES + (form.header_line or 0))
-        self._layout = layout_of(lines, form.delimiter, form.header_line, form.columns)
-        if self._layout is None and is_cut:
+        self.layout = layout_of(lines, form.delimiter, form.header_line, form.columns)
+        if self.layout is None and is_cut:
             raise UnreadableText(f"the first {len(lines)} lines are empty: set header_line")
-        names = self._layout.names if self._layout else []
+        names = self.layout.names if self.layout else []
         if names and (unknown := [name for name in form.types if name not in names]):
             raise UnreadableText(f"types has {unknown[0]}, but the columns are {names}")
-        self._columns = {
+        self.columns = {
             name: Column(
                 form.types.get(name),
                 decimal=form.decimal,
                 date_order=form.date_order,
-                prefers_point=bool(self._layout and self._layout.delimiter == ","),
+                prefers_point=bool(self.layout and self.layout.delimiter == ","),
                 is_key=name in key,
+                null_values=form.null_values,
             )
             for name in names
         }
-        self.header = self._layout.header if self._layout else []
-        self._unnamed = self._layout.unnamed if self._layout else []
+        self.null_values = list(form.null_values or ())
+        self.header = self.layout.header if self.layout else []
+        self._unnamed = self.layout.unnamed if self.layout else []
         self._texts = {at for at, name in enumerate(names) if form.types.get(name) == "text"}
         self._remarks: dict[str, int] = {}  # With the first line that each applies to.
 
     def rows(self, reader: LineReader, *, is_complete: bool) -> Iterator[Cells | BadRow]:
-        if (layout := self._layout) is None:
+        if (layout := self.layout) is None:
             return
         split, width = Splitter(layout.delimiter, reader.max_line_bytes).cells, len(layout.names)
         lines, first_name = reader.lines(is_complete=is_complete), layout.header[0]
@@ -114,7 +122,7 @@ class CsvRows(FileRows):
                         cells = [cell and (cell.removeprefix(" ") or None) for cell in cells]
                     if layout.quotes_all:
                         cells = [cell or None for cell in cells]
-                    first = (cells[0] or "").strip(" \x1a\N{BYTE ORDER MARK}")
+                    first = (cells[0] or "").strip(_PADDING)
                     is_usual = len(cells) == width and first not in ("", first_name)
                     is_usual = is_usual and None not in map(cells.__getitem__, required)
                     if (is_usual and not is_total(first)) or self._is_row(cells, layout, number):
@@ -128,6 +136,24 @@ class CsvRows(FileRows):
                 yield BadRow(number, b"".join(taken), str(error))
             taken.clear()
             faults.clear()
+
+    def doubtful_labels(self, labels: set[str | None], samples: Iterable[str]) -> set[str | None]:
+        """Return the first cells of rows that may be no data. ``samples`` may lack plain values."""
+        assert self.layout
+        is_typed = 0 in self.layout.typed and 0 not in self._texts
+        first_name = self.layout.header[0]
+        return labels & {None, first_name, *self.null_values} | {
+            cell
+            for cell in samples
+            if (label := cell.strip(_BLANKS)) in ("", first_name)
+            or is_total(label)
+            or (is_typed and not looks_like(label))
+        }
+
+    def is_plain_row(self, cells: Cells) -> bool:
+        """Return whether a row is data that needs no remark, or raise a `ValueError`."""
+        assert self.layout
+        return self._is_row(cells, self.layout, 0) and not self._remarks
 
     def _is_row(self, cells: Cells, layout: Layout, number: int) -> bool:
         """Give a row a cell for each column; return False if it is to be skipped."""
@@ -162,7 +188,12 @@ class CsvRows(FileRows):
             self._remarks.setdefault(f"looks like a total, {fate}", number)
             return not is_certain
         lacks_first = bool(missing) and missing[0] < start
-        typed = [filled[index] for index in layout.typed if index in filled.keys() - self._texts]
+        typed = [
+            filled[index]
+            for index, column in enumerate(self.columns.values())
+            if index in layout.typed and index in filled and index not in self._texts
+            if filled[index] not in column.missing
+        ]
         if typed and not any(map(looks_like, typed)) and (lacks_first or start in layout.typed):
             raise ValueError(
                 f"looks like a remark or a row of units, since {typed[0][:30]!r} is no value: "
@@ -173,21 +204,25 @@ class CsvRows(FileRows):
         return True
 
     def observe(self, rows: Sequence[Cells]) -> None:
-        for column, cells in zip(self._columns.values(), zip(*rows, strict=True), strict=False):
+        self.observe_columns(zip(*rows, strict=True))
+
+    def observe_columns(self, columns: Iterable[Iterable[str | None]]) -> None:
+        """Make the types fit these cells of each column too."""
+        for column, cells in zip(self.columns.values(), columns, strict=False):
             column.observe(cells)
-        shown = {column.convention for column in self._columns.values()} - {""}
+        shown = {column.convention for column in self.columns.values()} - {""}
         for pair in ({".", ","}, {"dmy", "mdy"}):
             shown -= pair if pair <= shown else set()
-        for column in self._columns.values():
+        for column in self.columns.values():
             column.hints = shown
 
     def kinds(self) -> dict[str, str | None]:
-        kinds = {name: column.kind for name, column in self._columns.items()}
+        kinds = {name: column.kind for name, column in self.columns.items()}
         unused = {name for name in self._unnamed if kinds[name] is None}
         return {name: kind for name, kind in kinds.items() if name not in unused}
 
     def writer(self, types: Mapping[str, str], names: Sequence[str] = ()) -> Writer:
-        order = {name: index for index, name in enumerate(self._columns)}
+        order = {name: index for index, name in enumerate(self.columns)}
         if missing := [name for name in names if name not in types]:
             raise UnreadableText(f"the key has {missing[0]}, but the columns are {list(types)}")
         chosen = names or types
@@ -196,7 +231,7 @@ class CsvRows(FileRows):
         writers = []
         for name in chosen:
             try:
-                writers.append((order[name], self._columns[name].writer(types[name])))
+                writers.append((order[name], self.columns[name].writer(types[name])))
             except UnreadableText as error:
                 raise UnreadableText(f"column {name}: {error}") from None
 
@@ -212,15 +247,21 @@ class CsvRows(FileRows):
 
     def notes(self) -> list[str]:
         used = self.kinds()
+        nulls = {name: c.guessed_null for name, c in self.columns.items() if c.guessed_null}
+        about_nulls = (
+            f"cells such as {min(nulls.values(), default='')!r} are null in {', '.join(nulls)}, "
+            "but not in columns of text: set null_values to choose for all columns"
+        )
         return [
-            *(self._layout.notes if self._layout else ()),
+            *(self.layout.notes if self.layout else ()),
             *(
                 f"a column without a name is called {name}"
                 for name in self._unnamed
                 if name in used
             ),
             *(f"line {number} {remark}" for remark, number in self._remarks.items()),
-            *(f"column {name} {one.note}" for name, one in self._columns.items() if one.note),
+            *(f"column {name} {one.note}" for name, one in self.columns.items() if one.note),
+            *([about_nulls] if nulls else ()),
         ]
 
 

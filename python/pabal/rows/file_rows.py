@@ -14,9 +14,10 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from pabal._base.text_lines import LineReader, UnreadableText
+from pabal.rows.column_types import type_named
 from pabal.rows.csv_layout import MAX_COLUMNS
 from pabal.rows.json_values import from_json, to_json
-from pabal.rows.type_names import inferred_type, is_real, is_type, widened
+from pabal.rows.type_names import inferred_type, is_real, widened
 
 __all__ = ["BadRow", "FileRows", "JsonRows", "check_types", "strict_json", "written"]
 
@@ -34,8 +35,10 @@ class BadRow(NamedTuple):
 def check_types(types: Mapping[str, str]) -> None:
     """Raise a `ValueError` unless the user's types of columns are known."""
     for name, kind in types.items():
-        if not is_type(kind):
-            raise ValueError(f"column {name} has the unknown type {kind!r}")
+        try:
+            type_named(kind if isinstance(kind, str) else repr(kind))
+        except ValueError as error:
+            raise ValueError(f"column {name} has the {error}") from None
 
 
 class FileRows(ABC):

@@ -375,7 +375,8 @@ class CsvSource(_FileSource, CsvFormat):
         The types of some columns, such as ``{"zip": "text", "price": "decimal(8,2)"}``. Then
         ``($5.00)`` is -5.00, ``12%`` is 0.12, and years of two digits are from 1969 to 2068.
     encoding : str, optional
-        For files without a byte order mark. By default UTF-8, UTF-16, Windows-1252 or Mac Roman.
+        For files without a byte order mark. By default UTF-8, UTF-16, Windows-1252, Mac Roman
+        or cp949.
     settle_seconds : float
         A file that has not changed for so long is complete, even without a last line end.
     max_line_bytes : int
@@ -390,6 +391,9 @@ class CsvSource(_FileSource, CsvFormat):
         The decimal mark. Without it, a column with only numbers such as ``1,234`` stays text.
     date_order : {"dmy", "mdy"}, optional
         Without it, a column with only dates such as ``01/02/2026`` stays text.
+    null_values : list of str, optional
+        The cells that are null in every column, besides empty ones. By default ``NA``, ``NULL``
+        and the like, but only among numbers, times or truth values.
 
     Examples
     --------
