@@ -12,13 +12,13 @@ from pabal._base.notices import warn
 from pabal.rows.arrow_types import field_type, pa, pc
 from pabal.rows.changes import Headers
 from pabal.rows.column_types import NULL, TEXT, Columns, Type, structure_of
-from pabal.rows.inference import MOST_DIGITS, USUAL_DIGITS, widened_columns
+from pabal.rows.inference import MOST_DIGITS, USUAL_DIGITS
 from pabal.rows.layout import COLUMNS, DESCRIBING, PANDAS, TYPES, Header, layout_of
+from pabal.tables.decoding import SCHEMA_IDS
 from pabal.tables.json_columns import json_object, mask_of
 
 Lookalike = tuple[tuple[str, ...], str]  # The path of a field, and "binary" or "duration".
 
-SCHEMA_IDS = {"key": "__key_schema_id", "value": "__value_schema_id"}
 _NAMES = (*DESCRIBING, *SCHEMA_IDS.values())
 
 
@@ -36,12 +36,6 @@ def distinct_headers(batch: Any) -> Headers:
 def _distinct(column: Any) -> list[Any]:
     runs = pc.run_end_encode(column)  # Cheaper than hashing every value.
     return list(runs.values.unique().drop_null().to_pylist())
-
-
-def declared_types(batch: Any, headers: Headers) -> Columns:
-    """Return the columns of a frame for all that a batch with these `distinct_headers` declares."""
-    declared = (frame_columns(own) for own, _ in _declarations(batch, headers))
-    return reduce(widened_columns, declared, Columns())
 
 
 def frame_columns(headers: Headers) -> Columns:
@@ -62,22 +56,23 @@ def frame_type(kind: Type) -> Type:
     return NULL if kind.kind == "json" else kind.with_members(frame_type)
 
 
-def _declarations(batch: Any, headers: Headers) -> Iterator[tuple[Headers, Callable[[], Any]]]:
+def declarations_in(batch: Any, headers: Headers) -> Iterator[tuple[Headers, Callable[[], Any]]]:
     """Yield the headers with types that occur together, and what finds the rows with them."""
     typed = [header for header in headers if header[0] in (COLUMNS, TYPES)]
     if len(dict(typed)) < 2:
-        yield from (([header], partial(_rows_with, batch, header)) for header in typed)
+        yield from (([header], partial(rows_with, batch, header)) for header in typed)
         return
     masks: dict[str, list[tuple[Headers, Any]]] = {}
     for name in (COLUMNS, TYPES):
-        masks[name] = [([own], _rows_with(batch, own)) for own in typed if own[0] == name]
+        masks[name] = [([own], rows_with(batch, own)) for own in typed if own[0] == name]
         masks[name].append(([], pc.invert(reduce(pc.or_, (rows for _, rows in masks[name])))))
     for (columns, rows), (types, other_rows) in product(*masks.values()):
         if pc.and_(rows, other_rows).true_count:
             yield [*columns, *types], partial(pc.and_, rows, other_rows)
 
 
-def _rows_with(batch: Any, header: Header) -> Any:
+def rows_with(batch: Any, header: Header) -> Any:
+    """Return which rows have a header, as truth values."""
     names, values = batch["headers"].flatten().flatten()
     is_header = pc.and_(pc.equal(names, header[0]), pc.equal(values, header[1]))
     return mask_of(pc.list_parent_indices(batch["headers"]).filter(is_header), len(batch))
@@ -109,7 +104,7 @@ def lookalikes(kind: Type, path: tuple[str, ...] = ()) -> Iterator[Lookalike]:
 def declaring_rows(batch: Any, headers: Headers) -> dict[Lookalike, Any]:
     """Return which rows declare each of the `lookalikes` in a header, as truth values."""
     masks: dict[Lookalike, Any] = {}
-    for own, find_rows in _declarations(batch, headers):
+    for own, find_rows in declarations_in(batch, headers):
         for field in lookalikes(structure_of(frame_columns(own))):
             masks[field] = pc.or_(find_rows(), masks.get(field, False))
     return masks

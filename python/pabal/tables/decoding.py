@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
+from dataclasses import dataclass
 
 from pabal._base.notices import warn
 from pabal._base.plurals import counted
 from pabal.records import Record
+from pabal.rows.changes import Headers
 from pabal.rows.json_values import from_json
 from pabal.rows.layout import IS_TEXT
 from pabal.rows.protobuf_types import message_fields
@@ -17,6 +19,7 @@ from pabal.tables.options import ReadOptions, WaitOptions
 from pabal.tables.row import Row
 from pabal.tables.row_headers import RowHeaders
 
+SCHEMA_IDS = {"key": "__key_schema_id", "value": "__value_schema_id"}  # The names of headers.
 _JSON_STARTS = tuple("{[-0123456789tf \t\r\n\N{BYTE ORDER MARK}")
 
 
@@ -60,6 +63,7 @@ class RowDecoder:
         }
         registry = options.get("registry")
         self._schemas = None if registry is None else Decoder(registry)
+        self.registry = registry
         self.has_registry = registry is not None
 
     def has_deserializer(self, part: Part) -> bool:
@@ -81,20 +85,24 @@ class RowDecoder:
             self.misfits.add(*place, part, f"cannot be deserialized: {error}")
             return None
         row = Row(*place, record.timestamp, key, value, RowHeaders(record.headers))
-        if self.has_registry or any(self._chosen.values()):
-            row._stored = record.key, record.value
+        if (self.has_registry and _has_schema(record)) or any(self._chosen.values()):
+            row._original = Original(record.key, record.value, record.headers, self)
         return row
 
     def decode(self, record: Encoded, part: Part) -> object:
         """Return a key or value, or raise a `ValueError` if the record is to blame."""
+        return message_fields(self.deserialize(record, part))
+
+    def deserialize(self, record: Encoded, part: Part) -> object:
+        """Like `decode`, but a Protobuf message stays one."""
         if (data := getattr(record, part)) is None:
             return None
         try:
             if deserializer := self._chosen[part]:
-                return message_fields(deserializer(data))
+                return deserializer(data)
             # Registries start at the id 1, and small binary numbers with zeros.
             if self._schemas and (frame := framed(record, part)) and frame[0]:
-                return message_fields(self._schemas.deserialize(*frame))
+                return self._schemas.deserialize(*frame)
         except (RegistryUnavailableError, ImportError):
             raise
         except Exception as error:  # A deserializer may raise anything.
@@ -104,6 +112,38 @@ class RowDecoder:
         if part == "key" or isinstance(text, bytes) or IS_TEXT in record.headers:
             return text
         return parsed(text)
+
+
+@dataclass(frozen=True, slots=True)
+class Original:
+    """The record of a row that a schema or a deserializer has decoded."""
+
+    key: bytes | None
+    value: bytes | None
+    headers: Headers
+    decoder: RowDecoder
+
+    @staticmethod
+    def of(row: object) -> Original | None:
+        """Return the original of a row; None if it was plain text or JSON."""
+        return getattr(row, "_original", None)
+
+    def is_shown_by(self, row: Row, part: Part) -> bool:
+        """Return whether the caller has left the key or the value of the row unchanged."""
+        stored, shown = self.decoder.decode(self, part), getattr(row, part)
+        with suppress(ValueError):  # An array has no truth value.
+            return bool(stored == shown) or repr(stored) == repr(shown)  # NaN equals nothing.
+        return False
+
+    def __deepcopy__(self, memo: object) -> Original:
+        return self
+
+    def __reduce__(self) -> tuple[type, tuple[()]]:
+        return type(None), ()  # A deserializer cannot be pickled.
+
+
+def _has_schema(record: Encoded) -> bool:
+    return bool(framed(record, "value") or framed(record, "key"))
 
 
 def text_or_bytes(data: bytes) -> str | bytes:

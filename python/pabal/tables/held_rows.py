@@ -6,8 +6,10 @@ from collections.abc import Generator, Sequence
 from dataclasses import replace
 from typing import Any, Literal
 
+from pabal.search.decoding import Part
 from pabal.serializers import Deserializer
 from pabal.tables.chunks import CHUNK_ROWS
+from pabal.tables.decoding import Original
 from pabal.tables.encoding import encoded
 from pabal.tables.options import ReadOptions
 from pabal.tables.record_batches import batch_of
@@ -19,10 +21,15 @@ class HeldRows:
 
     def __init__(self, rows: Sequence[Row], on_error: Literal["raise", "skip"]) -> None:
         self.topic = " or ".join(sorted({row.topic for row in rows}))
-        keys, of_key = _packed([row.key for row in rows])
-        values, of_value = _packed([row.value for row in rows])
+        originals = filter(None, map(Original.of, rows))
+        registry = next((original.decoder.registry for original in originals), None)
+        keys, of_key = _stored(rows, "key", registry) or _packed([row.key for row in rows])
+        values, of_value = _stored(rows, "value", registry) or _packed([row.value for row in rows])
         self.options = ReadOptions(
-            key_deserializer=of_key, value_deserializer=of_value, on_error=on_error
+            key_deserializer=of_key,
+            value_deserializer=of_value,
+            on_error=on_error,
+            registry=registry,
         )
         self._records = [
             replace(row, key=key, value=value)
@@ -33,6 +40,26 @@ class HeldRows:
         """Yield the rows in their order."""
         for start in range(0, len(self._records), CHUNK_ROWS):
             yield batch_of(self._records[start : start + CHUNK_ROWS])
+
+
+def _stored(
+    rows: Sequence[Row], part: Part, registry: object
+) -> tuple[list[bytes | None], None] | None:
+    """Return the bytes of unchanged rows from one registry, whose schemas have their types."""
+    stored: list[bytes | None] = []
+    for row in rows:
+        if getattr(row, part) is None:
+            stored.append(None)
+        elif (
+            (original := Original.of(row))
+            and original.decoder.registry == registry
+            and not original.decoder.has_deserializer(part)
+            and original.is_shown_by(row, part)
+        ):
+            stored.append(getattr(original, part))
+        else:
+            return None
+    return stored, None
 
 
 def _packed(items: list[Any]) -> tuple[list[bytes | None], Deserializer | None]:

@@ -3,27 +3,44 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from dataclasses import replace
+from functools import reduce
 from types import SimpleNamespace
 from typing import Any, Literal
 
 from pabal._base.notices import warn
 from pabal.rows.arrow_types import pa, pc
 from pabal.rows.changes import Headers
-from pabal.rows.column_types import BOOLEAN, BYTES, INTEGER, NULL, REAL, TEXT, Columns
+from pabal.rows.column_types import (
+    BOOLEAN,
+    BYTES,
+    INTEGER,
+    NULL,
+    REAL,
+    TEXT,
+    VARIANT,
+    Columns,
+    Field,
+    Type,
+)
 from pabal.rows.inference import type_of, widened_columns
 from pabal.rows.json_values import to_json
-from pabal.rows.layout import IS_TEXT
+from pabal.rows.layout import COLUMNS, IS_TEXT
+from pabal.rows.protobuf_types import message_fields, message_type
 from pabal.search.decoding import Part
+from pabal.tables.avro_texts import AvroTexts
 from pabal.tables.core_columns import read_json
 from pabal.tables.declarations import (
-    SCHEMA_IDS,
     Lookalike,
-    declared_types,
+    declarations_in,
     declaring_rows,
+    frame_columns,
+    frame_type,
     lookalikes,
     mixed_types,
+    rows_with,
 )
-from pabal.tables.decoding import RowDecoder
+from pabal.tables.decoding import SCHEMA_IDS, RowDecoder
 from pabal.tables.encoding import as_data
 from pabal.tables.json_columns import JsonColumns, json_object, mask_of
 
@@ -51,24 +68,29 @@ class PartColumns:
         self._fields = fields
         self._form: Form = "deserialized" if decoder.has_deserializer(part) else "plain"
         self._plain = TEXT if part == "key" else NULL
+        self._of_empty: Columns = {}  # The types of columns for as long as they have no values.
+        registry = None if decoder.has_deserializer(part) else decoder.registry
+        self._avro = None if registry is None else AvroTexts(part, registry)
 
     @property
     def types(self) -> Columns:
         """The columns that are known so far."""
-        is_plain = self._form == "plain" and self._plain != NULL
-        return {self._part: self._plain} if is_plain else self._fields.types
+        if self._form == "plain" and self._plain != NULL:
+            return {self._part: self._plain}
+        learned = self._fields.types.items()
+        return {n: self._of_empty.get(n, kind) if kind == NULL else kind for n, kind in learned}
 
     @property
     def knowledge(self) -> object:
         """Changes whenever earlier records would now be read differently."""
-        return self._form, self.types
+        return self._form, self.types, self._avro and self._avro.defaults
 
     def read(self, batch: Any, headers: Headers) -> _Result:
         """Return the columns of a batch, and why some of its rows are of no use."""
         data = batch[self._part]
         if data.null_count == len(data):
             return {}, {}
-        if self._decoder.has_registry and self._has_schemas(data, headers):
+        if self._form != "deserialized" and self._avro and self._has_schemas(data, headers):
             self._form = "deserialized"
         if self._form == "plain" and self._part == "value" and _has_object(data):
             self._form = "objects"
@@ -78,9 +100,21 @@ class PartColumns:
             return self._read_deserialized(batch, headers)
         if self._form == "objects":
             return self._read_objects(
-                data, declared_types(batch, headers), declaring_rows(batch, headers)
+                data, self._declared(batch, headers), declaring_rows(batch, headers)
             )
         return {self._part: self._read_plain(data, headers)}, {}
+
+    def _declared(self, batch: Any, headers: Headers) -> Columns:
+        """`pabal.Topic.write` declares a type that JSON shows only for a column without values."""
+        declared: Columns = {}
+        for own, _ in declarations_in(batch, headers):
+            types = frame_columns(own)
+            if COLUMNS not in dict(own):
+                weak = {n: kind for n, kind in types.items() if kind in (BOOLEAN, INTEGER, TEXT)}
+                self._of_empty = weak | self._of_empty
+                types |= dict.fromkeys(weak, NULL)
+            declared = widened_columns(declared, types)
+        return declared
 
     def _has_schemas(self, data: Any, headers: Headers) -> bool:
         if SCHEMA_IDS[self._part] in dict(headers):
@@ -92,38 +126,77 @@ class PartColumns:
         self, texts: Any, declared: Columns, declaring: dict[Lookalike, Any]
     ) -> _Result:
         columns, reasons = self._fields.read(texts, declared)
+        columns = {name: columns[name] for name in columns if self._fields.types[name] != NULL}
         learned = {name: one for name, one in columns.items() if self._fields.is_learned(name)}
         misfits = {row: f"does not fit the columns: {why}" for row, why in reasons.items()}
         return columns, mixed_types(learned, declaring) | misfits
 
     def _read_deserialized(self, batch: Any, headers: Headers) -> _Result:
-        declared = declared_types(batch, headers) if self._part == "value" else {}
-        inferred: Columns = {}
+        groups = list(self._avro.read(self._with_ids(batch, headers))) if self._avro else []
+        rest = reduce(pc.and_not, (group.rows for group in groups), batch[self._part].is_valid())
+        texts, failures, shown = self._decode_each(batch, rest)
+        for group in groups:
+            is_all = not group.rows.false_count
+            texts = (
+                group.objects if is_all else pc.replace_with_mask(texts, group.rows, group.objects)
+            )
+            failures |= group.failures
+        types: Columns = {}
+        declaring: dict[Lookalike, Any] = {}
+        for kind in [*(frame_type(group.type) for group in groups), *shown]:
+            types = widened_columns(types, kind.columns)
+        declared = self._declared(batch, headers) if self._part == "value" else {}
+        if declared.keys() & types:  # Otherwise the deserializer has made something else of them.
+            declaring = declaring_rows(batch, headers)
+            types = declared | types | {n: kind for n, kind in declared.items() if kind != NULL}
+        for kind, rows in [*((group.type, group.rows) for group in groups), *shown.items()]:
+            for field in lookalikes(kind):
+                mask = mask_of(rows, len(batch)) if isinstance(rows, list) else rows
+                declaring[field] = pc.or_(mask, declaring.get(field, False))
+        columns, reasons = self._read_objects(texts, types, declaring)
+        return columns, reasons | {
+            r: f"cannot be deserialized: {why}" for r, why in failures.items()
+        }
+
+    def _with_ids(self, batch: Any, headers: Headers) -> Any:
+        """Return the keys or values, with the id of the schema in front if a header has it."""
+        data = batch[self._part]
+        for name, prefix in headers:
+            if name == SCHEMA_IDS[self._part]:
+                prefixed = pc.binary_replace_slice(batch[self._part], 0, 0, prefix)
+                data = pc.if_else(rows_with(batch, (name, prefix)), prefixed, data)
+        return data
+
+    def _decode_each(
+        self, batch: Any, mask: Any
+    ) -> tuple[Any, dict[int, str], dict[Type, list[int]]]:
+        """Return the JSON objects of some rows, why others failed, and the rows of each type."""
+        if not mask.true_count:
+            return pa.nulls(len(batch), pa.large_binary()), {}, {}
         texts: list[bytes | None] = [None] * len(batch)
         failures = {}
-        decoded_as: dict[Lookalike, list[int]] = {}
-        for row, fields in enumerate(batch.select([self._part, "headers"]).to_pylist()):
+        found: dict[tuple[Type, Any], list[int]] = {}
+        records = batch.select([self._part, "headers"]).filter(mask).to_pylist()
+        for row, fields in zip(pc.indices_nonzero(mask).to_pylist(), records, strict=True):
             fields["headers"] = [(one["key"], one["value"]) for one in fields["headers"]]
             record: Any = SimpleNamespace(**fields)
             try:
-                decoded = self._decoder.decode(record, self._part)
-                if (data := as_data(decoded, keeps_nan=True)) is None:
+                decoded = self._decoder.deserialize(record, self._part)
+                descriptor = getattr(decoded, "DESCRIPTOR", None)
+                data = as_data(message_fields(decoded, lists_entries=True), keeps_nan=True)
+                if data is None:
                     continue
                 if self._part == "key" or not isinstance(data, dict):
-                    data, declared = {self._part: data}, {}
+                    data, descriptor = {self._part: data}, None
                 texts[row] = to_json(data).encode()
-                inferred = widened_columns(inferred, (kind := type_of(data)).columns)
-                for field in lookalikes(kind):
-                    decoded_as.setdefault(field, []).append(row)
+                found.setdefault((type_of(data), descriptor), []).append(row)
             except (ValueError, TypeError) as error:
-                failures[row] = f"cannot be deserialized: {error}"
-        declaring = {field: mask_of(rows, len(batch)) for field, rows in decoded_as.items()}
-        for field, mask in (declaring_rows(batch, headers) if declared else {}).items():
-            declaring[field] = pc.or_(mask, declaring.get(field, False))
-        columns, reasons = self._read_objects(
-            pa.array(texts, pa.large_binary()), inferred | declared, declaring
-        )
-        return columns, reasons | failures
+                failures[row] = str(error)
+        rows_of: dict[Type, list[int]] = {}
+        for (shown, descriptor), rows in found.items():
+            declared = message_type(descriptor, lists_entries=True) if descriptor else VARIANT
+            rows_of.setdefault(_completed(declared, shown), []).extend(rows)
+        return pa.array(texts, pa.large_binary()), failures, rows_of
 
     def _read_plain(self, data: Any, headers: Headers) -> Any:
         if kinds := () if IS_TEXT in headers else _PLAIN_TYPES.get(self._plain, ()):
@@ -147,6 +220,17 @@ class PartColumns:
                 )
         self._plain = BYTES
         return data.cast(pa.binary())
+
+
+def _completed(declared: Type, shown: Type) -> Type:
+    """Return the type of a message, with what only its values show."""
+    if declared == VARIANT:
+        return shown
+    if declared.kind == "timestamp" and shown == TEXT:
+        return replace(declared, storage="ns")
+    inner = shown.columns
+    fields = (Field(f.name, _completed(f.type, inner.get(f.name, NULL))) for f in declared.fields)
+    return replace(declared, fields=tuple(fields))
 
 
 def _has_object(data: Any) -> bool:

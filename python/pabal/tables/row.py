@@ -14,13 +14,13 @@ METADATA = ("partition", "offset", "timestamp", "key")
 
 
 class _Decoded:
-    """The bytes of a key and value that may have a schema, so that a copy can keep their format.
+    """Holds a row's `pabal.tables.decoding.Original`, with which a copy keeps its format.
 
-    They are no field of `Row`, or they would become a column in a frame made of rows.
+    It is no field of `Row`, or it would become a column in a frame made of rows.
     """
 
-    __slots__ = ("_stored",)
-    _stored: tuple[bytes | None, bytes | None]
+    __slots__ = ("_original",)
+    _original: object
 
 
 @dataclass(slots=True)

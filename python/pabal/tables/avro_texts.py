@@ -1,0 +1,98 @@
+"""Turns the Avro in a batch of keys or values into JSON objects, without a Python object each."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from copy import copy
+from functools import cached_property
+from typing import Any, NamedTuple
+from uuid import UUID
+
+from pabal.registry_client import RegistryClient, RegistryError
+from pabal.rows.arrow_types import pa, pc
+from pabal.rows.avro_plan import AvroPlan
+from pabal.rows.avro_reading import AvroReader
+from pabal.rows.column_types import Type, structure_of
+from pabal.search.decoding import Part
+
+
+class Texts(NamedTuple):
+    """The JSON objects of those rows of a batch that have one type."""
+
+    rows: Any  # A truth value for each row of the batch.
+    objects: Any
+    type: Type
+    failures: dict[int, str]  # By the row in the batch.
+
+
+class AvroTexts:
+    """The schemas that have appeared so far. Each lends its `defaults` to its other versions."""
+
+    def __init__(self, part: Part, registry: str | RegistryClient) -> None:
+        self._part = part
+        self._registry = RegistryClient(registry) if isinstance(registry, str) else registry
+        self._seen: set[bytes] = set()
+        self._schemas: dict[bytes, Any] = {}  # By the prefix with their id.
+        self._plans: dict[bytes, AvroPlan] = {}
+        self.defaults: dict[str, dict[str, object]] = {}
+
+    def __deepcopy__(self, memo: object) -> AvroTexts:
+        twin = copy(self)  # The registry and the plans cannot be copied, and do not change.
+        twin._seen, twin._schemas, twin._plans = {*self._seen}, {**self._schemas}, {**self._plans}
+        return twin
+
+    def read(self, data: Any) -> Iterator[Texts]:
+        """Yield the objects of each Avro schema. Other formats and unknown ids are left out."""
+        prefixes = pc.binary_slice(data, 0, 5)
+        if (has_guid := pc.starts_with(prefixes, "\1")).true_count:
+            prefixes = pc.if_else(has_guid, pc.binary_slice(data, 0, 17), prefixes)
+        present = prefixes.unique().drop_null().to_pylist()
+        self._learn(present)
+        for prefix in filter(self._plans.__contains__, present):
+            rows = pc.equal(prefixes, pa.scalar(prefix, data.type)).fill_null(False)
+            yield self._texts(data.filter(rows) if rows.false_count else data, rows, prefix)
+
+    def _texts(self, values: Any, rows: Any, prefix: bytes) -> Texts:
+        plan = self._plans[prefix]
+        offsets, content, reasons = plan.json.of_array(values, len(prefix))
+        buffers = [None, pa.py_buffer(offsets), pa.py_buffer(content)]
+        texts, kind = pa.Array.from_buffers(values.type, len(values), buffers), plan.type
+        if (is_null := pc.starts_with(texts, "null")).true_count:
+            texts = pc.if_else(is_null, None, texts)
+        if self._part == "key" or kind.kind != "structure":
+            start, end, joint = pa.array([f'{{"{self._part}":', "}", ""], texts.type)
+            texts = pc.binary_join_element_wise(start, texts, end, joint)
+            kind = structure_of({self._part: kind})
+        indexes = pc.indices_nonzero(rows).to_pylist() if reasons else []
+        hint = f"; {self._part}_deserializer= chooses another format"
+        return Texts(rows, texts, kind, {indexes[at]: why + hint for at, why in reasons.items()})
+
+    def _learn(self, prefixes: list[bytes]) -> None:
+        for prefix in prefixes:
+            if prefix not in self._seen and (schema_id := _id_in(prefix)):
+                try:
+                    schema = self._registry.schema(schema_id)
+                except RegistryError:
+                    schema = None  # `RowDecoder` reports it for each record.
+                if schema and schema.schema_type == "AVRO":
+                    imports = self._registry.imports(schema.references)
+                    self._schemas[prefix] = self._reader.prepare(schema.text, imports).schema
+                self._seen.add(prefix)
+        if len(self._plans) == len(self._schemas):
+            return
+        self.defaults = {}
+        for _, parsed in sorted(self._schemas.items()):  # The highest id is the newest, and wins.
+            for record, values in AvroPlan(parsed, for_frames=True).defaults().items():
+                self.defaults.setdefault(record, {}).update(values)
+        for prefix, parsed in self._schemas.items():
+            self._plans[prefix] = AvroPlan(parsed, for_frames=True, added=self.defaults)
+
+    @cached_property
+    def _reader(self) -> AvroReader:
+        return AvroReader(registry=self._registry)  # It needs fastavro.
+
+
+def _id_in(prefix: bytes) -> int | UUID | None:
+    if len(prefix) == 17:
+        return UUID(bytes=prefix[1:])
+    return int.from_bytes(prefix, "big") if len(prefix) == 5 and not prefix[0] else None
