@@ -76,3 +76,74 @@ def test_a_bad_file_writes_nothing(
     with pytest.raises(ValueError, match=f"orders: .*{message}"):
         topic.write(path)
     assert len(topic) == 0
+
+
+@pytest.mark.parametrize("marker", ["NA", "N/A", "#N/A", "NULL", "NaN", "\\N"])
+def test_a_missing_value_is_null_except_in_text(topic: Topic, tmp_path: Path, marker: str) -> None:
+    text = "delay,day,land,zone\nNA,NA,NA,NA\n5,2026-01-31,KR,NA\nNA,NA,,NA\n"
+    (path := tmp_path / "flights.csv").write_text(text.replace("NA", marker))
+    with pytest.warns(RuntimeWarning, match="are null in delay, day, but not"):
+        topic.write(path)
+    assert topic.to_polars(metadata=False).rows() == [
+        (None, None, marker, marker),
+        (5, date(2026, 1, 31), "KR", marker),
+        (None, None, None, marker),
+    ]
+
+
+def test_the_caller_names_missing_values_and_types(topic: Topic, tmp_path: Path) -> None:
+    (path := tmp_path / "flights.csv").write_text("delay,land\nNA,NA\n-999,KR\n5,\n")
+    topic.write(path, null_values=["NA", "-999"])
+    topic.write(path, types={"delay": int})
+    assert topic.to_polars(metadata=False).to_dict(as_series=False) == {
+        "delay": [None, None, 5, None, -999, 5],
+        "land": [None, "KR", None, "NA", "KR", None],
+    }
+    with pytest.raises(ValueError, match="line 2: 'NA' is not of the type int64"):
+        topic.write(path, types={"delay": int}, null_values=[])
+    for kind in ("int", list):
+        with pytest.raises(ValueError, match=r"column delay has the unknown type .*int64"):
+            topic.write(path, types={"delay": kind})
+    with pytest.raises(ValueError, match="must be a list"):
+        topic.write(path, null_values="NA")
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        ["치킨", "서울특별시", "부산광역시"],  # The first is also valid UTF-8.
+        ["남", "여"],
+        [*["tea"] * 2000, "김민수", "㈜삼성전자"],
+    ],
+    ids=["cities", "syllables", "late"],
+)
+def test_korean_is_detected(topic: Topic, tmp_path: Path, words: list[str]) -> None:
+    frame = pl.DataFrame({"word": words, "count": range(len(words))})
+    (path := tmp_path / "words.csv").write_text(frame.write_csv(), encoding="cp949")
+    with pytest.warns(RuntimeWarning, match="is read as Korean"):
+        topic.write(path)
+    assert_frame_equal(topic.to_polars(metadata=False), frame)
+
+
+def test_euc_kr_includes_the_syllables_of_windows(topic: Topic, tmp_path: Path) -> None:
+    (path := tmp_path / "menu.csv").write_text("dish,price\n똠얌꿍,9\n", encoding="cp949")
+    topic.write(path, encoding="EUC-KR")
+    assert topic.read().values == [{"dish": "똠얌꿍", "price": 9}]
+
+
+@pytest.mark.parametrize(
+    ("encoding", "words"),
+    [
+        ("gbk", "城市,北京市"),
+        ("big5", "城市,臺北市"),
+        ("cp932", "都市,とうきょう"),
+        ("euc_jp", "都市,とうきょう"),
+        ("cp1251", "Москва,Казань"),
+    ],
+)
+def test_other_scripts_are_not_taken_for_korean(
+    topic: Topic, tmp_path: Path, encoding: str, words: str
+) -> None:
+    (path := tmp_path / "cities.csv").write_text(f"{words}\n1,2\n", encoding=encoding)
+    with pytest.raises(ValueError, match=r"set encoding.*cp949"):
+        topic.write(path)

@@ -96,7 +96,8 @@ def test_the_json_has_the_usual_spellings(topic: Topic) -> None:
     topic.write(pl.DataFrame({"n": [1], "price": [2.0], "city": ["서울"]}))
     typed, plain = topic.read(value_deserializer="string")
     assert typed.value == '{"n":9223372036854775808,"at":"1970-01-01T00:00:00.000000001Z"}'
-    assert (plain.value, plain.headers) == ('{"n":1,"price":2.0,"city":"서울"}', [])
+    assert plain.value == '{"n":1,"price":2.0,"city":"서울"}'
+    assert plain.headers == [("pabal.frame", b"")]
 
 
 @pytest.mark.parametrize("index", [None, "at", ["city", "n"]])

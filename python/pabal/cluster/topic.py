@@ -266,11 +266,11 @@ class Topic(TopicHandle):
         data : frame, iterable, dict or path
             A frame of Polars, pandas, Arrow or DuckDB; dicts, dataclasses, plain values or records;
             one dict; or the path of a CSV, JSON lines or Parquet file. Rows become JSON objects,
-            text and bytes stay as they are, and None is a tombstone.
+            text and bytes stay as they are, and None is a tombstone. Records keep their format.
         key : str, list of str or callable, optional
             The field or fields with the key, or a function of a row. The value keeps these fields.
         keys : iterable, optional
-            Instead of ``key``, one key for each row.
+            Instead of ``key``, one key for each row. A pandas series has its labels as keys.
         timestamp : str or datetime, optional
             The field with the record's time, or the time of all records; by default now. A time
             without a zone is local.
@@ -300,15 +300,19 @@ class Topic(TopicHandle):
         >>> orders.read(latest=True).keys
         ['bob']
         """
-        from pabal.tables import FileOptions, Rows, writing
+        from pabal.tables import FileOptions, Rows, write_checks, writing
         from pabal.tables.chunks import Recipe
 
         partitions = self.describe()  # A producer would create a deleted topic again.
+        if key is None and keys is None:
+            keys = writing.labels_of(data)
         has_keys = key is not None or keys is not None or isinstance(data, Topic | Rows)
         if has_keys and partition is None and "partitioner" not in options:
             self._check_partitioner(partitions)
         time_field = None if isinstance(timestamp, date) else timestamp
-        recipe = Recipe(self._name, key, time_field, key_serializer, value_serializer)
+        site = self._site
+        registry = self._registry if isinstance(site, RemoteCluster) else site.registry_url
+        recipe = Recipe(self._name, key, time_field, key_serializer, value_serializer, registry)
         of_file = {one: options.pop(one) for one in FileOptions.__annotations__ if one in options}
         if isinstance(data, Topic):
             scan = data._scan(None, {})
@@ -317,9 +321,12 @@ class Topic(TopicHandle):
         chunks = writing.chunks_of(data, recipe, of_file)
         if keys is not None:
             chunks = writing.with_keys(chunks, keys, recipe)
+        if key is not None or keys is not None:
+            chunks = writing.naming_key(chunks, recipe)
         if isinstance(timestamp, date):
             chunks = writing.with_time(chunks, timestamp)
-        chunks = writing.watching_retention(chunks, self._name, self.config)
+        chunks = write_checks.watching_times(chunks, recipe, self.config)
+        chunks = write_checks.watching_formats(chunks, recipe)
         settings = self._login(options)
         count, self._written = writing.send(settings, self._name, chunks, partition, headers)
         return count

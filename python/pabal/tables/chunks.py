@@ -11,8 +11,12 @@ from pabal._base.arguments import text, timestamp
 from pabal._base.notices import warn
 from pabal._base.positions import parse_time
 from pabal.records import Record
+from pabal.registry_client import RegistryClient
 from pabal.rows.changes import Headers
+from pabal.rows.layout import COLUMNS, IS_TEXT, TYPES, Layout, layout_of
+from pabal.search.decoding import Part, framed
 from pabal.serializers import Format, Serializer, serialized, serializer_of
+from pabal.tables.decoding import SCHEMA_IDS, Original
 from pabal.tables.encoding import as_data, encoded, key_bytes
 from pabal.tables.row import METADATA, Row
 
@@ -40,21 +44,30 @@ class Recipe:
         timestamp: str | None = None,
         key_serializer: Serializer | Format | None = None,
         value_serializer: Serializer | Format | None = None,
+        registry: str | RegistryClient | None = None,
     ) -> None:
         self.topic = topic
+        self.registry = registry
+        self._notices: set[str] = set()
         self.key = key
         self.timestamp = (
             None if timestamp is None else text(timestamp, "timestamp, a field's name,")
         )
         self.key_serializer = serializer_of(key_serializer, "key_serializer")
         self.value_serializer = serializer_of(value_serializer, "value_serializer")
-        self._has_warned = self._has_seen_metadata = False
+        self._has_warned = False
         self.key_fields: list[str] = []
         if key is not None and not callable(key):
             names = key if isinstance(key, list | tuple) else [key]
             if not names or not all(isinstance(name, str) for name in names):
                 raise TypeError(f"key must name a field, not {key!r}: keys=[...] takes the keys")
             self.key_fields = list(map(str, names))
+
+    def warn_once(self, message: str) -> None:
+        """Warn of something that may hold for every row."""
+        if message not in self._notices:
+            self._notices.add(message)
+            warn(message)
 
     def check_fields(self, names: Iterable[str]) -> None:
         """Raise a `ValueError` unless the fields for the key and the timestamp are among these."""
@@ -69,9 +82,8 @@ class Recipe:
 
     def check_metadata(self, names: Collection[str]) -> None:
         """Warn of the first row that begins with the columns which reading a topic adds."""
-        if "offset" in names and not self._has_seen_metadata and tuple(names)[:4] == METADATA:
-            self._has_seen_metadata = True
-            warn(
+        if "offset" in names and tuple(names)[:4] == METADATA:
+            self.warn_once(
                 f"{', '.join(METADATA)} are written as fields of each value in {self.topic}. If "
                 "these rows come from a topic, copy its records with write(topic.read()), or "
                 "read the rows with metadata=False and name their key=..."
@@ -115,6 +127,14 @@ def milliseconds(moment: object) -> int:
     return timestamp(moment, "a record's timestamp")
 
 
+def timestamps_of(name: str, moments: Iterable[object]) -> list[int]:
+    """Return the `milliseconds` of a column."""
+    try:
+        return list(map(milliseconds, moments))
+    except (TypeError, ValueError) as error:
+        raise ValueError(f"column {name}: {error}") from None
+
+
 def chunks_of_values(
     values: Iterable[object], recipe: Recipe, declared: Headers = ()
 ) -> Iterator[Chunk]:
@@ -130,10 +150,13 @@ def _record(
     index: int, item: object, recipe: Recipe
 ) -> tuple[bytes | None, bytes | None, int, Headers]:
     try:
-        key, moment, own = None, -1, []
+        key, moment = None, -1
+        own: Headers = []
+        kept: dict[Part, bytes | None] = {}
         if is_record := isinstance(item, Row | Record):
-            key, moment, own = recipe.encode_key(item.key), item.timestamp, item.headers
-            item = item.value
+            kept, own = _kept_parts(item, recipe)
+            key = kept["key"] if "key" in kept else recipe.encode_key(item.key)
+            moment, item = item.timestamp, item.value
         data = as_data(item)
         fields = data if isinstance(data, dict) else ()
         recipe.check_fields(fields)
@@ -143,13 +166,55 @@ def _record(
             key = recipe.key_of(item if callable(recipe.key) else data)
         if recipe.timestamp is not None:
             moment = milliseconds(data[recipe.timestamp])
+        if "value" in kept:
+            return kept["value"], key, moment, own
         if recipe.value_serializer and item is not None:
             value = serialized(recipe.value_serializer, item, recipe.topic, "value")
             return value, key, moment, own
         value, headers = encoded(data)
         if value is None or b"null" in value:
             recipe.check_nan(index, item, data)
-        return value, key, moment, own + [one for one in headers if one not in own]
+        return value, key, moment, _merged(own, headers)
     except (TypeError, ValueError, RecursionError) as error:
         kind = TypeError if isinstance(error, TypeError) else ValueError
         raise kind(f"cannot write the row at index {index} to {recipe.topic}: {error}") from error
+
+
+def _kept_parts(row: Any, recipe: Recipe) -> tuple[dict[Part, bytes | None], Headers]:
+    """Return the bytes that a copied row keeps, and those of its headers that still hold."""
+    kept: dict[Part, bytes | None] = {}
+    headers: Headers = row.headers
+    if (original := Original.of(row)) is None:
+        return kept, headers
+    serializers: dict[Part, object] = {
+        "key": recipe.key_serializer,
+        "value": recipe.value_serializer,
+    }
+    for part, serializer in serializers.items():
+        shown = getattr(row, part)
+        has_schema = (frame := framed(original, part)) and frame[0] and not isinstance(shown, bytes)
+        if not serializer and original.is_shown_by(row, part):
+            kept[part] = getattr(original, part)
+            if has_schema and original.decoder.registry != recipe.registry:
+                recipe.warn_once(
+                    f"the copied {part}s name schemas of another registry than that of "
+                    f"{recipe.topic}: read them with registry=, or pass {part}_serializer="
+                )
+            continue
+        headers = [header for header in headers if header[0] != SCHEMA_IDS[part]]
+        if has_schema and not serializer and shown is not None:
+            recipe.warn_once(
+                f"changed {part}s lose their schema, and are written to {recipe.topic} as text or "
+                f"JSON: pass {part}_serializer= to choose the format"
+            )
+    return kept, headers
+
+
+def _merged(own: Headers, new: Headers) -> Headers:
+    """Return the headers of a copied row, with the types of the fields that the caller has set."""
+    if not (own and new) or IS_TEXT in new:
+        return [*own, *(header for header in new if header not in own)]
+    old = layout_of(own)
+    layout = Layout({**old.columns, **layout_of(new).columns}, is_complete=old.is_complete)
+    replaced = (TYPES, COLUMNS) if old.is_complete else (TYPES,)
+    return [*(header for header in own if header[0] not in replaced), *layout.headers()]

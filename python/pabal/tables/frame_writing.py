@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -14,9 +15,9 @@ from pabal.rows.frames import library_of
 from pabal.rows.inference import PLAIN
 from pabal.rows.json_values import to_json
 from pabal.rows.layout import PANDAS, Layout
-from pabal.tables.chunks import CHUNK_ROWS, Chunk, Recipe, chunks_of_values, milliseconds
+from pabal.tables.chunks import CHUNK_ROWS, Chunk, Recipe, chunks_of_values, timestamps_of
 from pabal.tables.core_columns import write_json
-from pabal.tables.pandas_frames import from_pandas
+from pabal.tables.pandas_frames import MOST_CATEGORY_LETTERS, from_pandas
 
 
 def chunks_of_frame(frame: Any, recipe: Recipe) -> Iterator[Chunk]:
@@ -25,16 +26,17 @@ def chunks_of_frame(frame: Any, recipe: Recipe) -> Iterator[Chunk]:
     if library_of(type(frame)) == "pandas":
         frame, notes = from_pandas(frame)
     if recipe.value_serializer:
-        rows = (row for batch in _batches(frame) for row in batch.to_pylist())
+        rows = (row for batch in _batches(frame) for row in _rows(batch))
         yield from chunks_of_values(rows, recipe)
         return
     for batch in _batches(frame):
         types = _types(batch)
         recipe.check_fields(types)
         recipe.check_metadata(types)
+        _check_categories(types, recipe)
         hidden = {name: kind for name, kind in types.items() if not _shows(batch[name], kind)}
         headers = [
-            *Layout(hidden).headers(),
+            *Layout(hidden, is_of_frame=True).headers(),
             *([(PANDAS, to_json(notes).encode())] if notes else []),
         ]
         times = None if recipe.timestamp is None else _timestamps(batch, recipe.timestamp)
@@ -62,13 +64,56 @@ def _batches(frame: Any) -> Iterator[Any]:
     else:
         batches = pa.RecordBatchReader.from_stream(frame)
         schema = batches.schema
+    is_duckdb = "duckdb" in type(frame).__module__
+    sums = [
+        at for at, kind in enumerate(frame.types if is_duckdb else ()) if str(kind) == "HUGEINT"
+    ]
     is_empty = True
     for batch in batches:
         for start in range(0, len(batch), CHUNK_ROWS):
             is_empty = False
-            yield batch.slice(start, CHUNK_ROWS)
+            yield _simplified(batch.slice(start, CHUNK_ROWS), sums)
     if is_empty:
-        yield pa.record_batch([pa.nulls(0, one.type) for one in schema], schema.names)
+        yield _simplified(
+            pa.record_batch([pa.nulls(0, f.type) for f in schema], schema.names), sums
+        )
+
+
+def _rows(batch: Any) -> list[Any]:
+    """Return a dict for each row. A serializer expects one for a map too, where Arrow has pairs."""
+
+    def with_dicts(value: Any, kind: Any) -> Any:
+        if value is None or not pa.types.is_nested(kind):
+            return value
+        if pa.types.is_map(kind):
+            return {key: with_dicts(item, kind.item_type) for key, item in value}
+        if pa.types.is_struct(kind):
+            return {field.name: with_dicts(value[field.name], field.type) for field in kind}
+        return [with_dicts(item, kind.value_type) for item in value]
+
+    rows, kind = batch.to_pylist(), pa.struct(batch.schema)
+    return [with_dicts(row, kind) for row in rows] if "map<" in str(kind) else list(rows)
+
+
+def _simplified(batch: Any, sums: list[int]) -> Any:
+    """Make UUIDs text, and DuckDB's sums of integers, which arrive as decimals, integers again."""
+    for index, field in enumerate(batch.schema):
+        if index in sums:
+            with suppress(ValueError):  # A sum beyond 64 bits stays a decimal.
+                batch = batch.set_column(index, field.name, batch[index].cast(pa.int64()))
+        elif getattr(field.type, "extension_name", "") == "arrow.uuid":
+            texts = [value and str(value) for value in batch[index].to_pylist()]
+            batch = batch.set_column(index, field.name, pa.array(texts, pa.string()))
+    return batch
+
+
+def _check_categories(types: Columns, recipe: Recipe) -> None:
+    for name, kind in types.items():
+        if kind.categories and len(to_json(kind.categories)) > MOST_CATEGORY_LETTERS:
+            recipe.warn_once(
+                f"each record lists all {len(kind.categories):,} ordered categories of column "
+                f"{name}, also the unused ones: cast it to text, unless readers need their order"
+            )
 
 
 def _types(batch: Any) -> Columns:
@@ -108,7 +153,4 @@ def _timestamps(batch: Any, name: str) -> list[int]:
     if pa.types.is_timestamp(column.type):
         column = column.cast(pa.timestamp("ms", column.type.tz), safe=False)
         column = column.view(pa.int64()) if column.type.tz else column
-    try:
-        return list(map(milliseconds, column.to_pylist()))
-    except (TypeError, ValueError) as error:
-        raise ValueError(f"column {name}: {error}") from None
+    return timestamps_of(name, column.to_pylist())

@@ -154,7 +154,7 @@ class WaitOptions(TypedDict, total=False):
 class FileOptions(TypedDict, total=False):
     """What `pabal.Topic.write` cannot find out from a CSV file. JSON takes only ``encoding``.
 
-    `pabal.connect.CsvSource` describes these options.
+    `pabal.connect.CsvSource` describes these options. ``types`` also takes classes, such as `int`.
 
     Examples
     --------
@@ -168,7 +168,8 @@ class FileOptions(TypedDict, total=False):
     columns: Sequence[str]
     decimal: Literal[".", ","]
     date_order: Literal["dmy", "mdy"]
-    types: Mapping[str, str]
+    types: Mapping[str, str | type]
+    null_values: Sequence[str]
 
 
 def is_of_polars(where: object) -> TypeIs[polars.Expr]:

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from typing import Any
+from uuid import UUID
 
 from pabal._base.frame_values import is_missing, python_value
 from pabal._base.libraries import library
 from pabal._base.notices import warn
 from pabal.rows.arrow_types import pa
+from pabal.rows.json_values import to_json
 
+MOST_CATEGORY_LETTERS = 500  # Each record repeats the list of categories.
 _NULLABLE_DTYPES = (
     *(f"{sign}Int{bits}" for sign in ("", "U") for bits in (8, 16, 32, 64)),
     *("Float32", "Float64", "boolean", "string"),
@@ -48,6 +51,10 @@ def from_pandas(frame: Any) -> tuple[Any, dict[str, Any]]:
 
 
 def _array(name: str, column: Any) -> Any:
+    if _is_untyped(column):
+        return pa.nulls(len(column))
+    if column.dtype == "object" and isinstance(next(iter(column.dropna()), None), UUID):
+        column = column.map(lambda cell: str(cell) if isinstance(cell, UUID) else cell)
     try:
         array = pa.array(column, from_pandas=True)
         if column.dtype == "object" and array.type != pa.string():
@@ -55,6 +62,11 @@ def _array(name: str, column: Any) -> Any:
     except (TypeError, ValueError, OverflowError, NotImplementedError) as error:
         raise TypeError(f"column {name}: {error}; convert it, e.g. with astype(str)") from None
     return array
+
+
+def _is_untyped(column: Any) -> bool:
+    """Return whether a column has floats only because pandas has found no value in it."""
+    return str(column.dtype) == "float64" and len(column) > 0 and bool(column.isna().all())
 
 
 def _check_unchanged(cell: Any, converted: Any) -> None:
@@ -74,10 +86,11 @@ def _noted_dtype(column: Any) -> str | list[object] | None:
     name = str(column.dtype)
     if name == "category" and not column.cat.ordered:
         listed = list(column.cat.categories)
-        return None if listed == sorted(column.dropna().unique()) else listed
+        is_long = len(to_json(listed, unknown=str)) > MOST_CATEGORY_LETTERS
+        return None if is_long or listed == sorted(column.dropna().unique()) else listed
     if isinstance(column.dtype, library("pandas", "pandas").ArrowDtype):
         return "pyarrow"
-    return name if name in (*_NULLABLE_DTYPES, "object") else None
+    return name if name in (*_NULLABLE_DTYPES, "object") or _is_untyped(column) else None
 
 
 def to_pandas(table: Any, notes: Mapping[str, Any], *, has_index: bool) -> Any:
@@ -92,6 +105,8 @@ def to_pandas(table: Any, notes: Mapping[str, Any], *, has_index: bool) -> Any:
 
 
 def _series(pandas: Any, column: Any, dtype: object) -> Any:
+    if dtype == "float64" and pa.types.is_null(column.type):
+        column = column.cast(pa.float64())
     if dtype == "pyarrow":
         return column.to_pandas(types_mapper=pandas.ArrowDtype)
     # For nested values, Arrow would make arrays of NumPy, with floats for nulls.

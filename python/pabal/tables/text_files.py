@@ -2,54 +2,110 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from itertools import islice
+from decimal import Decimal
+from itertools import chain, islice
 from pathlib import Path
 from typing import Any
 
+from pabal import _core
 from pabal._base.notices import warn
-from pabal._base.text_lines import READ_ERRORS, LineReader, UnreadableText, check_encoding, unpacked
-from pabal.rows.column_types import BOOLEAN, INTEGER, TEXT, type_named
+from pabal._base.text_lines import (
+    READ_ERRORS,
+    LineReader,
+    Place,
+    UnreadableText,
+    check_encoding,
+    unpacked,
+)
+from pabal.rows.changes import Headers
+from pabal.rows.column_types import BOOLEAN, INTEGER, TEXT, Columns, Field, Type, type_named
+from pabal.rows.csv_blocks import block_writer, blocks_of, observe_blocks
 from pabal.rows.csv_rows import CsvFormat, CsvRows
 from pabal.rows.file_rows import BadRow, FileRows, JsonRows, written
+from pabal.rows.inference import OF_CLASS
 from pabal.rows.json_values import from_json
 from pabal.rows.layout import Layout
-from pabal.tables.chunks import CHUNK_ROWS, Chunk, Recipe, chunks_of_values
+from pabal.tables.chunks import CHUNK_ROWS, Chunk, Recipe, chunks_of_values, timestamps_of
 
 _JSON_SUFFIXES = (".json", ".jsonl", ".ndjson")
+_NAMES: dict[object, str] = {
+    **{given: kind.name for given, kind in OF_CLASS.items()},
+    Decimal: "decimal",
+}
 
 
 def chunks_of_file(path: Path, recipe: Recipe, options: Mapping[str, Any]) -> Iterator[Chunk]:
     """Yield a JSON object for each row. Whatever had to be guessed is a warning."""
     form = CsvFormat(**{name: one for name, one in options.items() if name != "encoding"})
+    form.types = {name: _NAMES.get(kind, kind) for name, kind in form.types.items()}
     form.check_format()
     check_encoding(encoding := options.get("encoding"))
     with _opened(path, encoding) as reader:
         first = next(filter(None, (reader.text(line).strip() for line in reader.lines())), "")
-    is_json = first[:1] == "{" or path.name.lower().removesuffix(".gz").endswith(_JSON_SUFFIXES)
-    if is_json and (others := options.keys() - {"encoding"}):
-        raise TypeError(f"{min(others)} can only be given for a CSV file")
-    with _opened(path, encoding) as reader:
-        if is_json and (first == "{" or first[:1] == "["):
-            document = from_json("".join(map(reader.text, reader.lines())), "the file")
+        reader.seek(Place())
+        if first[:1] != "{" and not path.name.lower().removesuffix(".gz").endswith(_JSON_SUFFIXES):
+            yield from _chunks_of_csv(path, reader, form, recipe)
+        elif others := options.keys() - {"encoding"}:
+            raise TypeError(f"{min(others)} can only be given for a CSV file")
+        elif first == "{" or first[:1] == "[":
+            document = from_json("".join(reader.texts()), "the file")
+            _report(path, reader.notes())
             rows = document if isinstance(document, list) else [document]
             yield from list(chunks_of_values(rows, recipe))
-            return
-        table = JsonRows({}) if is_json else CsvRows(reader, form)
-        for numbered in _numbered_rows(table, reader):
-            table.observe([row for _, row in numbered])
-        for note in (*reader.notes(), *table.notes()):
-            warn(f"{path}: {note}")
-    if not any(table.kinds().values()):
-        warn(f"{path} has no values")
-    kinds = {name: kind or "text" for name, kind in table.kinds().items()}
-    types = {} if is_json else {name: type_named(kind) for name, kind in kinds.items()}
+        else:
+            _observe_rows(table := JsonRows({}), reader)
+            texts = chain.from_iterable(_texts(table, reader, _kinds(path, table, reader)))
+            yield from chunks_of_values(map(from_json, texts), recipe)
+
+
+def _chunks_of_csv(
+    path: Path, reader: LineReader, form: CsvFormat, recipe: Recipe
+) -> Iterator[Chunk]:
+    table = CsvRows(reader, form)
+    try:
+        observe_blocks(table, reader)
+        if form.types:  # Only these can refuse a cell.
+            deque(map(block_writer(table, form.types), blocks_of(table, reader)), maxlen=0)
+    except ValueError:
+        reader.seek(Place())
+        _observe_rows(table := CsvRows(reader, form), reader)
+        kinds = _kinds(path, table, reader)
+        if form.types:
+            deque(_texts(table, reader, form.types), maxlen=0)
+        batches = _texts(table, reader, kinds)
+    else:
+        kinds = _kinds(path, table, reader)
+        batches = map(block_writer(table, kinds), blocks_of(table, reader))
+    types = {name: type_named(kind) for name, kind in kinds.items()}
     # A column of floats may have only whole numbers, so it is declared too.
-    hidden = {name: one for name, one in types.items() if one not in (BOOLEAN, INTEGER, TEXT)}
-    with _opened(path, encoding) as reader:
-        objects = map(from_json, _texts(table, reader, kinds))
-        yield from chunks_of_values(objects, recipe, Layout(hidden).headers())
+    hidden = {name: kind for name, kind in types.items() if kind not in (BOOLEAN, INTEGER, TEXT)}
+    headers = Layout(hidden, is_of_frame=True).headers()
+    if recipe.value_serializer:
+        rows = map(from_json, chain.from_iterable(batches))
+        yield from chunks_of_values(rows, recipe, headers)
+    else:
+        yield from (_chunk(values, types, recipe, headers) for values in batches if values)
+
+
+def _chunk(values: list[bytes], types: Columns, recipe: Recipe, headers: Headers) -> Chunk:
+    recipe.check_fields(types)
+    recipe.check_metadata(types)
+
+    def column(name: str, kind: Type) -> _core.Frame:
+        return _core.Frame.decode("json", (Field(name, kind),), values)
+
+    keys = times = None
+    match recipe.key_fields:
+        case [name] if types[name] in (INTEGER, TEXT) and not recipe.key_serializer:
+            keys = column(name, types[name]).encode("plain")  # Without a call for each row.
+        case _ if recipe.key is not None:
+            keys = list(map(recipe.key_of, map(from_json, values)))
+    if (field := recipe.timestamp) is not None:
+        times = timestamps_of(field, column(field, types[field]).column(field))
+    return Chunk(values, keys, times, headers)
 
 
 @contextmanager
@@ -61,19 +117,38 @@ def _opened(path: Path, encoding: str | None) -> Iterator[LineReader]:
             raise ValueError(f"{path}: {error}") from None
 
 
+def _kinds(path: Path, table: FileRows, reader: LineReader) -> dict[str, str]:
+    """Return the types of a file that has been observed, and warn of what was guessed."""
+    _report(path, [*reader.notes(), *table.notes()])
+    if not any(table.kinds().values()):
+        warn(f"{path} has no values")
+    return {name: kind or "text" for name, kind in table.kinds().items()}
+
+
+def _report(path: Path, notes: list[str]) -> None:
+    for note in notes:
+        warn(f"{path}: {note}")
+
+
+def _observe_rows(table: FileRows, reader: LineReader) -> None:
+    for numbered in _numbered_rows(table, reader):
+        table.observe([row for _, row in numbered])
+
+
 def _numbered_rows(table: FileRows, reader: LineReader) -> Iterator[list[tuple[int, Any]]]:
+    reader.seek(Place())
     rows = ((reader.line, row) for row in table.rows(reader, is_complete=True))
     while some := list(islice(rows, CHUNK_ROWS)):
         _refuse([row for _, row in some if isinstance(row, BadRow)])
         yield some
 
 
-def _texts(table: FileRows, reader: LineReader, kinds: Mapping[str, str]) -> Iterator[bytes]:
+def _texts(table: FileRows, reader: LineReader, kinds: Mapping[str, str]) -> Iterator[list[bytes]]:
     for numbered in _numbered_rows(table, reader):
         bad: list[BadRow] = []
         (texts,) = written([table.writer(kinds)], numbered, bad)
         _refuse(bad)
-        yield from texts
+        yield texts
 
 
 def _refuse(rows: list[BadRow]) -> None:

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import io
-import math
 import os
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sized
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from datetime import date
 from functools import partial
 from pathlib import Path
@@ -16,11 +15,13 @@ from typing import Any
 from pabal._base.frame_values import column_items
 from pabal._base.notices import warn
 from pabal._base.plurals import counted
-from pabal._base.real_time import since_1970
-from pabal.errors import TopicAuthorizationFailedError
 from pabal.producer import BulkDelivery, Headers, Producer
 from pabal.rows import changes
+from pabal.rows.column_types import NULL
+from pabal.rows.frames import library_of
+from pabal.rows.layout import KEY, KEY_COLUMNS, Layout
 from pabal.tables.chunks import Chunk, Recipe, chunks_of_values, milliseconds
+from pabal.tables.decoding import SCHEMA_IDS
 from pabal.tables.text_files import chunks_of_file
 
 
@@ -69,26 +70,32 @@ def with_time(chunks: Iterable[Chunk], time: date) -> Iterator[Chunk]:
         yield chunk._replace(timestamps=[stamp] * len(chunk.values))
 
 
-def watching_retention(
-    chunks: Iterable[Chunk], topic: str, config: Mapping[str, str]
-) -> Iterator[Chunk]:
-    """Yield the records, and warn if their own timestamps have expired already."""
-    oldest = math.inf
+def naming_key(chunks: Iterable[Chunk], recipe: Recipe) -> Iterator[Chunk]:
+    """Yield records that have new keys, with a header that says which fields these hold."""
+    fields = () if recipe.key_serializer else recipe.key_fields
+    named = Layout(key=dict.fromkeys(fields, NULL)).headers()
+    outdated = (KEY, KEY_COLUMNS, SCHEMA_IDS["key"])
     for chunk in chunks:
-        oldest = min([oldest, *(chunk.timestamps or ())])
-        yield chunk
-    if oldest == math.inf:
-        return
-    with suppress(TopicAuthorizationFailedError):  # A writer need not be allowed to see settings.
-        settings = dict(config.items())
-        is_expired = 0 <= int(settings.get("retention.ms", -1)) < since_1970() * 1000 - oldest
-        if settings.get("message.timestamp.type") == "LogAppendTime":
-            warn(f"{topic} replaces the timestamps, since message.timestamp.type is LogAppendTime")
-        elif is_expired and "delete" in settings.get("cleanup.policy", ""):
-            warn(
-                f"some timestamps are older than the retention of {topic}, so the brokers may "
-                'delete these records at any moment: set topic.config["retention.ms"] = -1'
-            )
+        kept = [header for header in chunk.headers if header[0] not in outdated]
+        yield chunk._replace(headers=[*kept, *named])
+
+
+def labels_of(data: Any) -> list[object] | None:
+    """Return the index of a pandas series as keys; None for row numbers, and for other data."""
+    if library_of(type(data)) != "pandas" or _is_frame(data) or not hasattr(data, "index"):
+        return None
+    index = data.index
+    if index.nlevels > 1:
+        names = [f"level_{at}" if name is None else name for at, name in enumerate(index.names)]
+        return [dict(zip(names, labels, strict=True)) for labels in index]
+    if index.name is not None or index.dtype.kind not in "iu":
+        return column_items(index, "index")
+    if index.tolist() != list(range(len(index))):
+        warn(
+            "the index of the series is not written, since it has integers and no name: keep it "
+            "with keys=series.index, or drop it with series.reset_index(drop=True)"
+        )
+    return None
 
 
 def send(

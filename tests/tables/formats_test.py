@@ -1,0 +1,146 @@
+"""Frames follow the schemas of Avro and Protobuf, and copied rows keep their format."""
+
+import copy
+import math
+import pickle
+from collections.abc import Callable
+from datetime import date
+from decimal import Decimal
+from typing import Any
+
+import pyarrow as pa
+import pytest
+from google.protobuf.struct_pb2 import Struct
+
+from pabal import Cluster, Topic
+from pabal.schemas import AvroSerializer, ProtobufSerializer
+from pabal.serializers import SerializationError
+
+Avro = Callable[[Any], AvroSerializer]
+DATE = {"type": "int", "logicalType": "date"}
+
+
+@pytest.fixture(scope="module")
+def url(cluster: Cluster) -> str:
+    return cluster.registry().url
+
+
+@pytest.fixture
+def avro(url: str) -> Avro:
+    return lambda schema: AvroSerializer(schema, registry=url)
+
+
+def record(name: str, **types: Any) -> dict[str, Any]:
+    """Returns a schema. A pair is the type and the default of a field."""
+    fields = [
+        {
+            "name": field,
+            **({"type": of[0], "default": of[1]} if type(of) is tuple else {"type": of}),
+        }
+        for field, of in types.items()
+    ]
+    return {"type": "record", "name": name, "fields": fields}
+
+
+def stored(topic: Topic) -> list[object]:
+    rows = topic.read(key_deserializer="bytes", value_deserializer="bytes")
+    return [(row.key, row.value, row.timestamp, row.headers) for row in rows]
+
+
+def test_old_records_get_the_defaults_of_new_fields(topic: Topic, avro: Avro) -> None:
+    money = {"type": "bytes", "logicalType": "decimal", "precision": 4, "scale": 2}
+    old = record("Sale", shop=record("Shop"))
+    shop = record("Shop", since=(DATE, 1))
+    new = record("Sale", shop=shop, unit=(["string", "null"], "USD"), tip=(money, "\xff"))
+    row = {"shop": {"since": date(2026, 1, 1)}, "unit": None, "tip": Decimal(1)}
+    topic.write([{"shop": {}}, None], value_serializer=avro(old))
+    topic.write(row, value_serializer=avro(new))
+    defaults = {"shop": {"since": date(1970, 1, 2)}, "unit": "USD", "tip": Decimal("-0.01")}
+    for source in (topic, topic.read()):
+        assert source.to_arrow(metadata=False).to_pylist() == [defaults, dict.fromkeys(row), row]
+
+
+def test_types_do_not_depend_on_values(topic: Topic, wide: Topic, avro: Avro) -> None:
+    days, event = {"type": "map", "values": DATE}, [record("A", a="int"), record("B", b=DATE)]
+    serializer = avro(record("Sale", note=["null", "string"], days=days, event=event))
+    row = {"note": None, "days": {"paid": date(2026, 1, 1)}, "event": {"a": 1}}
+    topic.write([row], keys=[7], key_serializer=avro("int"), value_serializer=serializer)
+    assert topic.to_arrow(columns=["key", *row]).schema.types == [
+        pa.int32(),
+        pa.string(),
+        pa.map_(pa.string(), pa.date32()),
+        pa.struct({"a": pa.int32(), "b": pa.date32()}),
+    ]
+    wide.write(topic.to_arrow(columns=["days"]), value_serializer=avro(record("Sale", days=days)))
+    assert wide.read().values == [{"days": row["days"]}]
+
+
+def test_a_map_of_protobuf(topic: Topic, url: str) -> None:
+    (message := Struct()).update({"cups": 2, "shop": {"name": "a"}})
+    topic.write(
+        [message],
+        value_serializer=lambda _: ProtobufSerializer(Struct, registry=url).for_topic(
+            message, topic.name
+        ),
+    )
+    fields = dict(topic.to_arrow()["fields"][0].as_py())
+    assert fields["cups"]["number_value"] == 2
+    assert fields["shop"]["struct_value"]["fields"][0]["value"]["string_value"] == "a"
+
+
+def test_damaged_avro_among_other_formats(topic: Topic, avro: Avro) -> None:
+    serializer = avro(record("Sale", cups="int"))
+    data = serializer.for_topic({"cups": 1}, topic.name)
+    topic.write([b'{"cups":2}', data, data[:-1], b"\0\0\1\0\0\2"], value_serializer="bytes")
+    topic.write([data[5:]], headers={"__value_schema_id": data[:5]}, value_serializer="bytes")
+    with pytest.raises(SerializationError, match=r"offset 2 .*truncated"):
+        topic.to_polars()
+    with pytest.warns(RuntimeWarning, match="skipped 2 records"):
+        assert topic.to_polars(on_error="skip")["cups"].to_list() == [2, 1, 1]
+
+
+@pytest.fixture
+def sales(topic: Topic, avro: Avro) -> Topic:
+    serializer = avro(record("Sale", cups="int", heat="double"))
+    rows = [{"cups": 1, "heat": math.nan}, {"cups": 2, "heat": 0.5}]
+    topic.write(rows, key="cups", key_serializer=avro("int"), value_serializer=serializer)
+    return topic
+
+
+@pytest.mark.parametrize(
+    "rows_of",
+    [Topic.head, Topic.wait_for, iter, lambda topic: copy.deepcopy(topic.read("cups > 0"))],
+)
+def test_copied_rows_keep_their_bytes(sales: Topic, wide: Topic, rows_of: Any) -> None:
+    wide.write(rows_of(sales), partition=0)
+    assert stored(wide) == stored(sales)
+
+
+def test_a_new_key_leaves_the_value_as_it_is(sales: Topic, wide: Topic) -> None:
+    wide.write(sales, key="cups", partition=0)
+    assert wide.read().keys == ["1", "2"]
+    assert [row[1] for row in stored(wide)] == [row[1] for row in stored(sales)]
+
+
+def test_a_changed_row_is_written_as_it_is_now(sales: Topic, wide: Topic) -> None:
+    rows = sales.tail(1)
+    rows[0].value["cups"] = 9
+    assert rows.to_polars()["cups"].to_list() == [9]
+    assert pickle.loads(pickle.dumps(rows)) == rows
+    with pytest.warns(RuntimeWarning, match="changed values lose their schema"):
+        wide.write(rows)
+    assert wide.read().values == [{"cups": 9, "heat": 0.5}]
+
+
+def test_a_copy_without_the_registry_warns(cluster: Cluster, sales: Topic, wide: Topic) -> None:
+    with pytest.warns(RuntimeWarning, match="schemas of another registry"):
+        Topic(wide.name, cluster.bootstrap_servers).write(sales.head())
+
+
+def test_json_in_a_topic_with_a_schema_warns(sales: Topic) -> None:
+    sales.write(sales.head(1))
+    sales.write({"cups": 3}, value_serializer="json")
+    with pytest.warns(RuntimeWarning, match="value_serializer=AvroSerializer"):
+        sales.write({"cups": 3})
+    with pytest.warns(RuntimeWarning, match="key_serializer=AvroSerializer"):
+        sales.write([None], keys=[1])
