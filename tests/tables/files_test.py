@@ -65,6 +65,11 @@ def test_other_formats(topic: Topic, tmp_path: Path, form: str) -> None:
     ("content", "message"),
     [
         (b"a,b\n1,2\n3,4\n5,6,7\n", "line 4"),
+        pytest.param(
+            b"zip,n\n" + b"".join(b"%05d,1\n" % n for n in range(300)) + b"Source: census,\n",
+            "line 302: looks like a remark",
+            id="remark",
+        ),
         (b'{"a": 1}\n{"a": \n', "line 2"),
         (b"PK\3\4 and more", "save it as CSV"),
     ],

@@ -220,6 +220,6 @@ def looks_like(cell: str) -> str:
     """
     if len(cell) > _LONGEST or not (cell in _TRUTHS or re.search("[0-9]", cell)):
         return ""
-    if re.match(r"[A-Z]{3}\d|.*\d[A-Z]{3}$", cell):  # A code, rather than a currency.
+    if re.match(r"[A-Z]{3}-?\d|.*\d[A-Z]{3}$", cell):  # A code, rather than a currency.
         return ""
     return next((family_of(one.kind) for one in (*SPELLINGS, *LOOSE) if one.fits(cell)), "")

@@ -33,13 +33,9 @@ def observe_blocks(table: CsvRows, reader: LineReader) -> None:
     for block in blocks_of(table, reader):
         samples = [block.samples(at) if c.is_open or not at else [] for at, c in enumerate(columns)]
         table.observe_columns(samples)
-        labels = block.column(0)
-        doubtful = table.doubtful_labels(set(labels), samples[0])
-        for row, label in enumerate(labels) if doubtful else ():
-            if label in doubtful:
-                cells = [block.cell(row, at) for at in range(len(columns))]
-                if not table.is_plain_row(cells):
-                    raise IrregularFileError("a row is not data")
+        for row in table.doubtful_rows(block, samples[0]):
+            if not table.is_plain_row([block.cell(row, at) for at in range(len(columns))]):
+                raise IrregularFileError("a row is not data")
 
 
 def blocks_of(table: CsvRows, reader: LineReader) -> Iterator[CsvBlock]:

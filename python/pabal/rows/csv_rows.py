@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import compress, filterfalse
 from json.encoder import encode_basestring
 from operator import itemgetter
 from typing import Literal
 
+from pabal import _core
 from pabal._base.plurals import counted
 from pabal._base.text_lines import LineReader, Place, UnreadableText
 from pabal.rows.cell_formats import looks_like
@@ -137,18 +139,22 @@ class CsvRows(FileRows):
             taken.clear()
             faults.clear()
 
-    def doubtful_labels(self, labels: set[str | None], samples: Iterable[str]) -> set[str | None]:
-        """Return the first cells of rows that may be no data. ``samples`` may lack plain values."""
+    def doubtful_rows(self, block: _core.CsvBlock, samples: Sequence[str]) -> list[int]:
+        """Return the rows that may be no data. ``samples`` are those of the first column."""
         assert self.layout
-        is_typed = 0 in self.layout.typed and 0 not in self._texts
-        first_name = self.layout.header[0]
-        return labels & {None, first_name, *self.null_values} | {
+        labels, first_name = block.column(0), self.layout.header[0]
+        doubtful = {None, first_name, *self.null_values} | {
             cell
             for cell in samples
-            if (label := cell.strip(_BLANKS)) in ("", first_name)
-            or is_total(label)
-            or (is_typed and not looks_like(label))
+            if (label := cell.strip(_BLANKS)) in ("", first_name) or is_total(label)
         }
+        if 0 in self.layout.typed:  # A remark has text there, and lacks a required cell.
+            if len(samples) > _SAMPLE_LINES:  # Finding the gaps costs less than judging them all.
+                required = [at for at in self.layout.required if at < len(self.columns)]
+                rows = zip(labels, *map(block.column, required), strict=True)
+                samples = [cells[0] or "" for cells in rows if None in cells]
+            doubtful.update(filterfalse(looks_like, set(samples)))
+        return list(compress(range(len(labels)), map(doubtful.__contains__, labels)))
 
     def is_plain_row(self, cells: Cells) -> bool:
         """Return whether a row is data that needs no remark, or raise a `ValueError`."""

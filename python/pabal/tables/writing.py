@@ -22,7 +22,6 @@ from pabal.rows.frames import library_of
 from pabal.rows.layout import KEY, KEY_COLUMNS, Layout
 from pabal.tables.chunks import Chunk, Recipe, chunks_of_values, milliseconds
 from pabal.tables.decoding import SCHEMA_IDS
-from pabal.tables.text_files import chunks_of_file
 
 
 def chunks_of(data: Any, recipe: Recipe, file_options: Mapping[str, Any]) -> Iterable[Chunk]:
@@ -34,6 +33,8 @@ def chunks_of(data: Any, recipe: Recipe, file_options: Mapping[str, Any]) -> Ite
         )
     is_file = isinstance(data, str | os.PathLike)
     if is_file and not _is_parquet(data := Path(data).expanduser()):
+        from pabal.tables.text_files import chunks_of_file  # It compiles many patterns.
+
         return chunks_of_file(data, recipe, file_options)
     if file_options:
         raise TypeError(f"{', '.join(file_options)} can only be given for a CSV file")
