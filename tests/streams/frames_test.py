@@ -1,5 +1,6 @@
 """Programs without a class, between `Topic.write` and `Topic.to_polars`."""
 
+import json
 from dataclasses import dataclass
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
@@ -125,3 +126,19 @@ def test_what_inferred_columns_lose_is_a_warning(cluster, caplog):
     program.run(until="end")
     assert ".000001001" in caplog.text
     assert 'unknown member "tip"' in caplog.text
+
+
+def test_objects_with_ids_as_names_and_deep_ones_pass_as_json(cluster):
+    deep = json.loads('{"a":' * 40 + "1" + "}" * 40)
+    rows = [{"seen": {f"user{n}": n}, "deep": deep} for n in range(120)]
+    cluster.create_topic("sales", 1).write(rows)
+    run(cluster)
+    assert cluster.topic("out").read().values == rows
+
+
+def test_fields_that_a_function_has_dropped_do_not_come_back(cluster):
+    def shortened(row: dict) -> dict:
+        return {"price": row["price"]}
+
+    cluster.create_topic("sales", 1).write(SALES)
+    assert_frame_equal(run(cluster, lambda rows: rows.map(shortened), kind=dict), SALES[["price"]])

@@ -48,8 +48,6 @@ Row = dict[str, Any]
 Headers = Sequence[tuple[str, bytes | None]]
 Message = tuple[bytes | None, bytes | None, Headers]  # With the key and the value.
 
-_UNDECLARED = Layout()
-
 
 @dataclass(slots=True)
 class Change:
@@ -67,7 +65,7 @@ class Change:
     has_named_key: bool = False  # The header KEY_COLUMNS has named the columns of the key.
     row_key: Sequence[str] | None = None  # See the header ROW_KEY.
     is_bare_tombstone: bool = False  # A delete whose record names no operation.
-    layout: Layout = field(default_factory=lambda: _UNDECLARED)  # Of the record that it came in.
+    layout: Layout = Layout()  # Of the record that it came in.
 
     def key_fields(self) -> Row:
         """Return the fields of the key; none if it is a single value."""

@@ -49,12 +49,12 @@ def decode(
     """
     document = None if value is None else from_json(value, "the value")
     named = dict(headers)
-    layout = layout_of(named.items())
+    layout = layout_of(named)
     try:
         change = _change(document, named, layout.type_names)
         change.layout = layout
-        row = change.row
-        if row and not layout.is_complete and not layout.columns.keys() <= row.keys():
+        row = change.row if layout.columns and not layout.is_complete else None
+        if row and not layout.columns.keys() <= row.keys():
             # A function of a program may have dropped fields from a value that kept its headers.
             change.types = {name: kind for name, kind in change.types.items() if name in row}
         if change.operation is None or change.envelope:

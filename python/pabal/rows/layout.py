@@ -78,7 +78,9 @@ class Layout:
         return [*headers, (FRAME, b"")] if self.is_of_frame else headers
 
 
-def layout_of(headers: Iterable[Header], schema: Type | None = None) -> Layout:
+def layout_of(
+    headers: Iterable[Header] | dict[str, bytes | None], schema: Type | None = None
+) -> Layout:
     """Return the layout of a record, or raise a `ValueError` if a header is malformed.
 
     ``schema`` is the type of a value in Avro, or in JsonConverter's envelope.
@@ -89,15 +91,16 @@ def layout_of(headers: Iterable[Header], schema: Type | None = None) -> Layout:
     >>> layout.is_table, str(layout.key["day"])
     (True, 'date')
     """
-    layout = _declared(*[header for header in headers if header[0] in DESCRIBING])
+    layout = _declared(*map(dict(headers).get, DESCRIBING))
     if schema is None or schema.kind != "structure" or layout.is_complete:
         return layout
     return replace(layout, columns=schema.columns, is_complete=True)
 
 
 @lru_cache(maxsize=256)
-def _declared(*describing: Header) -> Layout:
-    headers = dict(header for header in describing if header != IS_TEXT)
+def _declared(*values: bytes | None) -> Layout:
+    describing = zip(DESCRIBING, values, strict=True)
+    headers = dict(header for header in describing if header[1] is not None and header != IS_TEXT)
     columns = _types_in(headers, TYPES)
     listed = headers.get(COLUMNS) or b""
     if is_complete := listed.startswith(b"{"):  # Other producers have headers of this name too.

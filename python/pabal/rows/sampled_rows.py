@@ -15,6 +15,7 @@ from pabal.rows.layout import IS_TEXT, Layout, layout_of
 
 # A structure with more fields has data as their names, such as ids. It is kept as JSON.
 _MOST_FIELDS = 100
+_MOST_LEVELS = 16  # So is a value that is nested more deeply.
 
 
 class SampledRows(NamedTuple):
@@ -82,8 +83,10 @@ def _declared(layout: Layout) -> Columns:
     return {name: of_any_scale(kind) for name, kind in layout.columns.items()}
 
 
-def _bounded(kind: Type) -> Type:
-    return VARIANT if len(kind.fields) > _MOST_FIELDS else kind.with_members(_bounded)
+def _bounded(kind: Type, level: int = 0) -> Type:
+    if len(kind.fields) > _MOST_FIELDS or level == _MOST_LEVELS:
+        return VARIANT
+    return kind.with_members(lambda member: _bounded(member, level + 1))
 
 
 def _plain_type(data: bytes, parsed: object) -> Type:
