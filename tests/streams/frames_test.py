@@ -142,3 +142,10 @@ def test_fields_that_a_function_has_dropped_do_not_come_back(cluster):
 
     cluster.create_topic("sales", 1).write(SALES)
     assert_frame_equal(run(cluster, lambda rows: rows.map(shortened), kind=dict), SALES[["price"]])
+
+
+def test_the_type_of_an_empty_column_yields(cluster):
+    sales = cluster.create_topic("sales", 1)
+    sales.write(pl.DataFrame({"tip": pl.Series([None], dtype=pl.String)}))
+    sales.write({"tip": 1})
+    assert run(cluster).rows() == [(None,), (1,)]

@@ -59,7 +59,7 @@ def sampled_rows(messages: Iterable[Message]) -> SampledRows:
             plain = widened(plain, kind, lambda *both: BYTES if BYTES in both else TEXT)
         elif len(shown) > max(MAX_COLUMNS, 2 * len(row)):
             raise ValueError(f"its records have more than {MAX_COLUMNS} different fields")
-    columns = {name: widened(declared.get(name, NULL), kind) for name, kind in shown.items()}
+    columns = {name: _chosen(declared.get(name, NULL), kind) for name, kind in shown.items()}
     names = keys.pop() if len(keys) == 1 else ()
     return SampledRows(structure_of(columns), names) if columns else SampledRows(plain)
 
@@ -81,6 +81,11 @@ def _declared(layout: Layout) -> Columns:
         return Type("decimal") if is_open else kind.with_members(of_any_scale)
 
     return {name: of_any_scale(kind) for name, kind in layout.columns.items()}
+
+
+def _chosen(declared: Type, shown: Type) -> Type:
+    """A plain type is declared for a column without values, so it yields to those of others."""
+    return widened(shown, declared) if declared in PLAIN.values() else widened(declared, shown)
 
 
 def _bounded(kind: Type, level: int = 0) -> Type:

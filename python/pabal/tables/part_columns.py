@@ -110,11 +110,21 @@ class PartColumns:
         for own, _ in declarations_in(batch, headers):
             types = frame_columns(own)
             if COLUMNS not in dict(own):
+                types = {name: types[name] for name in types if self._may_occur(name, batch)}
                 weak = {n: kind for n, kind in types.items() if kind in (BOOLEAN, INTEGER, TEXT)}
                 self._of_empty = weak | self._of_empty
                 types |= dict.fromkeys(weak, NULL)
             declared = widened_columns(declared, types)
         return declared
+
+    def _may_occur(self, name: str, batch: Any) -> bool:
+        """A function of a program may have dropped fields from a value that kept its headers."""
+        if name in self._fields.types or self._form != "objects":
+            return True
+        if not (name.isascii() and name.isprintable()):  # Writers escape it in different ways.
+            return True
+        values, text = batch[self._part], to_json(name)
+        return any(pc.match_substring(some, text).true_count for some in (values[:1], values))
 
     def _has_schemas(self, data: Any, headers: Headers) -> bool:
         if SCHEMA_IDS[self._part] in dict(headers):
