@@ -11,6 +11,7 @@ import pytest
 from polars.testing import assert_frame_equal
 
 from pabal.rows.layout import DESCRIBING
+from pabal.schemas import JsonSchemaSerializer
 from pabal.streams import catalog, col
 
 NOON = datetime(2026, 1, 31, 12)
@@ -149,3 +150,15 @@ def test_the_type_of_an_empty_column_yields(cluster):
     sales.write(pl.DataFrame({"tip": pl.Series([None], dtype=pl.String)}))
     sales.write({"tip": 1})
     assert run(cluster).rows() == [(None,), (1,)]
+
+
+@pytest.mark.parametrize("form", ["json schema", "debezium"])
+def test_columns_are_inferred_within_an_envelope(cluster, form):
+    sales, row = cluster.create_topic("sales", 1), {"id": 1, "item": "tea"}
+    if form == "debezium":
+        sales.write([{"before": None, "after": row, "source": {}, "op": "c"}], keys=[{"id": 1}])
+    else:
+        serializer = JsonSchemaSerializer('{"type": "object"}', registry=cluster.registry().url)
+        sales.write(row, key="id", value_serializer=serializer)
+    assert run(cluster, read="table").to_dicts() == [row]
+    assert cluster.topic("out").read().keys == sales.read().keys

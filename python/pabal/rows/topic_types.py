@@ -158,7 +158,7 @@ def _document(
         return None, None, False
     if translator.has_schema(data, record.headers, side):
         if read := translator.unless_avro(data, record.headers, side):
-            return read[0], read[1] and _fields(read[1]), True
+            return read[0], _fields(read[1]) if read[1] else None, True
         document, reading = translator.avro(data, record.headers, side)
         return document, _of_avro(reading), True
     if side == "value" and data[:1] == b"\0" and len(data) >= 5:

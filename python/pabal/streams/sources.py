@@ -108,7 +108,9 @@ class Reading:
         key = {name: row.columns.get(name, NULL) for name in inferred.key}
         # The key of a stream only chooses the partition, and the next write may choose another.
         if is_table and key and all(kind.kind in _SPELLED_ALIKE for kind in key.values()):
-            is_bare = len(key) == 1 and not found.needs_translation
+            keys = (record.key or b"" for record in found.sample)
+            is_object = found.needs_translation and any(data[:1] in (b"{", b"\0") for data in keys)
+            is_bare = len(key) == 1 and not is_object
             found = replace(found, key=key, is_key_bare=is_bare)
         return self._with_key(untyped(row.fields), found)
 
