@@ -18,8 +18,9 @@ __all__ = ["TOPIC", "Announcement", "Collation", "read", "withdraw", "write"]
 TOPIC = "_pabal_columns"  # Compacted. The key is the name of a topic.
 
 # How a database compares a column's texts, unless by their bytes. With "sorting" only their order
-# differs; with "loose", texts with different bytes may be equal too.
-Collation = Literal["sorting", "loose"]
+# differs; with "loose", texts with different bytes may be equal too; with "padded", those that
+# differ in trailing spaces.
+Collation = Literal["sorting", "loose", "padded"]
 
 
 @dataclass(frozen=True)

@@ -32,7 +32,7 @@ from pabal.streams.expressions.functions import (
 # Not in `__all__`, so that `import *` does not hide Python's own.
 from pabal.streams.expressions.functions import len as len
 from pabal.streams.failures import FailedRecordError, Failure
-from pabal.streams.flow import Flow
+from pabal.streams.flow import Flow, concat
 from pabal.streams.functions.context import Context
 from pabal.streams.grouped import Grouped, Windowed
 from pabal.streams.live.reset import Leftovers
@@ -77,6 +77,7 @@ __all__ = [
     "Windowed",
     "coalesce",
     "col",
+    "concat",
     "concat_str",
     "duration",
     "from_epoch",

@@ -25,7 +25,7 @@ _SORT_BY = frozenset({"min_by", "max_by", "top_k_by", "bottom_k_by"})
 # In SQL, the results of these have the collation of their arguments.
 _KEEP_COLLATION = frozenset(
     {"add", "coalesce", "fill_null", "when", "field", "struct", "first", "last", "min", "max"}
-    | {"str.replace", "str.replace_all", "str.slice", "str.strip_chars"}
+    | {"str.replace", "str.replace_all", "str.slice"}
 )
 
 
@@ -34,6 +34,7 @@ class _Text(NamedTuple):
 
     topic: str
     name: str
+    is_stripped: bool = False
 
 
 _Origins = Mapping[str, set[_Text]]  # By the names of a step's columns.
@@ -54,12 +55,14 @@ def collation_warnings(
         if collation == "loose":
             rule = "may ignore case, accents or trailing spaces"
             remedy = "to ignore case, compare str.to_lowercase() of it"
+        elif collation == "padded" and not text.is_stripped:
+            rule, remedy = "ignores the padding of char(n)", "compare str.strip_chars() of it"
         elif collation == "sorting" and is_sorted:
             rule, remedy = "has another order", "the order is that of the collation C"
         else:
             continue
         warnings.setdefault(
-            text,
+            text._replace(is_stripped=False),
             f"{step.label} compares the column {text.name!r} of {text.topic} by its bytes, but its "
             f"collation in the database {rule}, so results may differ from SQL; {remedy}",
         )
@@ -131,6 +134,8 @@ def _texts_in(value: Expr, origins: _Origins) -> set[_Text]:
         return origins.get(str(value._value), set())
     if value._function == "struct.field":
         return origins.get(str(value._arguments[1]._value), set())
+    if value._function == "str.strip_chars":
+        return {one._replace(is_stripped=True) for one in _texts_in(value._arguments[0], origins)}
     kept = value._arguments if value._function in _KEEP_COLLATION else ()
     return {text for one in kept for text in _texts_in(one, origins)}
 

@@ -13,7 +13,7 @@ __all__ = ["digests_of"]
 
 # These options change no row of a table. Those with functions have no text that lasts.
 _IGNORED = frozenset(
-    {"history", "idle", "repartitions", "row_key", "translation", "needs_plain_keys"}
+    {"history", "idle", "repartitions", "row_key", "translation", "needs_plain_keys", "checks"}
     | {"translator", "key_translator", "registry_of_values", "inferred", "detailed_types"}
 )
 

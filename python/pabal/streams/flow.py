@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import timedelta
-from typing import TYPE_CHECKING, Generic, Literal, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar
 
 from pabal._base.arguments import either, mapping_of, text, topic_name
 from pabal._base.duration import Duration
@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from pabal.streams.table import Table
 
 T = TypeVar("T")
+F = TypeVar("F", bound="Flow[Any]")
 
 HISTORY = timedelta(days=1)
 
@@ -269,6 +270,14 @@ class Flow(Generic[T]):
         label = labelled("with_columns", (name for name, _ in columns))
         return _own_columns(self._node, node, label, columns)
 
+    def _merge(self, others: Sequence[Flow[T]]) -> Node:
+        for other in others:
+            if not isinstance(other, Flow):
+                kind = type(self).__name__.lower()
+                raise TypeError(f"merge() takes {kind}s, not {type(other).__name__}")
+        first, *rest = _with_common_types([self._node, *(other._node for other in others)])
+        return first.then("merge", "merge()", *rest)
+
     def _explode(self, name: str) -> Node:
         if str(self.schema.get(text(name, "column"))) == "Any":
             raise ValueError(
@@ -319,6 +328,22 @@ class Flow(Generic[T]):
                 self._node.select(verb, named_expressions(name))
 
 
+def concat(items: Iterable[F]) -> F:
+    """Return the rows of several streams or of several tables; see `Table.merge`.
+
+    Examples
+    --------
+    >>> from pabal.streams import Streams, concat
+    >>> shop = Streams("shop")
+    >>> concat([shop.table("drinks", str), shop.table("food", str)])
+    <pabal.streams.Table drinks-and-food (value: str)>
+    """
+    flows = list(items) if isinstance(items, Iterable) else []
+    if not flows or not isinstance(flows[0], Flow):
+        raise TypeError(f"concat() takes a list of streams or of tables, not {items!r}")
+    return type(flows[0])(flows[0]._merge(flows[1:]))
+
+
 def condition_of(given: object, verb: str) -> Expr:
     """Return a condition of ``verb`` as an expression. A `str` names a column."""
     if not isinstance(given, Expr | str):
@@ -356,3 +381,28 @@ def _own_columns(node: Node, wider: Node, label: str, added: Columns) -> Node:
 
 def _in_format_of(earlier: Node, node: Node) -> Node:
     return replace(node, format=earlier.format) if node.names == ["value"] else node
+
+
+def _with_common_types(nodes: list[Node]) -> list[Node]:
+    """Cast the columns whose types differ only in their details, or that are text in one stream."""
+    schemas = [{field.name: field.type for field in node.step.shape.schema} for node in nodes]
+    common = {}
+    for name in schemas[0]:
+        types = {schema[name] for schema in schemas if name in schema}
+        kinds = {one.kind for one in types}
+        if len(types) > 1 and "text" in kinds and kinds <= {"text", "decimal", "date", "time"}:
+            common[name] = Type("text")
+        elif len(types) > 1 and kinds in ({"integer"}, {"real"}, {"decimal"}):
+            common[name] = Type(kinds.pop())
+    casts = [
+        [
+            (name, column(name).cast(to.name))
+            for name, to in common.items()
+            if own.get(name, to) != to
+        ]
+        for own in schemas
+    ]
+    return [
+        node.select("merge", columns, keeps_others=True) if columns else node
+        for node, columns in zip(nodes, casts, strict=True)
+    ]

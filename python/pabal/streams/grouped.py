@@ -11,9 +11,9 @@ from pabal.rows.column_types import hidden
 from pabal.streams.expressions.expr import Expr, IntoExpr, column, literal
 from pabal.streams.expressions.outputs import Aggregation, named_expressions, split_aggregates
 from pabal.streams.functions.keyed import fold_call, process_call
+from pabal.streams.lineage import columns_in
 from pabal.streams.node import Columns, Exprs, Node, Row, labelled, late_topic
 from pabal.streams.row_identity import refuse_recounting
-from pabal.streams.used_columns import columns_in
 from pabal.streams.windows import Window, microseconds, optional_microseconds
 
 if TYPE_CHECKING:
@@ -25,7 +25,7 @@ __all__ = ["Grouped", "Windowed"]
 T = TypeVar("T")
 S = TypeVar("S")
 
-_TOTAL = "all_rows"  # The name and the value of a total's key.
+TOTAL = "all_rows"  # The name and the value of a total's key.
 
 
 def as_stream(node: Node) -> Stream[Any]:
@@ -40,7 +40,7 @@ def as_table(node: Node) -> Table[Any]:
 
 def total_of(node: Node, columns: Columns, state: str | None) -> Node:
     """Add the steps that aggregate all rows of a table into one, which even an empty one has."""
-    key = [(_TOTAL, literal(_TOTAL))]
+    key = [(TOTAL, literal(TOTAL))]
     options = {"window": None, "emits_updates": False, "is_total": True}
     aggregates = tuple(one.alias(name) for name, one in columns)
     named: dict[str, IntoExpr] = {} if state is None else {"name": state}

@@ -10,17 +10,17 @@ import logging
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import cache
-from itertools import product
 from typing import Any, NamedTuple
 
 from pabal import serializers
-from pabal.rows.column_types import Schema
+from pabal.rows.column_types import Field, Schema
 from pabal.rows.json_values import from_json
 from pabal.streams.functions.stateless import key_serializer_call
+from pabal.streams.key_match import KeyMatch
 from pabal.streams.key_samples import Sample, SampledKeys
-from pabal.streams.lineage import CHANGE_KEY, Lineage, are_alike, is_record_key, key_option
+from pabal.streams.lineage import CHANGE_KEY, Origin, is_record_key, key_option, key_origins
 from pabal.streams.sources import OPAQUE_KEY
-from pabal.streams.steps import Step
+from pabal.streams.steps import Step, rebuilt
 
 __all__ = ["with_joined_keys"]
 
@@ -57,10 +57,7 @@ def with_joined_keys(
     # A source that one join makes read its keys has other keys in its other joins too.
     while any(map(program.adapt, joins)):
         pass
-    for join in joins:
-        if join.options.get("by_name"):
-            program.check_on(join)
-    return [program.adapted(step) for step in steps]
+    return [*rebuilt(steps, program.checked)]
 
 
 class _Program:
@@ -71,6 +68,7 @@ class _Program:
     ) -> None:
         listed = list(steps)
         self._inputs = {step: [listed[index] for index in steps[step]] for step in steps}
+        self._sample_of = sample_of
         self._keys = cache(lambda source: SampledKeys(source, sample_of(source)))
         self._changed: dict[Step, dict[str, Any]] = {}
 
@@ -92,29 +90,21 @@ class _Program:
                     return True
         return False
 
-    def check_on(self, join: Step) -> None:
-        """Refuse an ``on`` that reads as if the table were looked up by another of its columns.
+    def checked(self, step: Step, inputs: tuple[Step, ...]) -> Step:
+        """Return a step with inputs whose keys are known, unless these show that a check fails."""
+        for check in step.options.get("checks", ()):
+            table = inputs[check.side]
+            source = key_origins(table)[0].step
+            is_unread = source.kind == "source" and not table.shape.key
+            declared = self._sample_of(source).types if is_unread else None
+            key = [Origin(source, name) for name in declared or ()]
+            if not KeyMatch(table, check.columns, key).may_be_key:
+                if not check.only_warns:
+                    raise ValueError(check.message)
+                _log.warning("%s", check.message)
+        return replace(self._adapted(step), inputs=inputs)
 
-        It only warns if rows may refer to rows of their own kind, as employees do to their boss,
-        or if nothing but the values of some records tells the column from the key.
-        """
-        (left, table), on = self._inputs[join], join.options["key"]
-        lineage = Lineage(self._inputs, self._changed)
-        key = lineage.of_key(table)
-        origins = [lineage.of_value(table, part) for _, part in on]
-        message = _not_the_key(left, table, [name for name, _ in on])
-        if any(one and one.differs_from(part) for one, part in zip(origins, key, strict=False)):
-            pairs = product(lineage.sources(left), lineage.sources(table))
-            if not any(are_alike(*pair) for pair in pairs):
-                raise ValueError(message)
-            _log.warning("%s", message)
-        elif not key and any(
-            step.kind == "source" and self._keys(step).lack_values_of(name)
-            for step, name in filter(None, origins)
-        ):
-            _log.warning("%s", message)
-
-    def adapted(self, step: Step) -> Step:
+    def _adapted(self, step: Step) -> Step:
         """Return a source with its new options, or a sink that writes keys as they were read."""
         if step.kind == "sink" and step.call is None:
             for source in self._side(step, None).read:
@@ -127,14 +117,15 @@ class _Program:
 
     def _side(self, step: Step, key: Any) -> _Side:
         if key and not is_record_key(key):
-            options = {"columns": key, "keeps_others": False}
-            return _Side(Step("select", "join", (step,), options).shape.schema)
+            return _Side(tuple(Field(name, step.type_of(part)) for name, part in key))
         if step.kind == "source":
             if found := self._changed.get(step, {}).get("key"):
                 return _Side(found, read=(step,))
             if step.options["is_key_declared"]:
                 return _Side(step.shape.key or OPAQUE_KEY)
             return _Side(sources=(step,))
+        if step.kind == "merge" and step.shape.is_table:
+            return _Side(step.shape.key)
         if step.kind == "merge":
             sides = [self._side(one, None) for one in self._inputs[step]]
             columns = next((side.columns for side in sides if side.columns), ())
@@ -142,14 +133,3 @@ class _Program:
         return self._side(
             self._inputs[step][0], key_option(step) if step.kind in CHANGE_KEY else None
         )
-
-
-def _not_the_key(left: Step, table: Step, on: list[str]) -> str:
-    name, key = table.shape.name, ", ".join(field.name for field in table.shape.key)
-    given = repr(on[0] if len(on) == 1 else on)
-    return (
-        f"the join of {left.shape.name} with {name} compares on={given} with the key of {name}"
-        f"{key and f' ({key})'}, not with its {', '.join(on)}, because a table is looked up by its "
-        f"key. To compare the columns, swap the sides, or aggregate {name} after "
-        f"group_by({given}); if you mean the key, write left_on={given}"
-    )

@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
+import contextlib
 import math
-from collections import Counter
 from dataclasses import dataclass
-from itertools import product
 from typing import Literal, get_args
 
 from pabal._base.arguments import text
 from pabal._base.duration import Duration
 from pabal._base.plurals import counted
-from pabal.streams.key_watch import watch_key
-from pabal.streams.lineage import Lineage, are_alike, is_record_key
+from pabal.streams.key_match import KeyMatch
+from pabal.streams.lineage import origin_of
 from pabal.streams.matching import Side, by_left_key, by_lists
 from pabal.streams.node import Columns, Exprs, Node, key_of, late_topic
+from pabal.streams.steps import EarlierJoin
 from pabal.streams.windows import microseconds
 
 How = Literal["inner", "left", "full"]
@@ -54,45 +54,92 @@ class Join:
             late_topic=late_topic(late),
         )
 
+    def compared(self, on: Exprs, left_on: Exprs, right_on: Exprs) -> tuple[Columns, Columns]:
+        """Return what the join compares on each side."""
+        return (_key(left_on), _key(right_on)) if on is None else (_key(on), _key(on))
+
     def with_table(self, on: Exprs, left_on: Exprs, right_on: Exprs, wait: Duration) -> Node:
-        """Add the join of a stream with a table."""
-        key = _in_key_order(self.right, on, left_on, right_on)
+        """Add the join of a stream with a table, which is always looked up by its key."""
+        left, right = self.compared(on, left_on, right_on)
+        match, shape = KeyMatch(self.right.step, right), self.right.step.shape
+        if on is None and not (match.names_key(in_order=False) or (match.has_all and match.is_key)):
+            names = ", ".join(part.name for part in shape.key)
+            raise ValueError(
+                f"the table {shape.name} can only be joined by its key, which is "
+                f"{f'({names})' if names else 'that of its records'}, not by "
+                f"{', '.join(repr(part) for _, part in right)}; leave that out, name the columns "
+                "of its key with table(..., key=), or group it by other columns"
+            )
+        if on is None and match.is_other:
+            raise ValueError(
+                f"the table {shape.name} can only be joined by its key, which its column "
+                f"{', '.join(dict(right))} no longer holds; group it by that column, or leave "
+                "right_on= out"
+            )
         waited = microseconds(wait, "wait")
-        joined = self._step("join_table", key=key, by_name=on is not None, wait=waited)
-        return watch_key(joined, self.right, _key(right_on if on is None else on))
+        return self._look_up("join_table", left, match, by_name=on is not None, wait=waited)
 
     def of_tables(self, on: Exprs, left_on: Exprs, right_on: Exprs) -> Node:
-        """Add the join of two tables, by their keys, by a foreign key, or by any columns."""
-        left, right = (left_on, right_on) if on is None else (on, on)
-        if _is_own_key(self.left, left) and _is_own_key(self.right, right):
-            joined = watch_key(self._step("join_tables"), self.left, _key(left))
-            return watch_key(joined, self.right, _key(right))
-        if self._compares_other_columns(on, right_on):
-            return self._of_any_columns(left, right, is_shared=on is not None)
-        key = _in_key_order(self.right, on, left_on, right_on)
-        joined = self._step("join_foreign", key=key, by_name=on is not None)
-        return watch_key(joined, self.right, _key(right))
+        """Add the join of two tables. Columns that hold a key only make it cheaper."""
+        left, right = map(
+            KeyMatch, (self.left.step, self.right.step), self.compared(on, left_on, right_on)
+        )
+        by_name = on is not None
+        shared = [name for name, _ in right.columns] if by_name else []
+        if self.how == "full":  # Only a join of two keys can do that.
+            keyed = [one for one in (left, right) if one.may_be_key]
+            return self._cheapest(left, right, keyed, shared, by_name=by_name)
+        keyed = [one for one in (left, right) if one.is_key or one.is_unseen]
+        earlier = self._earlier(left, right, shared)
+        if earlier:  # The result keeps the columns that it has had.
+            added = earlier.step.names[len(self.left.names) :]
+            shared = [name for name in shared if name + self.suffix not in added]
+        joined = self._cheapest(left, right, keyed, shared, by_name=by_name)
+        if earlier and earlier.step is not joined.step:
+            joined.program._steps.earlier_joins[joined.step] = earlier
+        return joined
 
-    def _compares_other_columns(self, on: Exprs, right_on: Exprs) -> bool:
-        """Whether the right table is to be matched by something that is known not to be its key."""
-        table, lineage = self.right.step, Lineage()
-        given = _key(right_on if on is None else on)
-        key = lineage.of_key(table)
-        origins = [lineage.of_value(table, part) for _, part in given]
-        has_its_parts = None not in key and bool(key) and Counter(origins) == Counter(key)
-        if on is None:
-            is_reordered = has_its_parts and _names_read_key(self.right, given)
-            return not is_reordered and not _is_own_key(self.right, right_on)
-        if is_record_key(given) or has_its_parts:
-            return False
-        # Rows may refer to rows of their own kind by a column, as employees do to their boss.
-        pairs = product(lineage.sources(self.left.step), lineage.sources(table))
-        if any(are_alike(*pair) for pair in pairs) or None in origins:
-            return False
-        return any(one and one.differs_from(part) for one, part in zip(origins, key, strict=False))
+    def _earlier(self, left: KeyMatch, right: KeyMatch, shared: list[str]) -> EarlierJoin | None:
+        """Return the join of the releases that took all but other columns for the key."""
+        with contextlib.suppress(ValueError):  # They have refused it.
+            one = origin_of(self.left.step, left.columns[0][1])
+            other = origin_of(self.right.step, right.columns[0][1])
+            is_alike = bool(shared) and {*one.step.names} == {*other.step.names}
+            keyed = [side for side in (left, right) if not side.is_other] + [right] * is_alike
+            joined = self._cheapest(left, right, keyed, shared, by_name=bool(shared))
+            return EarlierJoin(joined.step, right.is_other and is_alike and not other.detours)
+        return None
 
-    def _of_any_columns(self, left_on: Exprs, right_on: Exprs, *, is_shared: bool) -> Node:
-        left, right = _key(left_on), _key(right_on)
+    def _cheapest(
+        self,
+        left: KeyMatch,
+        right: KeyMatch,
+        keyed: list[KeyMatch],
+        shared: list[str],
+        *,
+        by_name: bool,
+    ) -> Node:
+        """Add a join that uses the keys of the sides ``keyed``, and yields ``shared`` only once."""
+        has_left_key = left in keyed and left.names_key(in_order=True)
+        if has_left_key and right in keyed and right.names_key(in_order=True):
+            return self._step("join_tables", checks=left.checks(0) + right.checks(1))
+        is_key = right in keyed and (by_name or right.names_key(in_order=False))
+        if is_key or (by_name and not right.has_all):
+            return self._look_up("join_foreign", left.columns, right, by_name=by_name)
+        sides = self._sides(left.columns, right.columns, shared)
+        # A key whose columns are not known cannot follow one of them to its new name.
+        keeps_names = all(new == old for new, old in sides[1].columns.items())
+        if self.how == "inner" and has_left_key and (self.right.step.shape.key or keeps_names):
+            return by_left_key(*sides, left.checks(1), self.name)
+        return by_lists(*sides, self.how, self.name)
+
+    def _look_up(self, kind: str, left: Columns, right: KeyMatch, **options: object) -> Node:
+        joined = self._step(kind, key=right.in_key_order(left), checks=right.checks(1), **options)
+        if not (right.has_all or right.is_key or right.is_unseen):
+            raise ValueError(right.advice())
+        return joined
+
+    def _sides(self, left: Columns, right: Columns, shared: list[str]) -> tuple[Side, Side]:
         if len(left) != len(right):
             raise ValueError(
                 f"left_on has {counted(len(left), 'column')}, but right_on has {len(right)}"
@@ -101,17 +148,12 @@ class Join:
             raise ValueError(
                 "only tables that are joined by their keys allow how='full'; use 'inner' or 'left'"
             )
-        own, shared = self.left.names, dict(right if is_shared else ())
+        own = self.left.names
         kept = [name for name in self.right.names if name not in shared]
         added = {name + self.suffix if name in own else name: name for name in kept}
         if len(added) < len(kept):
             raise ValueError(f"the suffix {self.suffix!r} gives two columns one name; use another")
-        sides = Side(self.left, left, {name: name for name in own}), Side(self.right, right, added)
-        # A key whose columns are not known cannot follow one of them to its new name.
-        keeps_names = bool(self.right.step.shape.key) or list(added) == kept
-        if self.how == "inner" and _is_own_key(self.left, left_on) and keeps_names:
-            return watch_key(by_left_key(*sides, self.name), self.left, left)
-        return by_lists(*sides, self.how, self.name)
+        return Side(self.left, left, {name: name for name in own}), Side(self.right, right, added)
 
     def _step(self, kind: str, **options: object) -> Node:
         label = f"join({self.right.step.shape.name})"
@@ -123,56 +165,3 @@ class Join:
 
 def _key(on: Exprs) -> Columns:
     return key_of() if on is None else key_of(on)
-
-
-def _is_own_key(table: Node, on: Exprs) -> bool:
-    own = [repr(part) for _, part in key_of(field.name for field in table.step.shape.key)]
-    has_its_names = [repr(part) for _, part in _key(on)] == own
-    return is_record_key(_key(on)) or (has_its_names and not _overwritten(table, on))
-
-
-def _overwritten(table: Node, on: Exprs) -> str | None:
-    """Return a column of ``on`` that is named like a part of the key, but holds another column."""
-    lineage, given = Lineage(), dict(_key(on))
-    for field, part in zip(table.step.shape.key, lineage.of_key(table.step), strict=False):
-        origin = lineage.of_value(table.step, given[field.name]) if field.name in given else None
-        if origin and origin.differs_from(part):
-            return field.name
-    return None
-
-
-def _in_key_order(table: Node, on: Exprs, left_on: Exprs, right_on: Exprs) -> Columns:
-    """Return the columns by which a table is looked up, in the order of its key."""
-    key, shape = _key(left_on if on is None else on), table.step.shape
-    if overwritten := _overwritten(table, right_on):
-        raise ValueError(
-            f"the table {shape.name} can only be joined by its key, which its column {overwritten} "
-            "no longer holds; group it by that column, or leave right_on= out"
-        )
-    given = _key(right_on if on is None else on)
-    if len(key) == len(given) and _names_read_key(table, given):
-        parts = {name: part for (name, _), part in zip(given, key, strict=True)}
-        return [parts[field.name] for field in shape.key]
-    _require_own_key(table, right_on)
-    return key
-
-
-def _names_read_key(table: Node, given: Columns) -> bool:
-    """The order of a source's key is not in the program, so its columns may come in any order."""
-    shape = table.step.shape
-    names = sorted(name for name, _ in given)
-    return shape.is_key_read and names == sorted(field.name for field in shape.key)
-
-
-def _require_own_key(table: Node, on: Exprs) -> None:
-    """Refuse to look up the rows of a table by anything but its key."""
-    shape = table.step.shape
-    given = [repr(part) for _, part in _key(on)]
-    names = [field.name for field in shape.key]
-    if not _is_own_key(table, on):
-        key = f"({', '.join(names)})" if names else "that of its records"
-        raise ValueError(
-            f"the table {shape.name} can only be joined by its key, which is {key}, not by "
-            f"{', '.join(given)}; leave that out, name the columns of its key with "
-            "table(..., key=), or group it by other columns"
-        )

@@ -43,9 +43,8 @@ class SampledKeys:
         self.topic: str = source.options["topic"]
         self._columns = {field.name: field.type for field in source.shape.schema}
         self._sample = sample
-        records = [
-            (key, value, headers) for key, value, headers in sample.records if key is not None
-        ]
+        # An empty key does not show how keys are written.
+        records = [(key, value, headers) for key, value, headers in sample.records if key]
         self._every_key = {key for key, _, _ in records}
         # A stray key must not decide how the others are read.
         usual = Counter(_look(key) for key, _, _ in records).most_common(1)
@@ -91,15 +90,6 @@ class SampledKeys:
         return self._java_deserializer is not None and all(
             key[0] >= 9 and key.decode(errors="ignore").encode() == key for key in self._raw
         )
-
-    def lack_values_of(self, column: str) -> bool:
-        """Whether a JSON record has a number or word in this column that is not in its key."""
-        for key, value, _ in self._records:
-            cell = (_object_in(value or b"") or {}).get(column)
-            word = str(cell).encode(errors="replace").lower() if type(cell) in (int, str) else b""
-            if word.isalnum() and _look(key) != "binary" and word not in key.lower():
-                return True
-        return False
 
     def options_beside(self, others: Sequence[SampledKeys]) -> dict[str, Any]:
         """Like `options`, for a join with other keys that are bytes so far.

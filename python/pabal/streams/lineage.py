@@ -1,96 +1,87 @@
-"""Traces the columns and the key of a step back to the columns that they are copies of.
+"""Traces the columns and the key of a step back to the values that they are copies of.
 
-Names do not tell whether a column holds the key, because steps rename and overwrite columns.
+Names do not tell whether a column holds the key, because steps rename and overwrite columns. Equal
+origins prove it.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from pabal.rows.column_types import hidden
 from pabal.streams.expressions.expr import Expr, column
 from pabal.streams.expressions.functions import record
 from pabal.streams.node import Columns
 from pabal.streams.steps import Step
 
 CHANGE_KEY = ("with_key", "aggregate", "process", "join_table", "join_streams")
-_MAKE_COLUMNS = ("source", "call", "process", "merge")
 _PICK_A_VALUE = ("first", "last", "min", "max")
 
 
 class Origin(NamedTuple):
-    """A column, in the step that reads or makes it."""
+    """A column of the step that reads or makes it, or an expression over a step's rows."""
 
     step: Step
     name: str
+    is_computed: bool = False
+    # The casts, and the steps that have taken the value from another row.
+    detours: tuple[object, ...] = ()
+    reads: frozenset[str] = frozenset()  # The columns of the step that the expression reads.
 
-    def differs_from(self, other: Origin | None) -> bool:
-        """Whether these are two columns of one row. Those of two steps may be equal by a join."""
-        return other is not None and other.step is self.step and other.name != self.name
-
-
-@dataclass
-class Lineage:
-    """The origins of columns, in a plan that may give some steps other inputs or options."""
-
-    inputs: Mapping[Step, Sequence[Step]] = field(default_factory=dict)
-    options: Mapping[Step, Mapping[str, Any]] = field(default_factory=dict)
-
-    def of_value(self, step: Step, value: Expr) -> Origin | None:
-        """Return the origin of a value in the rows of a step; None if it is missing or computed."""
-        if value._function == "cast":
-            return self.of_value(step, value._arguments[0])
-        name = str(value._value)
-        if value._function != "col" or not _has_column(step, name):
-            return None
-        if step.kind in _MAKE_COLUMNS:
-            return Origin(step, name)
-        if step.kind == "aggregate":
-            aggregates = step.options.get("aggregations") or ()
-            picked = [
-                (one.name, one.argument) for one in aggregates if one.function in _PICK_A_VALUE
-            ]
-            copied = dict([*step.options["key"], *picked]).get(name)
-        else:
-            copied = dict(step.options.get("columns", ())).get(name, value)
-        return None if copied is None else self.of_value(self._inputs(step)[0], copied)
-
-    def of_key(self, step: Step) -> list[Origin | None]:
-        """Return the origin of each column of a step's key; nothing if its source names none."""
-        if step.kind == "source":
-            options = {**step.options, **self.options.get(step, {})}
-            names = [part.name for part in options["key"]]
-            is_nameless = names == ["key"] and not options["names_key"]
-            origins = [self.of_value(step, column(name)) for name in names]
-            return origins if any(origins) and not is_nameless else []
-        earlier, key = self._inputs(step)[0], key_option(step)
-        if step.kind in CHANGE_KEY and key and not is_record_key(key):
-            return [self.of_value(earlier, part) for _, part in key]
-        return self.of_key(earlier)
-
-    def sources(self, step: Step) -> set[Step]:
-        """Return the sources whose rows reach a step."""
-        return {source for one in self._inputs(step) for source in self.sources(one)} or {step}
-
-    def _inputs(self, step: Step) -> Sequence[Step]:
-        return self.inputs.get(step, step.inputs)
+    def through(self, *detours: object) -> Origin:
+        """Return the origin of a value that need not equal this one any more."""
+        return self._replace(detours=(*self.detours, *detours))
 
 
-def holds_key(step: Step, name: str) -> bool:
-    """Whether a column is sure to equal the part of the key that has its name."""
-    if not _has_column(step, name) or step.kind == "process":
-        return False
-    if step.kind in ("source", "aggregate"):
-        return True
-    key = key_option(step) if step.kind in CHANGE_KEY else None
-    if key and not is_record_key(key):
-        return _is_copy(dict(key).get(name), name)
-    if step.kind == "call" and step.call and step.call.result:
-        return False
-    inputs = step.inputs if step.kind == "merge" else step.inputs[:1]
-    value = dict(step.options.get("columns", ())).get(name, column(name))
-    return _is_copy(value, name) and all(holds_key(one, name) for one in inputs)
+def origin_of(step: Step, value: Expr, *fields: str) -> Origin:
+    """Return the origin of a value in the rows of a step, or that of a field within it."""
+    function, arguments, name = value._function, value._arguments, str(value._value)
+    if function == "struct.field":
+        return origin_of(step, arguments[0], str(arguments[1]._value), *fields)
+    for member in arguments if function == "struct" else ():
+        if (member._value,) == fields[:1]:
+            return origin_of(step, member._arguments[0], *fields[1:])
+    if function == "cast" and not fields:
+        origin = origin_of(step, arguments[0])
+        return origin if _keeps_spelling(step, value) else origin.through(repr(value))
+    if function == "col" and name == hidden("key") and len(key := key_origins(step)) == 1:
+        return key[0]
+    if function != "col" or name not in step.names:
+        return Origin(
+            step, ".".join([repr(value), *fields]), True, (), frozenset(columns_in(value))
+        )
+    if step.kind == "aggregate":
+        return _in_aggregate(step, name, fields)
+    if step.kind in ("source", "merge") or (step.call and step.call.result):
+        return Origin(step, ".".join([name, *fields]))
+    if step.kind.startswith("join") and name not in step.inputs[0].names:
+        return _on_the_right(step, name, fields)
+    copied = dict(step.options.get("columns", ())).get(name, value)
+    origin = origin_of(step.inputs[0], copied, *fields)
+    # Where a full join has no left row, it fills in only the columns with the names of the key.
+    may_lack = step.options.get("how") == "full" and name not in (p.name for p in step.shape.key)
+    return origin.through(step) if may_lack or step.options.get("column") == name else origin
+
+
+def key_origins(step: Step) -> list[Origin]:
+    """Return the origin of each part of a step's key."""
+    names, key = [part.name for part in step.shape.key] or ["key"], key_option(step)
+    if step.kind == "source" and (step.options["names_key"] or names != ["key"]):
+        return [Origin(step, name) for name in names]
+    if step.kind in ("source", "merge"):
+        is_union = step.kind == "merge" and step.shape.is_table
+        return [Origin(step, hidden(name), is_union) for name in names]
+    if step.kind in CHANGE_KEY and not is_record_key(key):
+        return [origin_of(step.inputs[0], part) for _, part in key]
+    has_index = step.kind == "explode" and step.shape.is_table
+    return key_origins(step.inputs[0]) + [Origin(step, names[-1], is_computed=True)] * has_index
+
+
+def columns_in(expression: Expr) -> set[str]:
+    """Return the columns that an expression reads, including those of the record."""
+    if expression._function == "col":
+        return {str(expression._value)}
+    return {name for argument in expression._arguments for name in columns_in(argument)}
 
 
 def key_option(step: Step) -> Any:
@@ -103,15 +94,37 @@ def is_record_key(key: Columns) -> bool:
     return [repr(part) for _, part in key] in ([repr(record.key)], [repr(record.key_bytes)])
 
 
-def are_alike(source: Step, other: Step) -> bool:
-    """Whether two sources have the same topic or the same columns."""
-    own, others = ({field.name for field in one.shape.schema} for one in (source, other))
-    return own == others or source.options["topic"] == other.options["topic"]
+def right_name(join: Step, name: str) -> str:
+    """Return the name that a column of a join has in its right input."""
+    left, right = (one.names for one in join.inputs)
+    suffix = join.options["suffix"]
+    own = name.removesuffix(suffix) if name in left or name not in right else name
+    return own if own in right or own == name else right_name(join, own)
 
 
-def _has_column(step: Step, name: str) -> bool:
-    return any(one.name == name for one in step.shape.schema)
+def _keeps_spelling(step: Step, cast: Expr) -> bool:
+    """Whether a key that is made of a cast has the bytes of one that is made of its argument."""
+    old, new = step.type_of(cast._arguments[0]), step.type_of(cast)
+    kinds = ("integer", "text", "decimal") if len(step.shape.key) < 2 else ("integer",)
+    is_number = old.kind == "integer" and new.kind in kinds
+    return old == new or is_number or is_record_key([("", cast._arguments[0])])
 
 
-def _is_copy(value: Expr | None, name: str) -> bool:
-    return value is not None and value._function == "col" and value._value == name
+def _in_aggregate(step: Step, name: str, fields: tuple[str, ...]) -> Origin:
+    if (part := dict(step.options["key"]).get(name)) is not None:
+        return origin_of(step.inputs[0], part, *fields)
+    for one in step.options["aggregations"]:
+        if one.name == name and one.function in _PICK_A_VALUE:
+            origin = origin_of(step.inputs[0], one.argument, *fields)
+            return origin if origin in key_origins(step) else origin.through(step, name)
+    return Origin(step, ".".join([name, *fields]), is_computed=True)
+
+
+def _on_the_right(join: Step, name: str, fields: tuple[str, ...]) -> Origin:
+    left, right = join.inputs
+    origin, key = origin_of(right, column(right_name(join, name)), *fields), key_origins(right)
+    if join.options["how"] == "inner" and join.kind != "join_streams" and origin in key:
+        equal = [origin_of(left, part) for _, part in key_option(join) or ()] or key_origins(left)
+        if len(equal) == len(key):
+            return equal[key.index(origin)]
+    return origin.through(join)._replace(is_computed=True)

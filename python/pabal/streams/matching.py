@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import re
 from functools import partial
-from typing import Any, Literal, NamedTuple
+from typing import Any, NamedTuple
 
 from pabal.streams.expressions.expr import Expr, column
 from pabal.streams.expressions.functions import struct
-from pabal.streams.node import Columns, Node, labelled
-from pabal.streams.steps import Step
+from pabal.streams.grouped import as_table
+from pabal.streams.key_match import KeyCheck
+from pabal.streams.node import Columns, Node, key_of, labelled
 
-__all__ = ["Side", "by_left_key", "by_lists"]
+__all__ = ["Side", "by_left_key", "by_lists", "looked_up"]
 
 _LEFT, _MATCH = "left row", "match"
 
@@ -24,45 +25,46 @@ class Side(NamedTuple):
     columns: dict[str, str]  # Its columns that the result has, by their names there.
 
 
-def by_left_key(left: Side, right: Side, name: str | None) -> Node:
+def looked_up(
+    left: Node, right: Node, key: Columns, how: str, name: str | None, **options: Any
+) -> Node:
+    """Add the right row with this key to each left row."""
+    options = {"key": key, "by_name": False, "how": how, "suffix": "_right", **options}
+    return left.then("join_foreign", f"join({right.step.shape.name})", right, name=name, **options)
+
+
+def by_left_key(left: Side, right: Side, checks: list[KeyCheck], name: str | None) -> Node:
     """Let each right row look up its left row. The result has the keys of the right table."""
     parts = _parts(right.on)
-    lefts = _steps_of(left.node).select(_packed(left, _LEFT))
-    rights = _steps_of(right.node).select(_packed(right, _MATCH), **parts)
-    pairs: Node = rights.join(lefts, left_on=list(parts), name=name)._node
+    lefts = left.node.select("select", key_of(_packed(left, _LEFT)))
+    rights = right.node.select("select", key_of(_packed(right, _MATCH), **parts))
+    packed = [(own, column(_LEFT).struct.field(own)) for own, _ in left.on]
+    checks = [one._replace(columns=packed) for one in checks]
+    pairs = looked_up(rights, lefts, key_of(list(parts)), "inner", name, checks=checks)
     return _unpacked(pairs, left, right, keyed=right)
 
 
-def by_lists(left: Side, right: Side, how: Literal["inner", "left"], name: str | None) -> Node:
+def by_lists(left: Side, right: Side, how: str, name: str | None) -> Node:
     """Let each left row look up the list of its matches, and make a row of each of them."""
     parts = _parts(right.on)
-    rights = _steps_of(right.node).filter(*(part.is_not_null() for part in parts.values()))
+    rights = as_table(right.node).filter(*(part.is_not_null() for part in parts.values()))
     collect = partial(rights.group_by(**parts).agg, _packed(right, _MATCH).implode())
     lists = collect()
-    if state := f"{name}-matches" if name else _numbered(lists._node.step, left.node.step):
+    if state := f"{name}-matches" if name else _numbered(lists._node, left.node):
         lists = collect(name=state)
     wanted = {f"left {one}": part for one, (_, part) in zip(parts, left.on, strict=True)}
-    lefts = _steps_of(left.node).select(_packed(left, _LEFT), **wanted)
-    found: Node = lefts.join(lists, left_on=list(wanted), how=how, name=name)._node
+    lefts = left.node.select("select", key_of(_packed(left, _LEFT), **wanted))
+    found = looked_up(lefts, lists._node, key_of(list(wanted)), how, name)
     pairs = found.then("explode", found.step.label, column=_MATCH, keeps_empty=how == "left")
     return _unpacked(pairs, left, right, keyed=left)
 
 
-def _numbered(lists: Step, left: Step) -> str | None:
+def _numbered(lists: Node, left: Node) -> str | None:
     """Name the lists if an earlier join of the left side has others with their usual name."""
-    usual = lists.shape.name
-    namesakes = {one for one in _upstream(left) if one.kind == "aggregate" and one is not lists}
+    usual, earlier = lists.step.shape.name, left.program._steps.ordered(left.step)
+    namesakes = {one for one in earlier if one.kind == "aggregate" and one is not lists.step}
     names = [one.name for one in namesakes if one.shape.name == usual]
     return f"{re.sub(r'[^A-Za-z0-9._-]', '_', usual)}-{len(names) + 1}" if "" in names else None
-
-
-def _upstream(step: Step) -> set[Step]:
-    return {step}.union(*map(_upstream, step.inputs))
-
-
-def _steps_of(table: Node) -> Any:
-    """Return a step as a `Table`, whose module imports this one."""
-    return table.program._table(table)
 
 
 def _parts(key: Columns) -> dict[str, Expr]:

@@ -64,7 +64,7 @@ class Node:
     @property
     def names(self) -> list[str]:
         """The names of the columns."""
-        return [field.name for field in self.step.shape.schema]
+        return list(self.step.names)
 
     def then(
         self,

@@ -22,11 +22,13 @@ from pabal.streams.expressions.outputs import (
 )
 from pabal.streams.node import Columns, Node, labelled
 from pabal.streams.steps import Step
+from pabal.streams.table_steps import with_aggregates
 from pabal.streams.windows import tumbling
 
 Frame = Mapping[str, Any]  # The options of a step that say which rows its aggregates see.
 
 _SO_FAR: Frame = {"window": None}
+_WHOLE_TABLE: Frame = {"window": "table"}
 # The results of one window have the same time, so the shortest window holds them all.
 _SAME_TIME: Frame = tumbling(0.001).options()
 _KEEP_ROWS = ("filter", "with_key", "unique", "over", "join_table", "explode")
@@ -66,6 +68,10 @@ def with_other_rows(node: Node, columns: Columns) -> tuple[Node, Columns]:
     ordered = sorted(parts.found.values(), key=_Part.rank)
     for part in ordered:
         scope = part.scope
+        if scope.frame is _WHOLE_TABLE:
+            name = scope.name and f"{scope.name}-{part.depth}"
+            node = with_aggregates(node, scope.key, [*part.aggregations.values()], name)
+            continue
         options = {"grace": scope.grace, "late_topic": "", **(scope.frame or {})}
         node = node.then(
             "over",
@@ -107,6 +113,11 @@ class _Parts:
         rest = self._of_arguments(expression, scope)
         if (framed := _as_aggregates(rest)) is None:
             return rest
+        if scope.frame is _WHOLE_TABLE:
+            raise ValueError(
+                f"{expression!r} needs a stream, because a table's rows have no order; call "
+                "to_stream() first"
+            )
         if scope.frame is not None:
             raise TypeError(
                 f"{expression!r} goes by the rows so far, and cannot be computed for a window; "
@@ -145,6 +156,8 @@ class _Parts:
         keys = [one for one in over._arguments[1:] if one._function != "option"]
         grace, name = options.pop("grace", 0), options.pop("name", None)
         frame = options or (_SAME_TIME if any(map(self._is_window_bound, keys)) else None)
+        if self._step.shape.is_table and not options and not grace:
+            frame = _WHOLE_TABLE
         key = tuple((output_name(one), one) for one in keys) or outer.key
         return _Scope(key, frame, grace, name, is_over=True)
 

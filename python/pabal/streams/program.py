@@ -28,15 +28,18 @@ from pabal.streams.functions.worker_guard import refuse_in_worker
 from pabal.streams.joined_keys import with_joined_keys
 from pabal.streams.live import running
 from pabal.streams.live.clients import Clients
+from pabal.streams.live.earlier_joins import with_earlier_joins
 from pabal.streams.live.edits import Defined, Edit
 from pabal.streams.live.program_topic import ProgramTopic
 from pabal.streams.live.reset import Leftovers, reset
 from pabal.streams.live.topics import Preparation
 from pabal.streams.node import Node, checked_name
 from pabal.streams.offline import applying
+from pabal.streams.ratios import with_null_ratios
 from pabal.streams.settings import checked_settings, merged_settings
 from pabal.streams.sources import Key, Reading
-from pabal.streams.steps import Step, Steps
+from pabal.streams.state_names import new_names, with_distinct_names
+from pabal.streams.steps import Ordered, Step, Steps
 from pabal.streams.stream import Stream
 from pabal.streams.table import Table
 from pabal.streams.used_columns import used_columns
@@ -392,9 +395,10 @@ class Streams:
             raise ValueError(
                 f"the program {self.id} has no result; end a stream with to(topic) or table(name)"
             )
+        steps = with_distinct_names(steps, self.id)
         listed = [*steps]
         if catalog is not None:
-            listed = with_joined_keys(steps, catalog.sample)
+            listed = list(map(with_null_ratios, with_joined_keys(steps, catalog.sample)))
             listed = list(map(catalog.guarded, listed, used_columns(steps)))
             listed = with_existing_topics(listed, self.id, catalog.topics)
         dead_letters = self.dead_letters or ""
@@ -402,12 +406,19 @@ class Streams:
 
     def _defined(self, clients: Clients, failures: FailureHandler | None = None) -> Defined:
         """Return the plan for the topics that a cluster has, and for their keys."""
-        steps = self._steps.ordered()
+        listing = ProgramTopic(clients, self.id, set(clients.admin.list_topics()))
+        define = partial(self._defined_by, clients, failures)
+        return with_earlier_joins(self._steps, listing, clients, define)
+
+    def _defined_by(
+        self, clients: Clients, failures: FailureHandler | None, written: Ordered
+    ) -> Defined:
+        steps = with_distinct_names(written, self.id)
         plan = self._plan(steps, failures or FailureHandler(self), ClusterCatalog(clients))
         warnings = collation_warnings(steps, partial(announced_columns.read, clients))
         sources = [step.options for step in steps if step.options.get("inferred")]
         inferred = {options["topic"]: options["inferred"] for options in sources}
-        return Defined(plan, digests_of(steps), warnings, inferred)
+        return Defined(plan, digests_of(steps), warnings, inferred, new_names(written, steps))
 
     def _source(
         self,

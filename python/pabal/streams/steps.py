@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import TYPE_CHECKING, Any, NamedTuple
 from weakref import WeakKeyDictionary, WeakValueDictionary
 
@@ -11,6 +12,8 @@ from pabal import _core
 from pabal._base.cells import Run, current_run
 
 if TYPE_CHECKING:
+    from pabal.rows.column_types import Type
+    from pabal.streams.expressions.expr import Expr
     from pabal.streams.functions.keyed import KeyedCall
     from pabal.streams.functions.stateless import Call
 
@@ -29,6 +32,34 @@ class Step:
 
     def __post_init__(self) -> None:
         self.shape = _core.shape_of(self, [step.shape for step in self.inputs])
+
+    @cached_property
+    def names(self) -> list[str]:
+        """The names of the columns."""
+        return [one.name for one in self.shape.schema]
+
+    def type_of(self, value: Expr) -> Type:
+        """Return the type of an expression over the rows of this step."""
+        options = {"columns": [("value", value)], "keeps_others": False}
+        return Step("select", self.label, (self,), options).shape.schema[0].type
+
+
+Ordered = Mapping[Step, list[int]]  # See `Steps.ordered`.
+
+
+def rebuilt(steps: Ordered, make: Callable[[Step, tuple[Step, ...]], Step]) -> Ordered:
+    """Return what ``make`` returns for each step and the new versions of its inputs."""
+    made: list[Step] = []
+    for step, inputs in steps.items():
+        made.append(make(step, tuple(made[index] for index in inputs)))
+    return dict(zip(made, steps.values(), strict=True))
+
+
+class EarlierJoin(NamedTuple):
+    """The join by a key that earlier releases made in the place of a join by columns."""
+
+    step: Step
+    is_self_join: bool  # Then the key may have been meant, as in `staff.join(staff, on="boss")`.
 
 
 class _End(NamedTuple):
@@ -49,7 +80,7 @@ class Steps:
     def __init__(self) -> None:
         self._ends: list[_End] = []
         self._by_definition: WeakValueDictionary[object, Step] = WeakValueDictionary()
-        self._checks: WeakKeyDictionary[Step, dict[Step, Step]] = WeakKeyDictionary()
+        self.earlier_joins: WeakKeyDictionary[Step, EarlierJoin] = WeakKeyDictionary()
 
     def add(self, step: Step) -> Step:
         """Return ``step``, or an equal one that was written before, whose state it shares."""
@@ -74,11 +105,7 @@ class Steps:
                 raise ValueError(f"two tables are named {step.name!r}; give one another name")
         self._ends = [*kept, new]
 
-    def add_check(self, step: Step, check: Step) -> None:
-        """Keep ``check`` in the program as long as ``step``, in place of one with its input."""
-        self._checks.setdefault(step, {})[check.inputs[0]] = check
-
-    def ordered(self, *ends: Step) -> dict[Step, list[int]]:
+    def ordered(self, *ends: Step, replaced: Mapping[Step, Step] | None = None) -> Ordered:
         """Return the steps that ``ends`` need, by default all, with the indexes of their inputs."""
         tables = {end.step.name: end.step for end in self._ends if end.step.kind == "table"}
         inputs: dict[Step, list[int]] = {}
@@ -89,11 +116,9 @@ class Steps:
             # A step of a cell that was not run again reads the new version of a table.
             newest = tables.get(step.name, step) if step.kind == "table" else step
             if newest not in visiting:
-                step = newest
+                step = (replaced or {}).get(newest, newest)
             if step not in indexes:
                 visiting.add(step)
-                for check in self._checks.get(step, {}).values():
-                    visit(check)
                 inputs[step] = [visit(source) for source in step.inputs]
                 visiting.discard(step)
                 indexes[step] = len(indexes)

@@ -7,13 +7,13 @@ from typing import Any, TypeVar
 
 from pabal._base.arguments import text
 from pabal._base.duration import Duration
-from pabal.rows.column_types import Type, hidden
+from pabal.rows.column_types import hidden
 from pabal.streams.expressions.expr import Expr, IntoExpr, column
 from pabal.streams.expressions.functions import when
 from pabal.streams.flow import Flow, condition_of, filtered
 from pabal.streams.functions import stateless
 from pabal.streams.joins import How, Join, Within
-from pabal.streams.node import Exprs, Node, Row, key_of, labelled
+from pabal.streams.node import Exprs, Row, key_of, labelled
 from pabal.streams.of_type import of_type
 from pabal.streams.table import Table
 from pabal.streams.windows import microseconds
@@ -169,11 +169,7 @@ class Stream(Flow[T]):
         >>> sorted(shop.apply(drinks=["tea"], food=["jam"])["menu"])
         ['jam', 'tea']
         """
-        for other in others:
-            if not isinstance(other, Flow):
-                raise TypeError(f"merge() takes streams, not {type(other).__name__}")
-        first, *rest = _with_common_types([self._node, *(other._node for other in others)])
-        return Stream(first.then("merge", "merge()", *rest))
+        return Stream(self._merge(others))
 
     def split(self, condition: Expr | str, /, *more: Expr | str) -> tuple[Stream[T], ...]:
         """Return a stream for each condition, and one for the rest.
@@ -388,28 +384,3 @@ class Stream(Flow[T]):
         if on is not None:
             left_on = right_on = on
         return Stream(join.of_streams(left_on, right_on, within, grace or 0, late))
-
-
-def _with_common_types(nodes: list[Node]) -> list[Node]:
-    """Cast the columns whose types differ only in their details, or that are text in one stream."""
-    schemas = [{field.name: field.type for field in node.step.shape.schema} for node in nodes]
-    common = {}
-    for name in schemas[0]:
-        types = {schema[name] for schema in schemas if name in schema}
-        kinds = {one.kind for one in types}
-        if len(types) > 1 and "text" in kinds and kinds <= {"text", "decimal", "date", "time"}:
-            common[name] = Type("text")
-        elif len(types) > 1 and kinds in ({"integer"}, {"real"}, {"decimal"}):
-            common[name] = Type(kinds.pop())
-    casts = [
-        [
-            (name, column(name).cast(to.name))
-            for name, to in common.items()
-            if own.get(name, to) != to
-        ]
-        for own in schemas
-    ]
-    return [
-        node.select("merge", columns, keeps_others=True) if columns else node
-        for node, columns in zip(nodes, casts, strict=True)
-    ]

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
-from typing import TYPE_CHECKING, Any, TypeVar
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Any, Literal, TypeVar, get_args
 
+from pabal.streams import table_steps
 from pabal.streams.expressions.expr import IntoExpr
+from pabal.streams.expressions.functions import struct
 from pabal.streams.expressions.outputs import is_total, named_expressions
 from pabal.streams.flow import Flow
 from pabal.streams.functions import stateless
@@ -15,12 +18,14 @@ from pabal.streams.node import Exprs, Row
 from pabal.streams.of_type import of_type
 
 if TYPE_CHECKING:
+    from pabal.streams.expressions.aggregating import By
     from pabal.streams.stream import Stream
 
 __all__ = ["Table"]
 
 T = TypeVar("T")
 U = TypeVar("U")
+TableHow = Literal[How, "semi", "anti", "cross"]
 
 
 class Table(Flow[T]):
@@ -102,7 +107,7 @@ class Table(Flow[T]):
         *,
         left_on: Exprs = None,
         right_on: Exprs = None,
-        how: How = "inner",
+        how: TableHow = "inner",
         suffix: str = "_right",
         name: str | None = None,
     ) -> Table[Row]:
@@ -115,8 +120,11 @@ class Table(Flow[T]):
         on, left_on, right_on : str, expression or list, optional
             The columns that have to be equal; by default the keys. A column that ``other`` lacks,
             or ``left_on`` alone, is compared with its key. A null matches nothing.
-        how, suffix, name
-            As in `Stream.join`. Only a join of two keys allows ``how="full"``.
+        how : {"inner", "left", "full", "semi", "anti", "cross"}
+            ``"semi"`` keeps the rows of this table that have a match, and ``"anti"`` those that
+            have none; neither adds columns. ``"cross"`` pairs all rows. ``"full"`` needs two keys.
+        suffix, name
+            As in `Stream.join`.
 
         Examples
         --------
@@ -135,8 +143,76 @@ class Table(Flow[T]):
             )
         if on is not None and (left_on is not None or right_on is not None):
             raise TypeError("join() takes either on=, or left_on= and right_on=")
-        join = Join(self._node, other._node, how, suffix, name)
-        return Table(join.of_tables(on, left_on, right_on))
+        if how not in get_args(TableHow):
+            names = ", ".join(map(repr, get_args(TableHow)))
+            raise ValueError(f"how must be one of {names}, not {how!r}")
+        join = partial(Join, self._node, other._node, suffix=suffix, name=name)
+        match how:
+            case "cross":
+                if any(one is not None for one in (on, left_on, right_on)):
+                    raise TypeError("a cross join pairs all rows, so it takes no columns")
+                return Table(table_steps.crossed(join("inner")))
+            case "semi" | "anti":
+                compared, wanted = (on, left_on, right_on), how == "semi"
+                return Table(table_steps.with_matches(join("left"), *compared, wanted=wanted))
+            case _:
+                return Table(join(how).of_tables(on, left_on, right_on))
+
+    def merge(self, *others: Table[T]) -> Table[T]:
+        """Return the rows of this table and of others with the same columns, like ``union all``.
+
+        Rows with equal keys stay apart: the result's key is the old key and the table's index.
+
+        Examples
+        --------
+        >>> from pabal.streams import Streams
+        >>> shop = Streams("shop")
+        >>> shop.table("drinks", str).merge(shop.table("food", str))
+        <pabal.streams.Table drinks-and-food (value: str)>
+        """
+        return Table(self._merge(others))
+
+    def unique(
+        self, subset: Exprs = None, *, keep: Literal["any", "none"] = "any", name: str | None = None
+    ) -> Table[T]:
+        """Keep one row for each value of ``subset``, by default of all columns. It becomes the key.
+
+        With ``keep="none"``, a value that occurs twice has no row. ``name`` names the state.
+
+        Examples
+        --------
+        >>> from pabal.streams import Streams, col
+        >>> text = Streams("text")
+        >>> text.table("words", str).select(size=col("value").str.len_chars()).unique().to("sizes")
+        >>> text.apply(words=["tea", "jam"], key={"words": "value"})["sizes"]
+        [{'size': 3}]
+        """
+        return Table(table_steps.unique(self._node, subset, keep, name))
+
+    def top_k(
+        self, k: int, *, by: By, reverse: bool | Sequence[bool] = False, name: str | None = None
+    ) -> Table[T]:
+        """Keep the ``k`` rows that are greatest in ``by``. Nulls come last. The key has the rank.
+
+        ``reverse`` turns around the order of all columns, or of each. ``name`` names the state.
+
+        Examples
+        --------
+        >>> from pabal.streams import Streams
+        >>> shop = Streams("shop")
+        >>> shop.table("prices", int).top_k(2, by="value").to("highest")
+        >>> shop.apply(prices=[3, 9, 5], key={"prices": "value"})["highest"]
+        [9, 5]
+        """
+        rows = struct(self.columns).top_k_by(by, k, reverse=reverse)
+        return Table(table_steps.ranked(self._node, rows, name))
+
+    def bottom_k(
+        self, k: int, *, by: By, reverse: bool | Sequence[bool] = False, name: str | None = None
+    ) -> Table[T]:
+        """Keep the ``k`` rows that are smallest in ``by``, like `top_k`."""
+        rows = struct(self.columns).bottom_k_by(by, k, reverse=reverse)
+        return Table(table_steps.ranked(self._node, rows, name))
 
     def to_stream(self) -> Stream[T]:
         """Return the updates of this table as a stream, without the deletions.

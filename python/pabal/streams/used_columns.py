@@ -5,62 +5,81 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Mapping
 
-from pabal.streams.expressions.expr import Expr
+from pabal.streams.expressions.expr import Expr, column
+from pabal.streams.lineage import columns_in, right_name
 from pabal.streams.steps import Step
 
 __all__ = ["columns_in", "used_columns"]
 
 _PASS_COLUMNS_ON = ("filter", "explode", "with_key", "to_stream", "unique", "merge", "table")
+_KEEP_VALUES = ("implode", "top_k_by", "bottom_k_by", "min_by", "max_by")
+
+_Path = tuple[str, ...]  # A column, and fields within it or within its items.
 
 
 def used_columns(steps: Mapping[Step, list[int]]) -> list[frozenset[str]]:
     """Return for each of `Steps.ordered` the columns that matter. In doubt, a column does."""
     listed = list(steps)
-    used: defaultdict[Step, set[str]] = defaultdict(set)
+    used: defaultdict[Step, set[_Path]] = defaultdict(set)
     for step in reversed(listed):
         inputs = [listed[index] for index in steps[step]]
         is_named_result = step.kind == "table" and inputs[0].kind != "source"
         if step not in used or is_named_result:
-            used[step] = _names(step)
-        for earlier in inputs:
-            used[earlier] |= _read(step, used[step], _names(earlier))
-    return [frozenset(used[step] | _in_options(step, "time")) for step in listed]
+            used[step] = {(name,) for name in step.names}
+        for side, earlier in enumerate(inputs):
+            used[earlier] |= _read(step, side, used[step])
+    return [frozenset(path[0] for path in used[one] | _in_options(one, "time")) for one in listed]
 
 
-def columns_in(expression: Expr) -> set[str]:
-    """Return the columns that an expression reads, including those of the record."""
-    if expression._function == "col":
-        return {str(expression._value)}
-    return {name for argument in expression._arguments for name in columns_in(argument)}
+def _paths_in(value: Expr, *fields: str) -> set[_Path]:
+    """Return what an expression reads, or only a field within its result."""
+    function, arguments = value._function, value._arguments
+    if function == "col":
+        return {(str(value._value), *fields)}
+    if function == "struct.field":
+        return _paths_in(arguments[0], str(arguments[1]._value), *fields)
+    if function == "struct" and fields:
+        members = (one._arguments[0] for one in arguments if one._value == fields[0])
+        return {path for member in members for path in _paths_in(member, *fields[1:])}
+    return {path for argument in arguments for path in _paths_in(argument)}
 
 
-def _read(step: Step, wanted: set[str], given: set[str]) -> set[str]:
-    """Return those of an input's columns that a step needs in order to yield the wanted ones."""
+def _read(step: Step, side: int, wanted: set[_Path]) -> set[_Path]:
+    """Return what a step needs of an input in order to yield what is wanted."""
     if step.kind == "select":
         computed = dict(step.options["columns"])
-        is_read = wanted | (computed.keys() - _names(step))  # It may set parts of the record.
-        read = (columns_in(computed[name]) if name in computed else {name} for name in is_read)
-        return given & {name for names in read for name in names}
-    own = _in_options(step, "condition", "key", "left_key", "right_key")
+        of_record = {(name,) for name in computed.keys() - step.names}
+        values = ((computed.get(name, column(name)), rest) for name, *rest in wanted | of_record)
+        return {path for value, rest in values for path in _paths_in(value, *rest)}
+    own = _in_options(step, *(["right_key"] if side else ["condition", "key", "left_key"]))
     if step.kind == "aggregate" and step.call is None:
-        arguments = [one.argument for one in step.options["aggregations"]]
-        return own.union(*(columns_in(one) for one in arguments if one is not None))
-    if step.kind.startswith("join"):  # A column of the right side may have got a suffix.
-        return {name for name in given if any(one.startswith(name) for one in wanted | own)}
+        for one in step.options["aggregations"]:
+            if one.function in _KEEP_VALUES and one.argument._function == "struct":
+                value, *order = (member._arguments[0] for member in one.argument._arguments)
+                own.update(*(_paths_in(value, *rest) for name, *rest in wanted if name == one.name))
+                own.update(*map(_paths_in, order))
+            elif one.argument is not None:
+                own |= _paths_in(one.argument)
+        return own
+    if step.kind.startswith("join"):
+        checks = (one for one in step.options.get("checks", ()) if one.side == side)
+        own.update(*(_paths_in(part) for one in checks for _, part in one.columns))
+        left = {path for path in wanted if path[0] in step.inputs[0].names}
+        return own | (
+            {(right_name(step, n), *rest) for n, *rest in wanted - left} if side else left
+        )
+    if step.kind == "explode":  # It needs the list, but no field of its items.
+        own.add((step.options["column"], ""))
     if step.kind in _PASS_COLUMNS_ON:
-        return given & {*wanted, *own, step.options.get("column", "")}
-    return given
+        return wanted | own
+    return {(name,) for name in step.inputs[side].names}
 
 
-def _in_options(step: Step, *names: str) -> set[str]:
+def _in_options(step: Step, *names: str) -> set[_Path]:
     expressions: list[Expr] = []
     for option in map(step.options.get, names):
         if isinstance(option, Expr):
             expressions.append(option)
         elif option is not None:
             expressions += (expression for _, expression in option)
-    return {name for expression in expressions for name in columns_in(expression)}
-
-
-def _names(step: Step) -> set[str]:
-    return {field.name for field in step.shape.schema}
+    return {path for expression in expressions for path in _paths_in(expression)}

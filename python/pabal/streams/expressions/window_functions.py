@@ -31,6 +31,8 @@ class LookingBack(Aggregating):
     ) -> Expr:
         """Compute this for each value of `by` apart. Each row stays a row, with its own key.
 
+        In a table, an aggregate sees all rows with that value, or without `by` the whole table.
+
         Parameters
         ----------
         *by : str or expression

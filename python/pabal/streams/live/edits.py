@@ -25,6 +25,8 @@ class Defined:
     digests: Sequence[str]
     warnings: Sequence[str]
     inferred: Mapping[str, Inferred]  # By topic.
+    new_names: Sequence[str] = ()  # See `state_names`.
+    joins_by_key: Sequence[str] = ()  # See `earlier_joins`.
 
 
 class Branch:
@@ -108,6 +110,13 @@ class Edit:
             if (obstacle := branch.obstacle(clients)) is None:
                 self.recomputed.append(branch)
             elif listing.stores:
+                unlisted = branch.stores.keys() - {one.name for one in listing.stores}
+                for name in defined.new_names:
+                    if any(store.startswith(name) for store in unlisted):
+                        raise ValueError(
+                            f"the state {name} would start empty, and cannot be computed again, "
+                            f"because {obstacle}; give the new or changed step another name="
+                        )
                 self.warnings.append(
                     f"the steps before {', '.join(changed)} are new or have changed, which applies "
                     f"only to records from now on, because {obstacle}; `pabal streams reset` "

@@ -79,6 +79,11 @@ class ProgramTopic:
         return Version(entry["results"], entry["sources"]) if entry else None
 
     @property
+    def joins_by_key(self) -> list[str] | None:
+        """See `earlier_joins`. None if only earlier releases have run the program."""
+        return (self._entries.get("joins") or {}).get("by_key")
+
+    @property
     def outputs(self) -> dict[str, Output]:
         """The topics to which any version has written a table."""
         listed = self._listed("output").items()
@@ -117,6 +122,10 @@ class ProgramTopic:
         entries |= {"version": version._asdict()} if version else {}
         self._write(entries, self._clients.timeout)
 
+    def set_joins_by_key(self, names: Sequence[str]) -> None:
+        """List the joins that go on as an earlier release has made them."""
+        self._write({"joins": {"by_key": list(names)}}, self._clients.timeout)
+
     def set_claim(self, name: str, at: float | None) -> None:
         """Make or renew a claim, or with None withdraw it."""
         self._write({f"claim/{name}": None if at is None else {"at": at}}, self._clients.timeout)
@@ -129,7 +138,8 @@ class ProgramTopic:
         """List the stores and the internal topics of a plan."""
         stores = {f"store/{store.name}": _entry(store) for store in described}
         topics = {f"topic/{one.name}": {"kind": one.kind} for one in internal_topics(plan)}
-        self._write({**stores, **topics}, self._clients.timeout)
+        joins = {"joins": {"by_key": self.joins_by_key or []}}
+        self._write({**joins, **stores, **topics}, self._clients.timeout)
 
     def set_instance(self, name: str, url: str | None, timeout: float) -> None:
         """List an instance, or with None remove it."""

@@ -68,6 +68,8 @@ class Recomputation:
 
     def carry_out(self, stop_earlier: Callable[[], None], run_to_end: RunToEnd) -> None:
         """Compute the changed branches again, unless other instances are running."""
+        if self._defined.joins_by_key:
+            self._listing.set_joins_by_key(self._defined.joins_by_key)
         if not self._is_due() and not self._live_claims():
             return
         # Nothing is deleted for a program that cannot start.

@@ -285,7 +285,7 @@ class TestDriver:
 
     def _look_at_keys(self, topic: str, records: list[in_memory.NewRecord]) -> None:
         """Plan anew for the first keys of a topic, as a start does for those that it finds."""
-        if topic in self._first_records or all(record[0] is None for record in records):
+        if topic in self._first_records or not any(record[0] for record in records):
             return
         before = self._version.plan
         plan = self._version.plan_for({**self._first_records, topic: records})

@@ -72,16 +72,18 @@ _OWN_COMPARISONS = """
 # The locales C and POSIX, and the provider `builtin`, order texts by their bytes. Version 14 has no
 # `datlocprovider`.
 _COLLATIONS = """
-    select attrelid, attname, case when is_loose then 'loose' else 'sorting' end
+    select attrelid, attname,
+        case when is_loose then 'loose' when is_padded then 'padded' else 'sorting' end
     from pg_attribute join pg_type t on t.oid = atttypid join pg_collation c on c.oid = attcollation
         join pg_database d on datname = current_database(), lateral (select
             not collisdeterministic or typoutput::text ~ 'citextout$',
+            typoutput::text = 'bpcharout',
             case collprovider when 'd' then coalesce(to_jsonb(d) ->> 'datlocprovider', 'c')
                 else collprovider::text end,
             case collprovider when 'd' then datcollate else collcollate end
-        ) as rules (is_loose, provider, locale)
-    where attrelid = any(%s::oid[]) and attnum > 0 and (
-        is_loose or provider = 'i' or (provider = 'c' and locale !~ '^(C|POSIX)($|[.])'))
+        ) as rules (is_loose, is_padded, provider, locale)
+    where attrelid = any(%s::oid[]) and attnum > 0 and (is_loose or is_padded
+        or provider = 'i' or (provider = 'c' and locale !~ '^(C|POSIX)($|[.])'))
 """
 _OLDEST_WRITER = """
     select format('the end of a transaction of process %s in database %s, open since %s',
@@ -167,7 +169,8 @@ class Catalog:
             type_versions.update(self.connection.execute(_TYPE_VERSIONS, [own_types]).fetchall())
         special = set(self.connection.execute(_OWN_COMPARISONS, [list(by_oid)]))
         collated = self.connection.execute(_COLLATIONS, [list(by_oid)])
-        collations = {(oid, name): kind for oid, name, kind in collated}
+        collations: dict[Any, Any] = dict.fromkeys(special, "sorting")  # Enums have no collation.
+        collations |= {(oid, name): kind for oid, name, kind in collated}
         for oid, name, type_oid, modifier, nullable, place, number in rows:
             if name not in by_oid[oid].unsent_columns:
                 column = self._column(name, type_oid, modifier, nullable)

@@ -1,0 +1,105 @@
+"""What is known about the columns of a table that a join compares, and that table's key."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from pabal.streams.expressions.expr import column
+from pabal.streams.lineage import Origin, columns_in, is_record_key, key_origins, origin_of
+from pabal.streams.node import Columns
+from pabal.streams.steps import Step
+
+__all__ = ["KeyCheck", "KeyMatch"]
+
+
+class KeyCheck(NamedTuple):
+    """Columns that must equal the key in each row of a join's input; see cpp/streams/program.h."""
+
+    side: int
+    columns: Columns
+    message: str
+    only_warns: bool = False
+
+
+class KeyMatch:
+    """Compares columns with the key of a table. Those that the table lacks stand for its key.
+
+    Attributes
+    ----------
+    order : list of int
+        The indexes of the columns, in the order of the key.
+    is_key : bool
+        They are proven to hold the key.
+    is_unseen : bool
+        Only the rows can tell: the program does not say which columns the key has, or a Python
+        function has returned them.
+    is_other : bool
+        They are other columns of the rows that the key is from.
+    may_be_key : bool
+        Their names or their unknown values allow that they hold the key.
+    """
+
+    def __init__(self, table: Step, columns: Columns, declared_key: Sequence[Origin] = ()) -> None:
+        self._table, self.columns = table, columns
+        key, names = declared_key or key_origins(table), [part.name for part in table.shape.key]
+        given = [name for name, _ in columns]
+        origins = {
+            index: origin_of(table, part)
+            for index, (_, part) in enumerate(columns)
+            if (read := columns_in(part)) and read <= {*table.names}
+        }
+        self.has_all = len(origins) == len(columns)
+        self.order = list(range(len(columns)))
+        if len({*key}) == len(columns) and {*origins.values()} == {*key}:
+            self.order.sort(key=lambda index: key.index(origins[index]))
+        elif sorted(given) == sorted(names):
+            self.order.sort(key=lambda index: names.index(given[index]))
+        parts = zip(self.order, key, names or [""], strict=False)
+        unproven = [(origins[i], part, n) for i, part, n in parts if origins.get(i, part) != part]
+        fits = len(key) == len(columns)
+        is_unnamed = not any(part.is_computed or part.name in part.step.names for part in key)
+        are_read = not any(one.is_computed for one in origins.values())
+        are_returned = fits and all(one.step.call and one.step.inputs for one, _, _ in unproven)
+        keep_names = are_returned and all(one.name == name for one, _, name in unproven)
+
+        self.is_key = not origins or (fits and not unproven)
+        self.is_unseen = are_read and (keep_names or (is_unnamed and (fits or len(key) == 1)))
+        self.is_other = (are_read and not is_unnamed) and any(
+            one.step is part.step and one.name != part.name and not part.is_computed
+            for one, part, _ in unproven
+        )
+        is_plausible = is_unnamed or are_returned or sorted(given) == sorted(names)
+        self.may_be_key = self.is_key or (is_plausible and not self.is_other)
+
+    def names_key(self, *, in_order: bool) -> bool:
+        """Return whether the columns are spelled as the key. A source's key has no set order."""
+        shape = self._table.shape
+        given = [repr(part) for _, part in self.columns]
+        own = [repr(column(part.name)) for part in shape.key]
+        if in_order:
+            is_named = given == own and self.order == sorted(self.order)
+        else:
+            is_named = given == own or (shape.is_key_read and sorted(given) == sorted(own))
+        return is_named or is_record_key(self.columns)
+
+    def in_key_order(self, columns: Columns) -> Columns:
+        """Return the columns of either side in the order of this key."""
+        return [columns[i] for i in self.order] if len(columns) == len(self.order) else columns
+
+    def checks(self, side: int) -> list[KeyCheck]:
+        """Return what a join by the key has to check, so that it equals one by the columns."""
+        if self.is_key or not self.has_all:
+            return []
+        return [KeyCheck(side, self.in_key_order(self.columns), self.advice())]
+
+    def advice(self) -> str:
+        """Say what to do if a join needs the key, and the columns do not hold it."""
+        table, names = self._table.shape.name, [name for name, _ in self.columns]
+        given = repr(names[0] if len(names) == 1 else names)
+        return (
+            f"a join compares {given} of {table}, which is not its key, but a table is looked up "
+            "by its key. To compare the columns, swap the sides, aggregate the table after "
+            f"group_by({given}), or join two tables by a right_on= that is not named like the key; "
+            f"if you mean the key, write left_on={given} alone"
+        )

@@ -1,0 +1,56 @@
+"""Lets a program go on with joins that an earlier release has made by a key in place of columns.
+
+The first start after the upgrade lists them in the program's topic, where they stay until a reset.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+
+from pabal.streams.live.clients import Clients
+from pabal.streams.live.edits import Defined, Edit
+from pabal.streams.live.program_topic import ProgramTopic
+from pabal.streams.steps import Ordered, Step, Steps, rebuilt
+
+__all__ = ["with_earlier_joins"]
+
+
+def with_earlier_joins(
+    steps: Steps, listing: ProgramTopic, clients: Clients, define: Callable[[Ordered], Defined]
+) -> Defined:
+    """Define a program. A join stays if it may have meant the key, or cannot be computed again."""
+
+    def keeping(names: Sequence[str]) -> Defined:
+        return replace(define(_by_key(steps, names)), joins_by_key=sorted({*names}))
+
+    if listing.joins_by_key is not None or not listing.stores:
+        return keeping(listing.joins_by_key or ())
+    used = steps.ordered()
+    earlier = [one for step, one in steps.earlier_joins.items() if step in used]
+    checked = [step.shape.name for step in used if step.options.get("checks")]
+    defined = keeping(checked + [one.step.shape.name for one in earlier if one.is_self_join])
+    if not earlier:
+        return defined
+    branches = Edit(clients, defined, listing).branches
+    fixed = {topic for one in branches if one.obstacle(clients) for topic in one.sources}
+    kept = [
+        one.step.shape.name
+        for one in earlier
+        if any(step.options.get("topic") in fixed for step in steps.ordered(one.step))
+    ]
+    return keeping([*defined.joins_by_key, *kept]) if kept else defined
+
+
+def _by_key(steps: Steps, names: Sequence[str]) -> Ordered:
+    """Return the steps with these joins as they were. They warn of a column that is not the key."""
+
+    def warning(step: Step, inputs: tuple[Step, ...]) -> Step:
+        options = dict(step.options)
+        if "checks" in options and step.shape.name in names:
+            options["checks"] = [one._replace(only_warns=True) for one in options["checks"]]
+        return replace(step, inputs=inputs, options=options)
+
+    earlier = steps.earlier_joins.items()
+    kept = {step: one.step for step, one in earlier if one.step.shape.name in names}
+    return rebuilt(steps.ordered(replaced=kept), warning) if names else steps.ordered()
