@@ -189,7 +189,8 @@ def test_collations_are_described(shop):
     shop.run(
         "create collation any_case (provider = icu, locale = 'und', deterministic = false);"
         'alter table t add a text collate any_case, add b text collate "und-x-icu", add c text,'
-        'add d text collate "C"'
+        'add d text collate "C", add e char(5);'
+        "create type level as enum ('low', 'high'); alter table t add f level"
     )
     reader = Reader(PostgresSource(shop.source["dsn"]), shop.name)
-    assert reader.collations() == [{"a": "loose", "b": "sorting"}]
+    assert reader.collations() == [{"a": "loose", "b": "sorting", "e": "padded", "f": "sorting"}]

@@ -93,6 +93,38 @@ QUERIES = {
             posts.group_by(a="likes", b="likes").agg(n=col("id").len()), left_on="id", right_on="b"
         ).select("id", "n")
     ),
+    "select id from posts where id in (select max(id) from posts group by city)": (
+        lambda posts, _: posts.join(posts.group_by("city").agg(col("id").max()), on="id").select(
+            "id"
+        )
+    ),
+    "select a.city, n from (select distinct city from posts) a "
+    "left join (select city, count(*) n from people group by 1) using (city)": (
+        lambda posts, people: (
+            posts.select("city")
+            .unique()
+            .join(people.group_by("city").agg(n=col("city").len()), on="city", how="left")
+        )
+    ),
+    "select id from posts union all select id from posts": (
+        lambda posts, _: posts.merge(posts).select("id")
+    ),
+    "select id from posts where city in (select city from people)": (
+        lambda posts, people: posts.join(people, on="city", how="semi").select("id")
+    ),
+    "select author from people where author > (select max(likes) - 2 from posts)": (
+        lambda posts, people: (
+            people.join(posts.select(col("likes").max() - 2), how="cross")
+            .filter(col("author") > col("likes"))
+            .select("author")
+        )
+    ),
+    "select id from posts order by city nulls last, id desc limit 5": (
+        lambda posts, _: posts.top_k(5, by=["city", "id"], reverse=[True, False]).select("id")
+    ),
+    "select id, likes from posts group by author having count(*) = 1": (
+        lambda posts, _: posts.unique("author", keep="none").select("id", "likes")
+    ),
     # The rows for which these three fail are in no result.
     "select city, sum(60 / likes) from posts where likes > 0 group by 1": (
         lambda posts, _: (
@@ -245,7 +277,7 @@ def test_results_say_what_identifies_their_rows(build, header):
     assert test.read_records("out")[0].headers.get("row_key") == header
 
 
-@pytest.mark.parametrize("first", ["a\0", "é\1\2", "Oslo"])
+@pytest.mark.parametrize("first", ["", "a\0", "é\1\2", "Oslo"])
 def test_keys_that_are_joined_with_text_are_text(first):
     blog = Streams("blog")
     blog.stream("people", Person).join(blog.table("zones", int), on="city").to("out")

@@ -67,6 +67,13 @@ def test_only_columns_that_are_compared_are_named(report, named):
     assert sorted(f"{topic}.{name}" for name, topic in found) == named
 
 
+@pytest.mark.parametrize(("city", "count"), [(col("city"), 1), (col("city").str.strip_chars(), 0)])
+def test_a_padded_column_is_named_unless_it_is_stripped(city, count):
+    program, announced = Streams("report"), Announcement({}, [], collations={"city": "padded"})
+    program.table("people", Person, key="id").filter(city == "Bonn").to("out")
+    assert len(collation_warnings(program._steps.ordered(), lambda _: announced)) == count
+
+
 def test_unreadable_collations_do_not_stop_a_program():
     def announced(_topic):
         raise TimeoutError("no leader")

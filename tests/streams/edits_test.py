@@ -341,3 +341,27 @@ def test_a_delete_with_the_new_columns_does_not_hide_that_one_is_gone(table):
     table.send(id=2, zip=10115)
     with pytest.raises(StreamsError, match=r"the column 'price' of \w+ is gone"):
         program.run(until="end")
+
+
+def with_a_namesake(report, edit=lambda sales: sales):
+    def both(sales):
+        paid(sales).group_by("shop").agg(col("cents").sum()).to(f"{report.out}.paid")
+        return edit(sales)
+
+    return report.version(both)
+
+
+def test_a_report_stays_right_when_a_namesake_comes_and_goes(report):
+    for count, version in enumerate([Report.version, with_a_namesake, Report.version], 1):
+        report.sales.write([vars(Sale("b", True, 1))], keys=[f"new {count}"])
+        version(report).run(until="end")
+        assert report.sums() == {"a": 510, "b": 7 + count}
+
+
+def test_a_namesake_does_not_displace_state_that_cannot_be_computed_again(report):
+    def peeked(sales):
+        return sales.peek(lambda sale: None)
+
+    report.version(peeked).run(until="end")
+    with pytest.raises(ValueError, match=r"would start empty.*another name="):
+        with_a_namesake(report, peeked).run(until="end")

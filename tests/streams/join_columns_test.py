@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 
 import pytest
 
-from pabal.streams import Streams, TestDriver, col, lit, record
+from pabal.streams import FailedRecordError, Streams, TestDriver, col, lit, record
 
 
 @dataclass
@@ -86,11 +86,10 @@ def test_the_column_is_followed_through_steps(shop, customers, orders, derive, l
             pairs(shop, customers.to_stream().join(derive(orders), on="customer_id"))
 
 
-def test_the_columns_of_a_group_are_refused_in_another_order(shop, customers, orders):
+def test_the_columns_of_a_group_may_have_another_order(shop, customers, orders):
     counts = orders.group_by("order_id", "customer_id").agg(n=col("order_id").len())
     joined = customers.with_columns(order_id=1).join(counts, on=["customer_id", "order_id"])
-    with pytest.raises(ValueError, match=r"the key of \S+ \(order_id, customer_id\)"):
-        pairs(shop, joined)
+    assert pairs(shop, joined) == [(1, "bob")]
 
 
 def test_a_column_that_has_taken_the_name_of_the_key_is_not_the_key(shop, customers, orders):
@@ -104,18 +103,18 @@ def test_a_column_that_has_taken_the_name_of_the_key_is_not_the_key(shop, custom
 
 
 @pytest.mark.parametrize("key", [None, int])
-def test_keys_without_a_name_get_a_warning_from_their_values(shop, customers, key, caplog):
-    pairs(shop, customers.join(shop.table("orders", Order, key=key), on="customer_id"), b"%d")
-    assert NOT_THE_KEY in caplog.text
+def test_a_row_fails_if_its_key_without_a_name_is_not_its_column(shop, customers, key):
+    joined = customers.join(shop.table("orders", Order, key=key), on="customer_id")
+    with pytest.raises(FailedRecordError, match=NOT_THE_KEY):
+        pairs(shop, joined, b"%d")
 
 
-@pytest.mark.parametrize("argument", ["on", "left_on"])
-def test_rows_may_refer_to_their_own_table(shop, orders, argument, caplog):
-    orders.join(orders, **{argument: "customer_id"}).table("chain")
-    test = TestDriver(shop)
-    test.send_many("orders", ORDERS, key="order_id")
-    assert test.table("chain")[3]["order_id_right"] == 1
-    assert (NOT_THE_KEY in caplog.text) == (argument == "on")
+@pytest.mark.parametrize(("argument", "partner"), [("on", 3), ("left_on", 1)])
+def test_a_table_is_joined_with_itself_by_the_column_or_the_key(shop, orders, argument, partner):
+    joined = orders.join(orders, **{argument: "customer_id"}).filter(col("order_id") == 3)
+    joined.select("order_id_right").to("out")
+    rows = shop.apply(orders=ORDERS, key={"orders": "order_id"})["out"]
+    assert rows == [{"order_id_right": partner}]
 
 
 @pytest.mark.parametrize("key", [None, int, "customer_id", {"id": int}])
@@ -170,55 +169,61 @@ def test_a_key_without_known_columns_is_not_passed_on_with_the_wrong_name(shop, 
     assert [one.key for one in test.read_records("out")] == ["[1,0]"]
 
 
+JOINS_OF_A_CHANGED_TABLE = [
+    lambda customers, changed: changed.join(customers, on="customer_id"),
+    lambda customers, changed: customers.join(changed, on="customer_id", how="full"),
+    lambda customers, changed: customers.to_stream().join(changed, on="customer_id"),
+    lambda customers, changed: changed.join(customers, left_on="customer_id", right_on=lit(1)),
+    lambda customers, changed: customers.join(changed, left_on=lit(1), right_on="customer_id"),
+]
+
+
 @pytest.mark.parametrize("shift", [0, 1])
+@pytest.mark.parametrize("join", JOINS_OF_A_CHANGED_TABLE)
+def test_a_row_fails_and_matches_nothing_if_a_function_changes_its_key(join, shift):
+    failures = []
+    shop = Streams("shop", on_error=failures.append)
+    customers = shop.table("customers", Customer, key="customer_id")
+    changed = customers.map(lambda one: Customer(one.customer_id + shift, "new"), returns=Customer)
+    join(customers, changed).to("out")
+    rows = shop.apply(customers=CUSTOMERS, key={"customers": "customer_id"})["out"]
+    assert [NOT_THE_KEY in one.message for one in failures] == [True] * 2 * shift
+    assert sum("new" in row.values() for row in rows) == (0 if shift else 2)
+
+
 @pytest.mark.parametrize(
-    "join",
+    ("value", "expected"),
     [
-        lambda customers, changed: changed.join(customers, on="customer_id"),
-        lambda customers, changed: customers.join(changed, on="customer_id", how="full"),
-        lambda customers, changed: customers.to_stream().join(changed, on="customer_id"),
-        lambda customers, changed: changed.join(customers, left_on="customer_id", right_on=lit(1)),
-        lambda customers, changed: customers.join(
-            changed, left_on=lit(1), right_on="customer_id", suffix="_first"
-        ),
+        (col("customer_id") + 0, AS_IN_SQL),
+        (col("customer_id") + 1, [(1, "ann"), (2, "ann")]),
+        (lit(None).cast(int), []),
     ],
 )
-@pytest.mark.parametrize(
-    "change",
-    [
-        lambda table, shift: table.with_columns(col("customer_id") + shift),
-        lambda table, shift: table.map(
-            lambda one: replace(one, customer_id=one.customer_id + shift), returns=Customer
-        ),
-    ],
-)
-def test_a_computed_column_that_is_not_the_key_gets_a_warning(
-    shop, customers, change, join, shift, caplog
+def test_a_computed_column_with_the_name_of_the_key_is_compared(
+    shop, customers, orders, value, expected
 ):
-    join(customers, change(customers, shift)).to("out")
-    test = TestDriver(shop)
-    for customer in CUSTOMERS:
-        test.send("customers", customer, key=customer.customer_id)
-    test.send("customers", None, key=1)
-    assert caplog.text.count("in place of its column customer_id") == shift
+    joined = orders.join(customers.with_columns(customer_id=value), on="customer_id")
+    assert pairs(shop, joined) == expected
 
 
-@pytest.mark.parametrize("name", [col("name").fill_null(""), col("name").str.to_uppercase()])
-def test_each_part_of_a_key_is_watched(shop, customers, name, caplog):
+def test_each_part_of_a_key_is_checked(shop, customers):
     key = ["customer_id", "name"]
     counts = customers.group_by(key).agg(n=col("name").len())
-    counts.with_columns(name, col("customer_id") + 0).join(counts, on=key).to("out")
+    shouted = counts.with_columns(col("name").str.to_uppercase())
+    shop.stream("visits", Customer).join(shouted, on=key[::-1]).select("n").to("out")
     test = TestDriver(shop)
-    test.send("customers", Customer(1, 'Zo\u00eb "Z"'), key=1)
-    assert test.read("out")
-    assert ("in place of its column name" in caplog.text) == ("upper" in repr(name))
-    assert "its column customer_id" not in caplog.text
+    for topic in ("customers", "visits"):
+        test.send(topic, Customer(1, 'ZO\u00cb "Z"'), key=1)
+    assert test.read("out") == [{"n": 1}]
+    with pytest.raises(FailedRecordError, match=NOT_THE_KEY):
+        test.send("customers", Customer(2, "bob"), key=2)
+        test.finish()
 
 
-def test_a_null_in_place_of_the_key_gets_a_warning(shop, customers, orders, caplog):
-    unknown = customers.with_columns(customer_id=lit(None).cast(int))
-    pairs(shop, orders.join(unknown, on="customer_id"))
-    assert "in place of its column customer_id" in caplog.text
+def test_a_stream_cannot_look_up_a_computed_column(shop, customers, orders):
+    computed = orders.with_columns(col("customer_id") + 0)
+    with pytest.raises(ValueError, match=NOT_THE_KEY):
+        pairs(shop, customers.to_stream().join(computed, on="customer_id"))
 
 
 def test_a_join_that_is_not_used_adds_nothing_to_the_program(shop, customers, orders):
@@ -235,3 +240,14 @@ def test_a_column_that_repeats_the_key_is_joined_like_any_other(shop, customers,
     )
     joined = orders.join(grouped, left_on="customer_id", right_on="copy", how=how)
     assert pairs(shop, joined) == AS_IN_SQL
+
+
+def test_the_key_that_a_writer_has_named_is_checked_at_the_start(cluster, shop):
+    cluster.create_topic("customers").write(CUSTOMERS, key="customer_id")
+    cluster.create_topic("orders").write(ORDERS, key="order_id")
+    customers, orders = shop.table("customers", Customer), shop.table("orders", Order)
+    orders.join(customers, on="customer_id").to("out")
+    assert shop.changes(cluster)
+    customers.join(orders, on="customer_id").to("swapped")
+    with pytest.raises(ValueError, match=NOT_THE_KEY):
+        shop.changes(cluster)

@@ -254,6 +254,15 @@ def test_a_stray_key_does_not_decide_and_a_copy_keeps_javas_keys():
     assert len(test.read("dead")) == 1
 
 
+@pytest.mark.parametrize("spell", SPELLINGS.values(), ids=SPELLINGS)
+def test_an_empty_key_does_not_show_how_keys_are_written(spell):
+    test = TestDriver(joined())
+    test.send("customers", Customer(0, "FR"), key=b"")
+    test.send("customers", Customer(7, "DE"), key=spell(7))
+    test.send("orders", Order(7))
+    assert test.read("out") == [{"country": "DE"}]
+
+
 def test_a_decimal_is_not_joined_with_a_text():
     shop = Streams("shop")
     with pytest.raises(ValueError, match="cast one of them"):

@@ -83,7 +83,7 @@ VALUE_ERRORS = {
         "can only be joined by its key, which is (shop), not"
     ),
     "totals.join(shops, on='total', how='full')": "on a foreign key by how='inner' or 'left', not",
-    "totals.join(totals, on=['shop', 'total'])": "on (shop: str, total: int) with",
+    "totals.join(totals, left_on=['shop', 'total'])": "on (shop: str, total: int) with",
     "(totals.to('a'), groups.agg(col('amount').max()).to('b'), shop.plan())": "name=",
     "shop.apply(order=[])": "the program has no source 'order'; it has orders, shops",
     "shop.apply(shops=['a'], key={'shops': 'id'})": "the rows have no column 'id' for their key",

@@ -191,6 +191,7 @@ class Analyst:
         return bool(slot.outputs) and all(
             report.tables <= tables.keys()
             and all((name, one.name, kinds.get(one.type)) in existing for name, one in report.reads)
+            and all(_key_of(tables[name]) == [one.name] for name, one in report.keys)
             for report in slot.outputs.values()
         )
 
@@ -236,7 +237,7 @@ class Analyst:
     def _cell(self) -> str:
         outputs, pipeline = self._outputs(), self._pipeline
         lines = [
-            "from pabal.streams import Streams, col, concat_str, lit, when",
+            "from pabal.streams import Streams, col, concat, concat_str, lit, when",
             f"program = Streams('reports', servers={pipeline.servers!r}, commit_interval_ms=20)",
         ]
         for name in sorted({name for report in outputs.values() for name in report.tables}):
@@ -262,6 +263,10 @@ class Analyst:
         if reason := _reason(named, self._pipeline.log() + self._pipeline.rejections()):
             return f"{SAID}: {reason}"
         raise Fault("a report differs", f"{found}\n{report.python}\n{report.query}")
+
+
+def _key_of(table: Table) -> list[str]:
+    return [column.name for column in table.columns if column.is_key]
 
 
 def _is_gone(table: Table, name: str) -> bool:

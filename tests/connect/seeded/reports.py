@@ -11,6 +11,7 @@ from typing import NamedTuple
 from connect.seeded.application import DATE, DECIMAL, INTEGER, TEXT, Application, Column, Table
 
 _COMPUTED = "v"  # The beginning of names that no table has.
+_JOINS = ("inner", "inner", "left", "left", "semi", "anti")
 
 
 class Term(NamedTuple):
@@ -54,6 +55,7 @@ class Report:
     tables: frozenset[str]
     reads: frozenset[tuple[str, Column]]
     input_query: str | None  # For a total, the rows that it sums up.
+    keys: frozenset[tuple[str, Column]]  # The primary keys that it joins without naming them.
 
     def by_first_group(self) -> Report:
         """Returns a report that has a row for each value of this one's first column."""
@@ -80,14 +82,15 @@ class Designer:
     ) -> None:
         self._application, self._tables = application, tables
         self._shape, self._details = Random(shape), Random(details)
-        self._place = place
         self._numbers = itertools.count(100 * place + 1)  # State is named after its key.
         self._names: set[str] = set()
         self._reads: set[tuple[str, Column]] = set()
+        self._keys: set[tuple[str, Column]] = set()
 
     def report(self, *, is_grouped: bool) -> Report:
         rows = self._table()
-        steps = [self._join, self._join, self._join, self._explode, self._group, self._compute]
+        steps = [*[self._join] * 6, self._explode, self._group, self._compute, self._cross]
+        steps += [self._merge, self._unique, self._top, self._over]
         for step in self._shape.sample(steps, self._shape.choice([0, 1, 1, 2, 2, 3])):
             rows = self._filter(step(rows))
         ends = [self._group, self._group, self._select, self._select, self._total]
@@ -101,14 +104,14 @@ class Designer:
             frozenset(self._names),
             frozenset(self._reads),
             rows.query({"one": Term("", "1")}) if end == self._total else None,
+            frozenset(self._keys),
         )
 
     def _new_name(self) -> str:
         return f"{_COMPUTED}{next(self._numbers)}"
 
     def _state_name(self) -> str:
-        """Returns the argument that keeps the state of a step apart from that of other reports."""
-        return f", name={self._new_name()!r}" if self._place else ""
+        return f", name={self._new_name()!r}" if self._shape.random() < 0.2 else ""
 
     # Values
 
@@ -184,9 +187,9 @@ class Designer:
         return replace(rows.then(f"filter({python})"), conditions=(*rows.conditions, sql))
 
     def _compute(self, rows: Relation) -> Relation:
-        added = {self._new_name(): self._value(rows, self._shape, INTEGER, TEXT)}
-        rows = rows.then(f"with_columns({_arguments(added)})")
-        return replace(rows, columns={**rows.columns, **added})
+        return _with_columns(
+            rows, {self._new_name(): self._value(rows, self._shape, INTEGER, TEXT)}
+        )
 
     def _select(self, rows: Relation) -> Relation:
         names = self._details.sample(list(rows.columns), min(3, len(rows.columns)))
@@ -234,27 +237,112 @@ class Designer:
             (*rows.conditions, f"{first.sql} is not null", is_listed),
         )
 
+    def _narrowed(self, rows: Relation, *kinds: str) -> Relation:
+        """Returns a subquery of two values."""
+        columns = {self._new_name(): self._value(rows, self._shape, *kinds) for _ in range(2)}
+        selected = rows.then(f"select({_arguments(columns)})")
+        return self._nested(selected, rows.query(columns), columns, ())
+
+    def _merge(self, rows: Relation) -> Relation:
+        rows, other = self._narrowed(rows, INTEGER), self._table()
+        values = {name: self._value(other, self._shape, INTEGER) for name in rows.columns}
+        first, second = rows.python, f"{other.python}.select({_arguments(values)})"
+        python = self._shape.choice([f"{first}.merge({second})", f"concat([{first}, {second}])"])
+        query = f"{rows.query(rows.columns)} union all {other.query(values)}"
+        return self._nested(replace(rows, python=python), query, rows.columns, ())
+
+    def _unique(self, rows: Relation) -> Relation:
+        rows = self._narrowed(rows, INTEGER, TEXT)
+        query = f"{rows.query(rows.columns)} group by 1, 2"
+        return self._nested(rows.then("unique()"), query, rows.columns, tuple(rows.columns))
+
+    def _top(self, rows: Relation) -> Relation:
+        """Orders by all columns, so that ties do not matter."""
+        rows, count = self._narrowed(rows, INTEGER, DECIMAL), self._details.choice([1, 3, 8])
+        verb = self._shape.choice(["top_k", "bottom_k"])
+        reverse = [False, self._shape.random() < 0.5]
+        directions = ("desc", "asc") if verb == "top_k" else ("asc", "desc")
+        order = ", ".join(
+            f"{term.sql} is null, {term.sql} {directions[is_reversed]}"
+            for term, is_reversed in zip(rows.columns.values(), reverse, strict=True)
+        )
+        top = rows.then(f"{verb}({count}, by={list(rows.columns)}, reverse={reverse})")
+        query = f"{rows.query(rows.columns)} order by {order} limit {count}"
+        return self._nested(top, query, rows.columns, ())
+
+    def _over(self, rows: Relation) -> Relation:
+        rows = self._narrowed(rows, INTEGER, TEXT)
+        group, value = (rows[name] for name in rows.columns)
+        function, kind = self._details.choice([("count", INTEGER), ("max", value.kind)])
+        by, part = self._shape.choice(
+            [("", ""), *[(group.python, f"partition by {group.sql}")] * 3]
+        )
+        python, sql = f"{value.python}.{function}().over({by})", f"{function}({value.sql})"
+        rows = _with_columns(rows, {self._new_name(): Term(python, f"{sql} over ({part})", kind)})
+        return self._nested(rows, rows.query(rows.columns), rows.columns, ())
+
+    def _cross(self, rows: Relation) -> Relation:
+        other = self._shape.choice([self._total, self._top])(self._table())
+        left, right = self._shape.sample([rows.python, other.python], 2)
+        return Relation(
+            f"{left}.join({right}, how='cross')",
+            {**rows.columns, **other.columns},
+            f"{rows.tables} cross join {other.tables}",
+            rows.conditions,
+        )
+
     def _join(self, left: Relation) -> Relation:
         random, right = self._shape, self._table()
-        if random.random() < 0.25:
+        if (chance := random.random()) < 0.2:
             right = self._group(right)
+        elif chance < 0.35:
+            right = self._narrowed(self._join(right), INTEGER, TEXT)
         pairs = self._pairs(left, right)
-        lefts, rights = (_join_key([pair[side] for pair in pairs]) for side in (0, 1))
-        how, suffix = random.choice(["inner", "left"]), f"_{self._new_name()}"
-        on = f"left_on=[{lefts}], right_on=[{rights}]{self._state_name()}"
+        left, right, on = self._spelled(left, right, pairs)
+        how, suffix = random.choice(_JOINS), f"_{self._new_name()}"
+        joined = left.then(
+            f"join({right.python}{on}{self._state_name()}, how={how!r}, suffix={suffix!r})"
+        )
+        equal = _all_of([*(f"{one.sql} = {other.sql}" for one, other in pairs), *right.conditions])
+        if how in ("semi", "anti"):
+            exists = (
+                f"{'not ' * (how == 'anti')}exists (select 1 from {right.tables} where {equal})"
+            )
+            return replace(joined, conditions=(*left.conditions, exists))
         columns = dict(left.columns)
         for name, term in right.columns.items():
+            if on.startswith(", on=") and repr(name) in on:
+                continue
             if name in left.columns:
                 columns[name + suffix] = term._replace(reads=term.reads | left[name].reads)
             elif name.startswith(_COMPUTED):  # The left table may get any other name later.
                 columns[name] = term
-        equal = [f"{one.sql} = {other.sql}" for one, other in pairs]
-        return Relation(
-            f"{left.python}.join({right.python}, {on}, how={how!r}, suffix={suffix!r})",
-            columns,
-            f"{left.tables} {how} join {right.tables} on {_all_of([*equal, *right.conditions])}",
-            left.conditions,
-        )
+        tables = f"{left.tables} {how} join {right.tables} on {equal}"
+        return Relation(joined.python, columns, tables, left.conditions)
+
+    def _spelled(
+        self, left: Relation, right: Relation, pairs: Sequence[tuple[Term, Term]]
+    ) -> tuple[Relation, Relation, str]:
+        """Returns one way to say what a join compares, and its sides with the columns for that."""
+        random, (lefts, rights) = self._shape, zip(*pairs, strict=True)
+        if _is_single_key(right, rights) and random.random() < 0.5:
+            self._keys |= rights[0].reads
+            if _is_single_key(left, lefts):
+                self._keys |= lefts[0].reads
+                return left, right, ""
+            name, argument = self._new_name(), random.choice(["on", "left_on"])
+            return _with_columns(left, {name: lefts[0]}), right, f", {argument}={name!r}"
+        if random.random() < 0.3:
+            return left, right, f", left_on=[{_join_key(lefts)}], right_on=[{_join_key(rights)}]"
+        names: list[str] = []
+        for term in rights:  # It keeps its name, gets a new one, or takes that of a key.
+            own = [name for name in right.columns if right[name] == term]
+            choices = [*own * 4, self._new_name(), *right.key, *left.key]
+            names.append(random.choice([name for name in choices if name not in names]))
+        left = _with_columns(left, dict(zip(names, lefts, strict=True)))
+        right = _with_columns(right, dict(zip(names, rights, strict=True)))
+        random.shuffle(names)
+        return left, right, f", on={names[0] if len(names) == 1 else names!r}"
 
     def _pairs(self, left: Relation, right: Relation) -> list[tuple[Term, Term]]:
         """Returns what a join compares: the key of a side, of both or of neither."""
@@ -274,6 +362,19 @@ class Designer:
         rights = terms(right)
         lefts = itertools.cycle(terms(left))
         return [(partner(left, next(lefts), one), one) for one in rights]
+
+
+def _is_single_key(rows: Relation, terms: Sequence[Term]) -> bool:
+    return len(rows.key) == 1 and list(terms) == [rows[rows.key[0]]]
+
+
+def _with_columns(rows: Relation, terms: Mapping[str, Term]) -> Relation:
+    added = {name: term for name, term in terms.items() if term.python != f"col({name!r})"}
+    if not added:
+        return rows
+    key = () if added.keys() & rows.key else rows.key
+    rows = rows.then(f"with_columns({_arguments(added)})")
+    return replace(rows, columns={**rows.columns, **added}, key=key)
 
 
 def _arguments(terms: Mapping[str, Term]) -> str:
