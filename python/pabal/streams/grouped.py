@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, cast
 
 from pabal._base.duration import Duration
 from pabal._base.guesses import guiding
-from pabal.rows.column_types import hidden
-from pabal.streams.expressions.expr import Expr, IntoExpr, column, literal
-from pabal.streams.expressions.outputs import Aggregation, named_expressions, split_aggregates
+from pabal.streams.aggregate_steps import aggregate_step, aggregated
+from pabal.streams.expressions.expr import Expr, IntoExpr
+from pabal.streams.expressions.outputs import named_expressions
 from pabal.streams.functions.keyed import fold_call, process_call
-from pabal.streams.lineage import columns_in
 from pabal.streams.node import Columns, Exprs, Node, Row, labelled, late_topic
-from pabal.streams.row_identity import refuse_recounting
 from pabal.streams.windows import Window, microseconds, optional_microseconds
 
 if TYPE_CHECKING:
@@ -25,8 +23,6 @@ __all__ = ["Grouped", "Windowed"]
 T = TypeVar("T")
 S = TypeVar("S")
 
-TOTAL = "all_rows"  # The name and the value of a total's key.
-
 
 def as_stream(node: Node) -> Stream[Any]:
     """Return a step as a `Stream`, whose module cannot be imported here."""
@@ -36,42 +32,6 @@ def as_stream(node: Node) -> Stream[Any]:
 def as_table(node: Node) -> Table[Any]:
     """Return a step as a `Table`, likewise."""
     return cast("Table[Any]", node.program._table(node))
-
-
-def total_of(node: Node, columns: Columns, state: str | None) -> Node:
-    """Add the steps that aggregate all rows of a table into one, which even an empty one has."""
-    key = [(TOTAL, literal(TOTAL))]
-    options = {"window": None, "emits_updates": False, "is_total": True}
-    aggregates = tuple(one.alias(name) for name, one in columns)
-    named: dict[str, IntoExpr] = {} if state is None else {"name": state}
-    total = _Groups[Any](node, key, "total", options)._agg(aggregates, named)
-    return total.select("select", [(name, column(name)) for name, _ in columns])
-
-
-def _with_fixed_values(
-    node: Node, key: Columns, aggregations: Sequence[Aggregation]
-) -> tuple[Node, Columns, Sequence[Aggregation]]:
-    """Compute what a table's aggregate reads of the record or the clock, and store it with the row.
-
-    A row that is replaced must take back the values that it has brought.
-    """
-    fixed: dict[str, Expr] = {}
-
-    def stored(expression: Expr) -> Expr:
-        of_record = {name for name in columns_in(expression) if name.startswith(hidden(""))}
-        if not node.step.shape.is_table or of_record <= {hidden("key")}:
-            return expression
-        fixed[repr(expression)] = expression
-        return column(repr(expression))
-
-    key = [(name, stored(part)) for name, part in key]
-    aggregations = [
-        one if one.argument is None else one._replace(argument=stored(one.argument))
-        for one in aggregations
-    ]
-    if fixed:
-        node = node.select("with_columns", list(fixed.items()), keeps_others=True)
-    return node, key, aggregations
 
 
 @guiding()
@@ -85,15 +45,8 @@ class _Groups(Generic[T]):
     def __repr__(self) -> str:
         return f"<pabal.streams.{type(self).__name__} {self._node.step.shape.name}: {self._label}>"
 
-    def _aggregate(
-        self, verb: str, ttl: Duration | None, aggregations: Sequence[Aggregation], **options: Any
-    ) -> Node:
-        options["ttl"] = optional_microseconds(ttl, "ttl")
-        label = f"{self._label}.{verb}"
-        refuse_recounting(self._node.step, label, aggregations)
-        node, key, aggregations = _with_fixed_values(self._node, self._key, aggregations)
-        options |= {"key": key, "aggregations": aggregations, **self._window}
-        return node.then("aggregate", label, **options)
+    def _options(self, name: object, ttl: Duration | None) -> dict[str, Any]:
+        return {"name": name, "ttl": optional_microseconds(ttl, "ttl"), **self._window}
 
     def _agg(
         self, aggs: tuple[Exprs, ...], named: dict[str, IntoExpr], ttl: Duration | None = None
@@ -103,13 +56,7 @@ class _Groups(Generic[T]):
         columns = named_expressions(*aggs, **named)
         if not columns:
             raise TypeError('agg() needs an aggregate, such as total=col("amount").sum()')
-        aggregations, results = split_aggregates(columns)
-        verb = labelled("agg", (name for name, _ in columns))
-        node = self._aggregate(verb, ttl, aggregations, name=name)
-        if results is None:
-            return node
-        groups = [(name, column(name)) for name in node.names[: -len(aggregations) or None]]
-        return node.select("select", groups + results)
+        return aggregated(self._node, self._key, columns, self._label, **self._options(name, ttl))
 
     def _fold(
         self,
@@ -120,7 +67,8 @@ class _Groups(Generic[T]):
         ttl: Duration | None = None,
     ) -> Node:
         call = fold_call(initial, function, self._node.rows, returns=returns)
-        return self._aggregate(call.label, ttl, (), name=name, call=call)
+        label, options = f"{self._label}.{call.label}", self._options(name, ttl)
+        return aggregate_step(self._node, self._key, label, (), call=call, **options)
 
 
 class Grouped(_Groups[T]):
@@ -135,7 +83,7 @@ class Grouped(_Groups[T]):
 
     def __init__(self, node: Node, key: Columns) -> None:
         label = labelled("group_by", (name for name, _ in key))
-        super().__init__(node, key, label, {"window": None, "emits_updates": False})
+        super().__init__(node, key, label, {})
 
     def agg(
         self, *aggs: Exprs, ttl: Duration | Expr | None = None, **named: IntoExpr

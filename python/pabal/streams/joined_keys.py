@@ -68,7 +68,6 @@ class _Program:
     ) -> None:
         listed = list(steps)
         self._inputs = {step: [listed[index] for index in steps[step]] for step in steps}
-        self._sample_of = sample_of
         self._keys = cache(lambda source: SampledKeys(source, sample_of(source)))
         self._changed: dict[Step, dict[str, Any]] = {}
 
@@ -96,8 +95,8 @@ class _Program:
             table = inputs[check.side]
             source = key_origins(table)[0].step
             is_unread = source.kind == "source" and not table.shape.key
-            declared = self._sample_of(source).types if is_unread else None
-            key = [Origin(source, name) for name in declared or ()]
+            declared = self._keys(source).declared_names if is_unread else []
+            key = [Origin(source, name) for name in declared]
             if not KeyMatch(table, check.columns, key).may_be_key:
                 if not check.only_warns:
                     raise ValueError(check.message)

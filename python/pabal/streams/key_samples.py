@@ -13,6 +13,7 @@ from pabal import _core, serializers
 from pabal.rows.changes import Message
 from pabal.rows.column_types import Field, Schema, Type
 from pabal.rows.json_values import from_json, to_json
+from pabal.rows.layout import layout_of
 from pabal.streams.functions.translation import Translation
 from pabal.streams.sources import key_options
 from pabal.streams.steps import Step
@@ -58,6 +59,13 @@ class SampledKeys:
             # The keys have their schemas where the values have theirs.
             registry = source.options["registry_of_values"]
             self._translation = replace(self._translation, registry=registry)
+
+    @property
+    def declared_names(self) -> list[str]:
+        """The fields of which the writer of the newest record has made its key, if it says so."""
+        with contextlib.suppress(ValueError):  # That record will fail by itself.
+            return list(layout_of(self._records[-1][2] if self._records else ()).key)
+        return []
 
     @property
     def example(self) -> str:

@@ -6,9 +6,9 @@ import re
 from functools import partial
 from typing import Any, NamedTuple
 
+from pabal.streams.aggregate_steps import aggregated
 from pabal.streams.expressions.expr import Expr, column
 from pabal.streams.expressions.functions import struct
-from pabal.streams.grouped import as_table
 from pabal.streams.key_match import KeyCheck
 from pabal.streams.node import Columns, Node, key_of, labelled
 
@@ -46,15 +46,16 @@ def by_left_key(left: Side, right: Side, checks: list[KeyCheck], name: str | Non
 
 def by_lists(left: Side, right: Side, how: str, name: str | None) -> Node:
     """Let each left row look up the list of its matches, and make a row of each of them."""
-    parts = _parts(right.on)
-    rights = as_table(right.node).filter(*(part.is_not_null() for part in parts.values()))
-    collect = partial(rights.group_by(**parts).agg, _packed(right, _MATCH).implode())
+    parts, rights = _parts(right.on), right.node
+    for condition in (part.is_not_null() for part in parts.values()):
+        rights = rights.then("filter", labelled("filter", [repr(condition)]), condition=condition)
+    collect = partial(aggregated, rights, key_of(**parts), key_of(_packed(right, _MATCH).implode()))
     lists = collect()
-    if state := f"{name}-matches" if name else _numbered(lists._node, left.node):
+    if state := f"{name}-matches" if name else _numbered(lists, left.node):
         lists = collect(name=state)
     wanted = {f"left {one}": part for one, (_, part) in zip(parts, left.on, strict=True)}
     lefts = left.node.select("select", key_of(_packed(left, _LEFT), **wanted))
-    found = looked_up(lefts, lists._node, key_of(list(wanted)), how, name)
+    found = looked_up(lefts, lists, key_of(list(wanted)), how, name)
     pairs = found.then("explode", found.step.label, column=_MATCH, keeps_empty=how == "left")
     return _unpacked(pairs, left, right, keyed=left)
 

@@ -7,12 +7,13 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, get_args
 
 from pabal.streams import table_steps
+from pabal.streams.aggregate_steps import total_of
 from pabal.streams.expressions.expr import IntoExpr
 from pabal.streams.expressions.functions import struct
 from pabal.streams.expressions.outputs import is_total, named_expressions
 from pabal.streams.flow import Flow
 from pabal.streams.functions import stateless
-from pabal.streams.grouped import as_stream, total_of
+from pabal.streams.grouped import as_stream
 from pabal.streams.joins import How, Join
 from pabal.streams.node import Exprs, Row
 from pabal.streams.of_type import of_type

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from pabal.streams.aggregate_steps import TOTAL, aggregate_step, aggregated
 from pabal.streams.expressions import functions
 from pabal.streams.expressions.expr import Expr, column, literal
 from pabal.streams.expressions.outputs import Aggregation, named_expressions
-from pabal.streams.grouped import TOTAL, Grouped, as_table
 from pabal.streams.joins import Join
 from pabal.streams.key_match import KeyMatch
 from pabal.streams.matching import looked_up
@@ -70,7 +70,7 @@ def ranked(table: Node, rows: Expr, name: str | None) -> Node:
     lists = _grouped(table, [("top", literal(0))], name, rows.alias("rank"))
     columns = [(own, column("rank").struct.field(own)) for own in table.names]
     taken = {own: f"{own}_key" for own in ("top", "rank_index") if own in table.names}
-    items = as_table(lists).explode("rank")._node
+    items = lists.then("explode", "explode(rank)", column="rank")
     label = labelled("select", table.names)
     result = items.then("select", label, columns=columns, keeps_others=False, key_names=taken)
     return _with_rows_of(table, result)
@@ -83,13 +83,13 @@ def with_aggregates(
     # A structure is never null, so the rows with a null find their group too.
     parts = {f"_{index}": part for index, (_, part) in enumerate(key)}
     group = [("_".join(["over", *dict(key)]), functions.struct(**parts))]
-    groups = Grouped[object](table, group)._aggregate("over()", None, aggregations, name=name)
+    groups = aggregate_step(table, group, labelled("over", dict(key)), aggregations, name=name)
     results = groups.select("select", key_of(one.name for one in aggregations))
     return looked_up(table, results, group, "inner", name and f"{name}-pairs")
 
 
 def _grouped(table: Node, key: Columns, name: str | None, *aggregates: Expr) -> Node:
-    return Grouped[object](table, key)._agg(aggregates, {} if name is None else {"name": name})
+    return aggregated(table, key, named_expressions(aggregates), name=name)
 
 
 def _in_row(name: str) -> Expr:
