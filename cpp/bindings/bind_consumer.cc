@@ -147,13 +147,13 @@ public:
             throw;
         }
     }
-    py::list sift(double timeout, std::size_t most, RecordSieve& sieve, const py::dict& stops) {
+    py::list sift(double timeout, std::size_t most, RecordSieve& sieve) {
         const Instant deadline = embedded::Producer::now() + duration(timeout);
         for (;;) {
             const std::uint64_t seen = changes();
             const auto slices = take(most, std::nullopt);
             if (!slices.empty() || embedded::Producer::now() >= deadline) {
-                return sieve.sift(slices, stops);
+                return sieve.sift(slices);
             }
             wait_until(seen, deadline);
         }
@@ -602,7 +602,7 @@ py::object quick_step_function(const py::object& consumer, Holder holder) {
 void bind_consumer(py::module_& module) {
     bind_record(module);
     bind_arrow_batch(module);
-    py::class_<RecordSieve>(module, "RecordSieve").def(py::init<>());
+    bind_record_sieve(module);
     py::class_<PendingCall>(module, "PendingCall")
         .def("done", [](const PendingCall& call) { return call.done(); })
         .def("result", [](const PendingCall& call) { return call.result(); });
@@ -640,8 +640,7 @@ void bind_consumer(py::module_& module) {
         .def("unread", &Consumer::unread)
         .def("totals", &Consumer::totals)
         .def("quick_step_function", &quick_step_function)
-        .def("sift", &Consumer::sift, py::arg("timeout"), py::arg("most"), py::arg("sieve"),
-             py::arg("stops"))
+        .def("sift", &Consumer::sift, py::arg("timeout"), py::arg("most"), py::arg("sieve"))
         .def("assign", &Consumer::assign, py::arg("partitions"), py::arg("committed") = py::tuple())
         .def("assignment", &Consumer::assignment)
         .def("subscribe", &Consumer::subscribe, py::arg("topics"), py::arg("pattern"))

@@ -56,6 +56,7 @@ PYBIND11_MODULE(_core, module) {
     pabal::bindings::bind_producer(module);
     pabal::bindings::bind_expressions(module);
     pabal::bindings::bind_filter(module);
+    pabal::bindings::bind_newest_records(module);
     pabal::bindings::bind_frame(module);
     pabal::bindings::bind_plan(module);
     pabal::bindings::bind_driver(module);

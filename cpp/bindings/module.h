@@ -17,6 +17,7 @@ void bind_outages(pybind11::module_& module);
 void bind_admin(pybind11::module_& module);
 void bind_partitioner(pybind11::module_& module);
 void bind_expressions(pybind11::module_& module);
+void bind_newest_records(pybind11::module_& module);
 void bind_filter(pybind11::module_& module);
 void bind_frame(pybind11::module_& module);
 void bind_rows(pybind11::module_& module);

@@ -156,7 +156,7 @@ void JsonReader::require_exact_values() {
 
 void JsonReader::require_exact_values(Node* node) {
     node->is_exact = true;
-    node->has_rules |= needs_exact_check(node->kind);
+    node->has_rules |= node->kind != Kind::null && needs_exact_check(node->kind);
     for (Node& child : node->children) require_exact_values(&child);
 }
 
@@ -241,7 +241,10 @@ bool JsonReader::read_with_rules(Node* node, char first) {
 
 bool JsonReader::read_content(Node* node, char first) {
     switch (node->kind) {
-        case Kind::null: break;
+        case Kind::null:
+            // An untyped null stands for a field that is known, but whose values are not wanted.
+            if (node->field->type.form != Form::untyped) break;
+            return cursor_.skip_value() && read_null(*node);
         case Kind::boolean: return read_boolean(*node);
         case Kind::real:
         case Kind::timestamp:

@@ -4,6 +4,8 @@
 #include <cmath>
 #include <cstring>
 
+#include "columns/decimal_arithmetic.h"
+#include "columns/declared_type.h"
 #include "columns/number_order.h"
 #include "columns/numbers.h"
 
@@ -62,7 +64,8 @@ JsonValue contains(JsonValue whole, JsonValue part, Arena* arena) {
     for_each_part(all, arena, [&](std::string_view name, JsonValue item) {
         if (whole.kind == JsonValue::object) item = {JsonValue::text, name};
         if (item.kind == JsonValue::null) return;
-        const std::partial_ordering order = order_of(item, part);
+        const std::partial_ordering order =
+            order_by_type(typed_part(whole, "item", item), part).value_or(order_of(item, part));
         is_found |= order == 0;
         is_certain &= order != std::partial_ordering::unordered;
     });
@@ -73,6 +76,20 @@ JsonValue contains(JsonValue whole, JsonValue part, Arena* arena) {
 JsonValue calculate(char operation, JsonValue left, JsonValue right, Arena* arena) {
     constexpr JsonValue failure{JsonValue::incomparable, {}};
     if (!spells_number(left) || !spells_number(right)) return failure;
+    for (const DeclaredType* type : {left.type, right.type}) {
+        if (type == nullptr || type->kind != Kind::decimal) continue;
+        const auto a = parse_decimal(left.content), b = parse_decimal(right.content);
+        if (!a || !b) break;
+        const auto result = operation == '+'   ? add_decimals(*a, *b)
+                            : operation == '-' ? subtract_decimals(*a, *b)
+                            : operation == '*' ? multiply_decimals(*a, *b)
+                            : b->digits == 0   ? std::nullopt
+                            : operation == '/' ? divide_decimals(*a, *b)
+                                               : modulo_decimals(*a, *b);
+        if (!result) return failure;
+        char* const digits = arena->allocate(max_decimal_bytes);
+        return {JsonValue::number, {digits, write_decimal(digits, *result)}, type};
+    }
     const auto is_whole = [](JsonValue one) { return one.content.find_first_of(".eENI") == ~0ul; };
     if (operation != '/' && is_whole(left) && is_whole(right)) {
         const auto a = parse_integer(left.content), b = parse_integer(right.content);

@@ -11,6 +11,8 @@
 
 namespace pabal::columns {
 
+struct DeclaredType;
+
 struct JsonValue {
     // The kinds from `null` on have no content. Of two such operands, the later one is the result.
     enum Kind { boolean, number, text, list, object, null, incomparable, undecodable, encoded };
@@ -21,7 +23,8 @@ struct JsonValue {
     bool is(bool truth) const { return kind == boolean && (content[0] == 't') == truth; }
 
     Kind kind = null;
-    std::string_view content;  // A text without quotes and escapes; all others as JSON.
+    std::string_view content;            // A text without quotes and escapes; all others as JSON.
+    const DeclaredType* type = nullptr;  // Null unless the value is a field; see declared_type.h.
 };
 
 // Reads the value at the cursor; `undecodable` if there is none.
@@ -51,7 +54,8 @@ bool spells_number(const JsonValue& value);
 std::partial_ordering order_of(JsonValue left, JsonValue right);
 // Looks for a part of a text, an item of a list, or the name of a member.
 JsonValue contains(JsonValue whole, JsonValue part, Arena* arena);
-// Applies + - * / or %. Integers stay exact, and are incomparable beyond 64 bits.
+// Applies + - * / or %. Integers and declared decimals stay exact, and are incomparable beyond 64
+// bits and 38 digits.
 JsonValue calculate(char operation, JsonValue left, JsonValue right, Arena* arena);
 
 }  // namespace pabal::columns

@@ -1,9 +1,12 @@
 #include "columns/record_filter.h"
 
 #include <algorithm>
+#include <cstring>
+#include <deque>
 #include <functional>
 #include <ranges>
 
+#include "base/base64.h"
 #include "columns/json_value.h"
 #include "columns/kernels/characters.h"
 #include "columns/kernels/patterns.h"
@@ -18,14 +21,16 @@ namespace {
 enum class FilterFunction {
     null, boolean, number, text, topic, partition, offset, timestamp, key, value, decoded_key,
     decoded_value, header, has_header, all, any,
-    is_null, json, plain, member, item, negation, length, size, lower, upper, matches,
-    fill_null, equal, not_equal, less, less_equal, contains, starts_with, ends_with, calculate
+    is_null, json, plain, member, item, negation, length, size, lower, upper, matches, bytes, watch,
+    maybe,
+    fill_null, if_field, equal, not_equal, less, less_equal, contains, starts_with, ends_with,
+    calculate
 };
 constexpr std::string_view filter_functions =
     " null boolean number text topic partition offset timestamp key value decoded_key "
     "decoded_value header has_header all any "
-    "is_null json plain member item not length size lower upper matches "
-    "fill_null equal not_equal less less_equal contains starts_with ends_with calculate ";
+    "is_null json plain member item not length size lower upper matches bytes watch maybe "
+    "fill_null if_field equal not_equal less less_equal contains starts_with ends_with calculate ";
 // clang-format on
 
 // A name that the condition looks for.
@@ -46,13 +51,15 @@ struct FilterTerm {
     FilterFunction function;
     std::string text;
     std::vector<FilterTerm> operands;
-    std::size_t sought = 0;  // Index of a `SoughtName`.
+    const DeclaredType* type = nullptr;  // Of a constant.
+    std::size_t sought = 0;              // Index of a `SoughtName`.
     std::function<bool(std::string_view)> test;
 };
 
 class DynamicFilter final : public RecordFilter {
 public:
-    explicit DynamicFilter(bool has_registry) : has_registry_(has_registry) {}
+    explicit DynamicFilter(bool has_registry)
+        : has_registry_(has_registry), reads_headers_(has_registry) {}
 
     Status compile(const Expression& from) { return compile(from, &root_); }
 
@@ -76,6 +83,9 @@ public:
         return found;
     }
 
+    std::vector<std::string> shared_names() const override { return shared_names_; }
+    bool reads_headers() const override { return reads_headers_; }
+
 private:
     using enum FilterFunction;
     static constexpr JsonValue mismatch{JsonValue::incomparable, {}};
@@ -91,28 +101,41 @@ private:
             return Error{ErrorCode::invalid_request, "cannot compute " + from.function};
         term->function = function;
         term->text = *written;
+        if (from.type.kind == Kind::timestamp) term->type = &timestamp_type_;
         if (function == matches) {
             PABAL_TRY_ASSIGN(term->test, pattern_test(term->text));
         } else if (function == member || function == header || function == has_header) {
             term->sought = sought_.size();
             sought_.emplace_back().name = term->text;
             sought_.back().is_header = function != member;
+            reads_headers_ |= function != member;
             ++unseen_count_;
         }
+        const std::size_t first_within = sought_.size();
         for (const Expression& argument : from.arguments)
             PABAL_TRY(compile(argument, &term->operands.emplace_back()));
+        for (std::size_t index = first_within; function == maybe && index < sought_.size(); ++index)
+            unseen_count_ -= !std::exchange(sought_[index].is_seen, true);
         return {};
     }
 
     JsonValue evaluate(const FilterTerm& term) {
         if (term.function < is_null) return start(term);
+        if (term.function == if_field) return evaluate(term.operands[has_field(term.text) ? 0 : 1]);
         JsonValue left = evaluate(term.operands[0]);
+        if (term.function == fill_null)
+            return left.kind == JsonValue::null ? evaluate(term.operands[1]) : left;
+        if (term.function == maybe) return JsonValue::of(!left.is(false));
+        if (term.function == watch) {
+            if (std::ranges::count(shared_names_, term.text) == 0 && has_field(term.text))
+                shared_names_.push_back(term.text);
+            return left;
+        }
         if (term.function == is_null && left.kind <= JsonValue::null)
             return JsonValue::of(left.kind == JsonValue::null);
         if (term.function < fill_null)
             return left.kind < JsonValue::null ? apply(term, left) : left;
         const JsonValue right = evaluate(term.operands[1]);
-        if (term.function == fill_null) return left.kind == JsonValue::null ? right : left;
         if (const auto worse = std::max(left.kind, right.kind); worse >= JsonValue::null)
             return {worse, {}};
         if (term.function == contains) return columns::contains(left, right, &arena_);
@@ -124,26 +147,52 @@ private:
                                      ? left.content.starts_with(right.content)
                                      : left.content.ends_with(right.content));
         }
+        return compare(term.function, left, right);
+    }
+
+    static JsonValue compare(FilterFunction function, JsonValue left, const JsonValue& right) {
+        constexpr auto unordered = std::partial_ordering::unordered;
+        std::optional<std::partial_ordering> order = order_by_type(left, right);
+        if (order == unordered && std::max(left.kind, right.kind) == JsonValue::text) {
+            // An unknown category is another value, but a text that is no time is a mistake.
+            const Kind kind = (left.type != nullptr ? left : right).type->kind;
+            if (kind != Kind::text || function >= less) return mismatch;
+            order.reset();
+        }
         // Decimals and 64-bit integers are often written as texts, and "9" is less than "10".
-        if (term.function >= less && spells_number(left) && spells_number(right))
+        if (!order && function >= less && spells_number(left) && spells_number(right))
             left.kind = JsonValue::number;
-        const std::partial_ordering order = order_of(left, right);
-        if (term.function == not_equal && std::min(left.kind, right.kind) <= JsonValue::text)
-            return JsonValue::of(order != 0);
-        if (order == std::partial_ordering::unordered) return mismatch;
-        return JsonValue::of(order == 0 ? term.function != less
-                                        : order < 0 && term.function != equal);
+        if (!order) order = order_of(left, right);
+        if (function == not_equal && std::min(left.kind, right.kind) <= JsonValue::text)
+            return JsonValue::of(*order != 0);
+        if (order == unordered) return mismatch;
+        return JsonValue::of(*order == 0 ? function != less : *order < 0 && function != equal);
+    }
+
+    bool has_field(std::string_view name) {
+        if (record_->declared != nullptr && record_->declared->find(name) != nullptr) return true;
+        const std::string_view content = record_->value.value_or("");
+        // The search spares most records the parsing.
+        return memmem(content.data(), content.size(), name.data(), name.size()) != nullptr &&
+               parse(content).kind == JsonValue::object &&
+               std::ranges::count(members_, name, &Member::first) > 0;
+    }
+
+    static JsonValue with_type(JsonValue untyped, const DeclaredType* type) {
+        untyped.type = type;
+        return untyped;
     }
 
     JsonValue start(const FilterTerm& term) {
         switch (term.function) {
             case boolean: return {JsonValue::boolean, term.text};
             case number: return {JsonValue::number, term.text};
-            case text: return {JsonValue::text, term.text};
+            case text: return {JsonValue::text, term.text, term.type};
             case topic: return {JsonValue::text, record_->topic};
             case partition: return JsonValue::of(record_->partition, &arena_);
             case offset: return JsonValue::of(record_->offset, &arena_);
-            case timestamp: return JsonValue::of(record_->timestamp, &arena_);
+            case timestamp:
+                return with_type(JsonValue::of(record_->timestamp, &arena_), &timestamp_type_);
             case key: return as_text(record_->key);
             case value: return as_text(record_->value);
             case decoded_key: return decoded(record_->key, record_->decoded_key, "__key_schema_id");
@@ -174,7 +223,15 @@ private:
     JsonValue apply(const FilterTerm& term, JsonValue operand) {
         const std::string_view content = operand.content;
         switch (term.function) {
-            case json: return parse(content);
+            case json: {
+                const bool is_value = term.operands[0].function == decoded_value;
+                return with_type(parse(content), is_value ? record_->declared : nullptr);
+            }
+            case bytes: {
+                if (operand.type == nullptr || operand.type->kind != Kind::bytes) return operand;
+                const auto data = parse_base64(content, arena_.allocate(content.size()));
+                return data ? JsonValue{JsonValue::text, *data, operand.type} : mismatch;
+            }
             case plain: {
                 if (!content.starts_with('"') && content.find('\\') == content.npos) return operand;
                 const JsonValue parsed = parse(content);
@@ -184,10 +241,10 @@ private:
             }
             case member: {
                 if (operand.kind != JsonValue::object) return mismatch;
-                if (content.data() == document_.content.data())
-                    return look_up(term, std::span<const Member>(members_)).value_or(JsonValue());
-                read_members(content, &inner_members_);
-                return look_up(term, std::span<const Member>(inner_members_)).value_or(JsonValue());
+                const bool is_document = content.data() == document_.content.data();
+                if (!is_document) read_members(content, &inner_members_);
+                const std::span<const Member> members = is_document ? members_ : inner_members_;
+                return typed_part(operand, term.text, look_up(term, members).value_or(JsonValue()));
             }
             case item:
             case length: return count_to(term, operand);
@@ -219,16 +276,46 @@ private:
             });
             if (index >= 0) break;
         }
-        return term.function == item ? found : JsonValue::of(count, &arena_);
+        return term.function == item ? typed_part(operand, "item", found)
+                                     : JsonValue::of(count, &arena_);
     }
 
     using Member = std::pair<std::string_view, JsonValue>;
 
-    bool read_members(std::string_view object, std::vector<Member>* members) {
+    // What stands before the value of a member, such as `, "amount":`.
+    struct Prefix {
+        std::string text;
+        std::string name;
+    };
+
+    void read_members(std::string_view object, std::vector<Member>* members) {
         members->clear();
-        return for_each_part(object, &arena_, [&](std::string_view name, JsonValue one) {
+        for_each_part(object, &arena_, [&](std::string_view name, JsonValue one) {
             members->emplace_back(name, one);
         });
+    }
+
+    // Reads the members after an opening brace. As in `JsonReader`, a comparison with the record
+    // before usually replaces the parsing of a name.
+    [[gnu::flatten]] bool read_document(JsonCursor* cursor) {
+        members_.clear();
+        for (auto prefix = prefixes_.begin(); !cursor->skip('}'); ++prefix) {
+            const bool is_as_before = prefix != prefixes_.end() && cursor->skip(prefix->text);
+            if (!is_as_before && !read_prefix(cursor, &prefix)) return false;
+            members_.emplace_back(prefix->name, read_json_value(cursor, &arena_));
+            if (members_.back().second.kind == JsonValue::undecodable) return false;
+        }
+        return cursor->finish();
+    }
+
+    [[gnu::noinline]] bool read_prefix(JsonCursor* cursor, std::deque<Prefix>::iterator* prefix) {
+        const char* const begin = cursor->position();
+        JsonString name;
+        if ((!members_.empty() && !cursor->skip(',')) || !cursor->read_name(&name)) return false;
+        if (*prefix == prefixes_.end()) *prefix = prefixes_.emplace(prefixes_.end());
+        (*prefix)->text = cursor->text_since(begin);
+        (*prefix)->name = name.text(&arena_);
+        return true;
     }
 
     // Keeps the members of the last object, since most conditions read several fields of one.
@@ -236,8 +323,8 @@ private:
         if (document_.kind != JsonValue::null && content.data() == document_.content.data())
             return document_;
         JsonCursor cursor(content);
-        if (cursor.peek() == '{') {
-            const bool is_valid = read_members(content, &members_);
+        if (cursor.skip('{')) {
+            const bool is_valid = read_document(&cursor);
             return document_ = {is_valid ? JsonValue::object : JsonValue::undecodable, content};
         }
         const JsonValue parsed = read_json_value(&cursor, &arena_);
@@ -273,7 +360,10 @@ private:
     }
 
     const bool has_registry_;
+    const DeclaredType timestamp_type_{.kind = Kind::timestamp};
+    bool reads_headers_;
     FilterTerm root_;
+    std::vector<std::string> shared_names_;
     std::vector<SoughtName> sought_;
     std::size_t unseen_count_ = 0;
 
@@ -281,6 +371,7 @@ private:
     Arena arena_;
     JsonValue document_;
     std::vector<Member> members_;  // Of `document_`.
+    std::deque<Prefix> prefixes_;  // Of `members_`, whose names point into them.
     std::vector<Member> inner_members_;
     std::string changed_;
 };

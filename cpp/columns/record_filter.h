@@ -1,6 +1,7 @@
 // Decides for one record at a time whether it matches a condition. Unlike `Computation` it has no
-// schema: each field has the type that it has in that record's JSON, and numbers are compared by
-// their digits. python/pabal/search/terms.py lists the functions. Used by one thread at a time.
+// schema: each field has the type that its record declares, or else that of its JSON, and numbers
+// are compared by their digits. python/pabal/search/terms.py lists the functions. Used by one
+// thread at a time.
 #pragma once
 
 #include <cstdint>
@@ -13,6 +14,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "columns/declared_type.h"
 #include "columns/expression.h"
 
 namespace pabal::columns {
@@ -30,6 +32,7 @@ struct FilteredRecord {
     // Key and value as JSON if they have a schema, else as they are. Unset until they are decoded.
     Part decoded_key;
     Part decoded_value;
+    const DeclaredType* declared = nullptr;  // Of the value.
 };
 
 class RecordFilter {
@@ -45,6 +48,10 @@ public:
     virtual ~RecordFilter() = default;
     virtual Verdict judge(const FilteredRecord& record) = 0;
     virtual std::vector<Unseen> unseen(bool of_headers) const = 0;
+    // Returns the names of `watch` terms that were fields of a record.
+    virtual std::vector<std::string> shared_names() const = 0;
+    // Returns false if `judge` does not need `FilteredRecord::headers`.
+    virtual bool reads_headers() const = 0;
 };
 
 }  // namespace pabal::columns

@@ -120,7 +120,7 @@ def test_the_stub_matches_the_extension(tmp_path: Path) -> None:
     allowed = tmp_path / "allowed"
     allowed.write_text(
         "pabal._core.(Admin|Broker|Credentials|JsonForm|JsonWriter|World)\n"
-        "pabal._core.(FilteringSieve|KeyPartitioner|RecordSieve)\n"
+        "pabal._core.(FilteringSieve|KeyPartitioner|NewestRecords|OffsetSet|Record(List|Sieve))\n"
         "pabal._core.(ArrowBatch|BulkDelivery|Consumer|DeliveryLog|Producer|RecordMetadata)\n"
         "pabal._core.(ArrowBatch|BulkDelivery).__init__\n"
         "pabal._core.(Application|Driver|Failure|Frame|Layout|Plan[A-Za-z]*|RowCodec|Shape)\n"

@@ -120,13 +120,13 @@ def test_what_could_not_be_judged_is_counted(messy):
 
 def test_a_misspelt_name_is_reported(messy):
     notes = messy.search(
-        'offset < 0 and (customer.Contry == "KR" or headers.trie == "1")'
+        '_offset < 0 and (customer.Contry == "KR" or headers.trie == "1")'
     ).report.notes
     assert notes == (
         "No record that was read has the field 'Contry'; did you mean 'country'?",
         "No record that was read has the header 'trie'.",
     )
-    assert messy.search("offset < 0 and paid").report.notes == ()
+    assert messy.search("_offset < 0 and paid").report.notes == ()
 
 
 def test_both_orders_find_a_field_that_appears_late(any_shelf):

@@ -61,7 +61,7 @@ GUESSES = {
     "topic.delete_records": "admin.delete_records(",
     "topic.clear(before=5)": "admin.delete_records(",
     "topic.delete_key": "topic.write([None], keys=",
-    "topic.scan_polars": "topic.to_polars().lazy()",
+    "topic.scan": "topic.scan_polars()",
     "topic.describe()[0].to_polars": "topic.partition(0).to_polars()",
     "topic.partition(0).write": "topic.write([1], partition=0)",
     "group.reset(topic='orders', to=0)": 'group.reset("orders", ',

@@ -1,10 +1,17 @@
 #include <pybind11/stl.h>
 
+#include <array>
+#include <utility>
+
 #include "bindings/module.h"
 #include "bindings/record_object.h"
 #include "bindings/record_sieve.h"
+#include "bindings/streams/column_types.h"
+#include "bindings/streams/descriptions.h"
 #include "bindings/streams/expression_object.h"
+#include "bindings/streams/locked.h"
 #include "bindings/value_error.h"
+#include "columns/avro_json.h"
 #include "columns/record_filter.h"
 
 namespace py = pybind11;
@@ -18,15 +25,22 @@ public:
     using Part = columns::FilteredRecord::Part;
     using Verdict = columns::RecordFilter::Verdict;
 
-    FilteringSieve(py::handle condition, bool has_registry)
+    // `describe` returns the fields of a `Description` for a record, from these headers.
+    FilteringSieve(py::handle condition, bool has_registry, std::vector<std::string> header_names,
+                   py::object describe)
         : filter_(
-              or_value_error(columns::RecordFilter::of(expression_from(condition), has_registry))) {
+              or_value_error(columns::RecordFilter::of(expression_from(condition), has_registry))),
+          types_(std::move(header_names)),
+          describe_(std::move(describe)) {}
+
+    bool matches(const py::object& record, Part key, Part value) {
+        const auto [batch, parts] = record_parts(record);
+        const auto& declared = types_.of(*batch, parts, [&] { return described(record); });
+        return judge(*batch, parts, key, value, declared) == Verdict::yes;
     }
 
-    bool matches(py::handle record, Part key, Part value) {
-        const auto [batch, parts] = record_parts(record);
-        return judge(*batch, parts, key, value) == Verdict::yes;
-    }
+    std::int64_t encoded_count() const { return encoded_count_; }
+    std::vector<std::string> shared_names() const { return filter_->shared_names(); }
 
     // Returns the numbers of incomparable and undecodable records, and the unseen names.
     py::tuple findings() const {
@@ -46,28 +60,59 @@ private:
         return size < 0 ? Part() : as_text({data, static_cast<std::size_t>(size)});
     }
 
-    bool takes(const client::FetchedBatch& batch, const client::RecordParts& parts) override {
-        const Verdict verdict = judge(batch, parts, {}, {});
+    struct Description {
+        columns::DeclaredType type;
+        const columns::AvroJson* avro;            // Null for other formats.
+        std::size_t id_bytes;                     // Before the Avro in the value.
+        std::shared_ptr<const py::object> owner;  // Of `avro`.
+    };
+
+    Description described(const py::object& record) const {
+        const py::tuple fields = call_python(describe_, std::array{record.ptr()});
+        return {columns::DeclaredType::of({"", type_from(fields[0])}),
+                fields[1].cast<const columns::AvroJson*>(), fields[2].cast<std::size_t>(),
+                shared_object(fields)};
+    }
+
+    bool takes(const SlicedRecord& record) override {
+        const client::FetchedBatch& batch = *record.slice->batch;
+        const auto& declared = types_.of(batch, record.parts, [&] {
+            const Locked locked;
+            return described(record.object());
+        });
+        const Verdict verdict = judge(batch, record.parts, {}, {}, declared);
+        encoded_count_ += verdict == Verdict::encoded;
         return verdict == Verdict::yes || verdict == Verdict::encoded;
     }
 
     Verdict judge(const client::FetchedBatch& batch, const client::RecordParts& parts, Part key,
-                  Part value) {
+                  Part value, const Description& declared) {
+        if (declared.avro != nullptr &&
+            std::cmp_greater_equal(parts.value_size, declared.id_bytes)) {
+            const auto data = text_of_part(parts.value, parts.value_size).substr(declared.id_bytes);
+            json_.clear();
+            // Python decodes an invalid value again, and reports it.
+            if (declared.avro->append(data, &json_).empty()) value = json_;
+        }
         headers_.clear();
-        client::for_each_header(parts, batch.records.end(),
-                                [&](auto name, auto name_size, auto data, auto size) {
-                                    headers_.emplace_back(*part(name, name_size), part(data, size));
-                                });
+        const auto add = [&](auto name, auto name_size, auto data, auto size) {
+            headers_.emplace_back(text_of_part(name, name_size), part(data, size));
+        };
+        if (filter_->reads_headers()) client::for_each_header(parts, batch.records.end(), add);
         const Verdict verdict =
             filter_->judge({*batch.topic, batch.partition.value(), parts.offset, parts.timestamp,
                             part(parts.key, parts.key_size), part(parts.value, parts.value_size),
-                            headers_, key, value});
+                            headers_, key, value, &declared.type});
         incomparable_count_ += verdict == Verdict::incomparable;
         undecodable_count_ += verdict == Verdict::undecodable;
         return verdict;
     }
 
     std::unique_ptr<columns::RecordFilter> filter_;
+    Descriptions<Description> types_;
+    std::string json_;
+    py::object describe_;
+    std::int64_t encoded_count_ = 0;
     std::vector<std::pair<std::string_view, Part>> headers_;
     std::int64_t incomparable_count_ = 0;
     std::int64_t undecodable_count_ = 0;
@@ -77,7 +122,9 @@ private:
 
 void bind_filter(py::module_& module) {
     py::class_<FilteringSieve, RecordSieve>(module, "FilteringSieve")
-        .def(py::init<py::handle, bool>(), py::arg("condition"), py::arg("has_registry"))
+        .def(py::init<py::handle, bool, std::vector<std::string>, py::object>())
+        .def_property_readonly("encoded_count", &FilteringSieve::encoded_count)
+        .def("shared_names", &FilteringSieve::shared_names)
         .def("matches", &FilteringSieve::matches, py::arg("record"), py::arg("key"),
              py::arg("value"))
         .def("findings", &FilteringSieve::findings);

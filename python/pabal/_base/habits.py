@@ -140,7 +140,7 @@ LINES = {
         "topic.to_polars()": (
             "df pl to_df to_frame to_dataframe collect select group_by sort columns"
         ),
-        "topic.to_polars().lazy()": "lazy scan scan_polars",
+        "topic.scan_polars()": "lazy scan",
         "topic.schema": "dtypes",
         'topic.write([None], keys=["ann"])': "delete_key delete_keys remove_key tombstone",
         'topic.to_parquet("orders.parquet")': "write_parquet export",
@@ -211,7 +211,8 @@ LINES = {
     },
     "ReadOptions": {
         "topic.read(partition=0, since=3)": "offset start",
-        'cluster.consumer(topic, group="kitchen", since="earliest")': "group group_id follow",
+        'cluster.consumer(topic, group="kitchen", since="earliest")': "follow",
+        'topic.read(group="kitchen")': "group_id",
         'topic.read(since="earliest")': "from_beginning",
         "topic.tail(5)": "last newest reverse descending order",
         """topic.read('key in ["ann", "bob"]')""": "keys",

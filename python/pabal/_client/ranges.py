@@ -1,4 +1,4 @@
-"""Reads partitions up to fixed offsets: the logic of `Consumer.read`.
+"""Reads partitions up to fixed offsets: for `Consumer.read`, searches and tables.
 
 Positions tell when a partition is finished, not records: its last offsets may belong to markers, to
 aborted records, or to records that compaction has removed.
@@ -41,7 +41,7 @@ class RangeReader:
         self._core = poller.core
         self._timeout = seconds(timeout, "timeout")
         self._request_seconds = min(self._timeout, poller.call_seconds)
-        self._idle_seconds = 0.0  # Spent in `_advance` since the last progress.
+        self._idle_seconds = 0.0  # Spent in `advance` since the last progress.
         self._stops: dict[Partition, int] = {}
         self._replacement_count = self._core.replacement_count()
         self._rebalance_count = -1  # At the last look for new partitions.
@@ -68,9 +68,23 @@ class RangeReader:
         yield from self._await_new_partitions()
         poller.read, poller.is_reading, poller.has_polled = self.identity, True, True
         while self._is_joining() and not self.is_done:
-            yield from self._advance(lambda: poller.take_records(0))
+            yield from self.advance(lambda: poller.take_records(0))
         while self._rebalance_count != poller.rebalance_count:
             yield from self._adopt()
+
+    def move_on(self, ranges: Mapping[Partition, range]) -> None:
+        """Read these offsets, which the caller has looked up. It takes the place of `begin`.
+
+        A partition that is being read keeps its position and its fetched records.
+        """
+        poller = self._poller
+        poller.read, poller.is_reading, self.is_done = self.identity, True, False
+        self._rebalance_count, self._idle_seconds = poller.rebalance_count, 0.0
+        self._core.assign(list(ranges))
+        for partition in ranges.keys() - self._stops.keys():
+            poller.seek(partition, ranges[partition].start)
+        self._stops = {partition: span.stop for partition, span in ranges.items()}
+        self._core.set_stops(self._stops)
 
     def next_record(self, caller: Worker) -> Steps[Record | None]:
         """Make a full step of the loop. Returns None at the end."""
@@ -78,7 +92,7 @@ class RangeReader:
         self._poller.ask_for_more(POLLS, caller)
         record = None
         while record is None and not self.is_done:
-            record = yield from self._advance(lambda: self._poller.take_next(POLLS))
+            record = yield from self.advance(lambda: self._poller.take_next(POLLS))
         self._poller.holders.note(POLLS, caller)
         return record
 
@@ -87,7 +101,7 @@ class RangeReader:
         poller = self._poller
         poller.ask_for_more(POLLS, caller)
         poller.holders.note(POLLS, caller)
-        return (yield from self._advance(lambda: poller.take_records(poller.max_poll_records)))
+        return (yield from self.advance(lambda: poller.take_records(poller.max_poll_records)))
 
     def close(self) -> None:
         """Let the consumer follow changes of its topics again, unless a later read has begun."""
@@ -110,7 +124,7 @@ class RangeReader:
                 f"{topics} was deleted and created again during read()"
             )
 
-    def _advance(self, take: Callable[[], T]) -> Steps[T]:
+    def advance(self, take: Callable[[], T]) -> Steps[T]:
         """Return what is fetched. If that is nothing, wait once, or note the end."""
         poller = self._poller
         while self._rebalance_count != poller.rebalance_count:

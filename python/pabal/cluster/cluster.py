@@ -385,6 +385,7 @@ class Cluster:
 
         # Under this id, its requests neither use up faults nor appear among `requests`.
         defaults = {"cluster": self, "client_id": OWN_CLIENT_ID}
+        options.setdefault("registry", self._parts.registry_url)
         return self._parts.start_service(Console, user, defaults | options)
 
     # Topics, groups and links

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import html
 from collections.abc import Iterable, Iterator, Mapping
-from contextlib import closing
+from contextlib import closing, contextmanager
 from datetime import date, timedelta
 from typing import TYPE_CHECKING, Any, overload
 
@@ -58,7 +58,7 @@ class Topic(TopicHandle):
     """An existing topic of pabal or Apache Kafka, which can be used like a table.
 
     A `pabal.Cluster` returns its topics; the constructor is for a cluster that runs elsewhere.
-    Reading joins no group and commits nothing.
+    Reading joins no group and commits nothing unless you pass ``group``.
 
     Parameters
     ----------
@@ -141,7 +141,8 @@ class Topic(TopicHandle):
         >>> cluster.topic("orders").schema["cups"]
         Int64
         """
-        empty: polars.DataFrame = self._frame_reader(None, {}).to_polars(lambda rows: rows.clear())
+        with self._frames(None, {}) as reader:
+            empty: polars.DataFrame = reader.to_polars(lambda rows: rows.clear())
         return empty.schema
 
     def partition(self, index: int) -> Partition:
@@ -360,7 +361,10 @@ class Topic(TopicHandle):
         """
         from pabal.tables import Rows
 
-        return Rows(self._scan(where, options).rows())
+        scan = self._scan(where, options)
+        rows = Rows(scan.rows())
+        scan.commit()
+        return rows
 
     def head(self, n: int = 5, where: Filter = None, **options: Unpack[ReadOptions]) -> Rows:
         """The first ``n`` records of `read`.
@@ -436,7 +440,31 @@ class Topic(TopicHandle):
         >>> orders.to_polars(metadata=False).equals(frame)
         True
         """
-        frame: polars.DataFrame = self._frame_reader(where, options).to_polars()
+        with self._frames(where, options) as reader:
+            frame: polars.DataFrame = reader.to_polars()
+        return frame
+
+    def scan_polars(self, **options: Unpack[FrameOptions]) -> polars.LazyFrame:
+        """Like `to_polars`, as a lazy frame, which reads only what a query needs.
+
+        Its columns are fixed now, and each query reads up to the end that the topic has then.
+        It takes neither ``limit``, ``group`` nor ``positions``.
+
+        Examples
+        --------
+        >>> import polars as pl
+        >>> _ = cluster.create_topic("orders").write([{"cups": 1}, {"cups": 3}])
+        >>> orders = cluster.topic("orders").scan_polars()
+        >>> orders.filter(pl.col("cups") > 2).select("offset", "cups").collect().rows()
+        [(1, 3)]
+        """
+        for name in ("limit", "group", "positions"):
+            if options.get(name) is not None:
+                raise TypeError(f"a lazy frame takes no {name}: use to_polars({name}=...)")
+        streams, reader = self._planned(options)
+        frame: polars.LazyFrame = streams.lazy_frame(
+            reader, lambda: self._frame_reader(None, options)[1]
+        )
         return frame
 
     def to_pandas(self, where: Filter = None, **options: Unpack[FrameOptions]) -> Any:
@@ -449,7 +477,8 @@ class Topic(TopicHandle):
            offset  cups
         0       0     2
         """
-        return self._frame_reader(where, options).to_pandas()
+        with self._frames(where, options) as reader:
+            return reader.to_pandas()
 
     def to_arrow(self, where: Filter = None, **options: Unpack[FrameOptions]) -> Any:
         """Like `to_polars`, as a ``pyarrow.Table``.
@@ -460,7 +489,8 @@ class Topic(TopicHandle):
         >>> cluster.topic("orders").to_arrow(metadata=False).schema
         cups: int64
         """
-        return self._frame_reader(where, options).to_arrow()
+        with self._frames(where, options) as reader:
+            return reader.to_arrow()
 
     def to_parquet(
         self, path: str | PathLike[str], where: Filter = None, **options: Unpack[FrameOptions]
@@ -478,7 +508,8 @@ class Topic(TopicHandle):
         """
         from pabal.tables.exporting import export, write_parquet
 
-        export(self._frame_reader(where, options), path, write_parquet)
+        with self._frames(where, options) as reader:
+            export(reader, path, write_parquet)
 
     def to_csv(
         self, path: str | PathLike[str], where: Filter = None, **options: Unpack[FrameOptions]
@@ -499,16 +530,26 @@ class Topic(TopicHandle):
         """
         from pabal.tables.exporting import export, write_csv
 
-        export(self._frame_reader(where, options), path, write_csv)
+        with self._frames(where, options) as reader:
+            export(reader, path, write_csv)
 
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
         """Stream the columns of `to_arrow`, so that DuckDB can query the topic by its variable."""
+        streams, reader = self._planned({})
+        return streams.arrow_stream(reader).__arrow_c_stream__(requested_schema)
+
+    def __arrow_c_schema__(self) -> object:
+        """The columns of that stream. Without it, DuckDB would read all records for `schema`."""
+        streams, reader = self._planned({})
+        return streams.arrow_stream(reader).schema.__arrow_c_schema__()
+
+    def _planned(self, options: FrameOptions) -> tuple[TopicStreams, FrameReader]:
         from pabal.tables.streaming import TopicStreams
 
         self._streams = self._streams or TopicStreams()
         current_id = _requests.topics.describe(self._admin(), self._name).id
-        stream = self._streams.open(self._scan(None, {}), current_id, self._written)
-        return stream.__arrow_c_stream__(requested_schema)
+        reader, scan = self._frame_reader(None, options)
+        return self._streams, self._streams.plan(reader, scan, (current_id, repr(options)))
 
     def __iter__(self) -> Iterator[Row]:
         """Yield the records of `read` one by one, without keeping them in memory."""
@@ -535,13 +576,13 @@ class Topic(TopicHandle):
         from pabal.tables.scan import Scan
 
         if is_of_polars(where):
-            from pabal.tables.polars_filter import narrow  # It needs pyarrow.
+            from pabal.tables.frame_reading import FrameReader  # It needs pyarrow.
 
             scan = self._scan(None, options)
-            narrow(scan, where)
+            FrameReader(scan, where=where).narrow(scan)
             return scan
         self._complete(options)
-        return Scan(self._name, self._login({}), where, options)
+        return Scan(self._name, self._login({}), where, options, self._admin)
 
     def wait_for(
         self,
@@ -664,19 +705,23 @@ class Topic(TopicHandle):
             if isinstance(place, timedelta):
                 options[name] = place - ahead
 
-    def _frame_reader(self, where: Filter, options: FrameOptions) -> FrameReader:
+    @contextmanager
+    def _frames(self, where: Filter, options: FrameOptions) -> Iterator[FrameReader]:
+        reader, scan = self._frame_reader(where, options)
+        yield reader
+        scan.commit()
+
+    def _frame_reader(self, where: Filter, options: FrameOptions) -> tuple[FrameReader, Scan]:
         from pabal.tables.frame_reading import FrameReader
         from pabal.tables.options import FrameOptions, check_options, is_of_polars
-        from pabal.tables.polars_filter import narrow
 
         check_options(options, FrameOptions)
+        options = options.copy()
         columns, schema = options.pop("columns", None), options.pop("schema", None)
         metadata = options.pop("metadata", True)
         scan = self._scan(None if is_of_polars(where) else where, options)
-        reader = FrameReader(scan, self._written, columns, schema, metadata)
-        if is_of_polars(where):  # As in a filtered frame, the columns are those of all records.
-            reader.learn(narrow(scan, where, columns, schema, metadata))
-        return reader
+        expression = where if is_of_polars(where) else None
+        return FrameReader(scan, self._written, columns, schema, metadata, expression), scan
 
     def search(
         self, where: str | Expr | None = None, *, limit: int | None = 20, **options: Any

@@ -109,7 +109,7 @@ def _print_records(options: Namespace, sieve: Sieve, times: range, stop: int) ->
             wanted = None if options.count is None else options.count - count
             read_before = sieve.read_count
             if options.where is not None and options.group is None:
-                runs = sieve.poll(consumer, _WAIT, {})
+                runs = sieve.poll(consumer, _WAIT)
                 records = [record for run in runs for record in run.records]
             else:  # A group must not read beyond the last record that is printed.
                 records = consumer.poll(timeout=_WAIT, max_records=min(_MOST, wanted or _MOST))

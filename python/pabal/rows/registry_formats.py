@@ -64,7 +64,7 @@ class Decoder:
         if not isinstance(registry, str | RegistryClient):
             kind = type(registry).__name__
             raise TypeError(f"registry must be a URL or a RegistryClient, not {kind}")
-        self._registry = RegistryClient(registry) if isinstance(registry, str) else registry
+        self.registry = RegistryClient(registry) if isinstance(registry, str) else registry
         self._types: dict[int | uuid.UUID, str] = {}
         self._unknown: dict[int | uuid.UUID, str] = {}
         self._outage = ""
@@ -108,15 +108,15 @@ class Decoder:
                 raise ValueError(reason)
             if len(self._unknown) >= _MOST_UNKNOWN_IDS:
                 raise ValueError(f"not looked up after {_MOST_UNKNOWN_IDS} unknown ids")
-            self._types[schema_id] = self._registry.schema(schema_id).schema_type
+            self._types[schema_id] = self.registry.schema(schema_id).schema_type
         return self._types[schema_id]
 
     def _reader(self, kind: str) -> Callable[[bytes], object]:
         from pabal.schemas import AvroDeserializer, ProtobufDeserializer
 
         if kind == "AVRO":
-            return AvroDeserializer(registry=self._registry)
-        return ProtobufDeserializer(registry=self._registry)
+            return AvroDeserializer(registry=self.registry)
+        return ProtobufDeserializer(registry=self.registry)
 
 
 def _fields_of(message: Any) -> object:

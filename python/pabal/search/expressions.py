@@ -1,7 +1,9 @@
-"""Turns a Streams expression into a condition that needs no declared types."""
+"""Turns a Streams expression into a condition for single records."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from datetime import datetime, timedelta, timezone
 from decimal import Decimal
 
 from pabal import _core
@@ -30,6 +32,13 @@ _RENAMED = {
     "str.len_chars": "length",
     "str.len_bytes": "size",
     "list.len": "length",
+}
+_EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
+_TIME_TEXTS: dict[str, Callable[[int], str]] = {
+    "date": lambda days: (_EPOCH + timedelta(days)).date().isoformat(),
+    "time": lambda count: (_EPOCH + timedelta(microseconds=count)).time().isoformat(),
+    "timestamp": lambda count: (_EPOCH + timedelta(microseconds=count)).isoformat(),
+    "duration": lambda count: f"{'-' * (count < 0)}PT{Decimal(abs(count)).scaleb(-6):f}S",
 }
 
 
@@ -90,19 +99,15 @@ def _term(node: Tree) -> Term:
 
 
 def _compared(function: str, left: Tree, right: Tree) -> Term:
-    def operand(node: Tree, beside: Tree) -> Term:
-        is_time = node.function == "lit" and node.type and node.type.kind == "timestamp"
-        if is_time and beside.value == hidden("timestamp") and isinstance(node.value, int):
-            return constant(Decimal(f"{node.value}e-3"))  # From microseconds.
-        return _term(node)
-
-    return terms.compare(function, operand(left, right), operand(right, left))
+    return terms.compare(function, _term(left), _term(right))
 
 
 def _constant(node: Tree) -> Term:
     kind = "text" if node.type is None else node.type.kind
     if kind == "decimal":
         return constant(Decimal(str(node.value)))
+    if kind in _TIME_TEXTS and isinstance(node.value, int):
+        return Term("text", (), _TIME_TEXTS[kind](node.value), node.type)
     if kind not in ("boolean", "integer", "real", "text", "bytes"):
         raise _unsupported(node)
     return constant(node.value)

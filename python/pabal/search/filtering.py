@@ -8,11 +8,10 @@ from uuid import UUID
 from pabal import _core
 from pabal._base.guesses import nearest
 from pabal._base.plurals import counted
-from pabal._base.positions import ALL_TIMES
 from pabal.consumer import Consumer, poller_of
 from pabal.records import Record
 from pabal.search.number_keys import forms_of, number_in
-from pabal.search.terms import KEY, FilterError, Term, call, constant
+from pabal.search.terms import KEY, FilterError, Term, all_of, call, compare, constant, walk
 from pabal.serializers import RegistryUnavailableError
 
 if TYPE_CHECKING:
@@ -21,7 +20,7 @@ if TYPE_CHECKING:
     from pabal.streams import Expr
 
 # Records of one poll. Fewer if Python decodes them, so that cancelling stays quick.
-_MOST = 50_000
+_MOST = 16_384
 _MOST_DECODED = 5000
 
 
@@ -31,7 +30,7 @@ class Sifted(NamedTuple):
     partition: int
     first_timestamp: int
     last_timestamp: int
-    records: list[Record]
+    records: _core.RecordList
 
 
 class Sieve:
@@ -39,45 +38,64 @@ class Sieve:
 
     def __init__(
         self,
-        where: str | Expr | None = None,
+        where: str | Expr | Term | None = None,
         key: str | bytes | int | UUID | None = None,
         registry: str | RegistryClient | None = None,
         topic: str = "",
-        times: range = ALL_TIMES,
     ) -> None:
-        self._times = times
         self.read_count = 0
         self.read_bytes = 0
         self._filter: _core.FilteringSieve | None = None
         self._decoder: RecordDecoder | None = None
         self._failure_count = 0
         self._failure = ""
+        self._core = _core.RecordSieve()
         if where is None and key is None:
             return
-        condition = _condition(where, key)
-        if registry is not None or topic.startswith("__"):
-            from pabal.search.decoding import decoder_for
+        conditions = [] if key is None else [_has_key(key)]
+        condition = all_of(conditions if where is None else [*conditions, condition_of(where)])
+        terms = list(walk(condition))
+        self._functions = {term._function for term in terms}
+        from pabal.search.declarations import HEADERS, Declarations  # They load the formats.
+        from pabal.search.decoding import decoder_for
 
-            self._decoder, self._parts = decoder_for(topic, registry), _decoded_parts(condition)
+        if registry is not None or topic.startswith("__"):
+            self._decoder = decoder_for(topic, registry)
+        describe = Declarations(terms, topic, self._decoder)
         try:
-            self._filter = _core.FilteringSieve(condition, self._decoder is not None)
+            self._core = self._filter = _core.FilteringSieve(
+                condition, self._decoder is not None, HEADERS, describe
+            )
         except ValueError as error:
             raise FilterError(str(error)) from None
 
-    def poll(self, consumer: Consumer, timeout: float, stops: dict[int, int]) -> list[Sifted]:
-        """Return the next matches below the offsets in ``stops``. The consumer has no group."""
+    def restrict(self, times: range, offsets: _core.OffsetSet | None = None) -> None:
+        """Let `poll` judge only the records with these timestamps and offsets."""
+        self._core.restrict(times.start, times.stop - 1, offsets)
+
+    @property
+    def admitted_count(self) -> int:
+        """How many records were within these restrictions."""
+        return self._core.admitted_count
+
+    def poll(self, consumer: Consumer, timeout: float) -> list[Sifted]:
+        """Return the next matches. The consumer has no group."""
         most = _MOST if self._decoder is None else _MOST_DECODED
-        sieve = self._filter or _core.RecordSieve()
-        runs = poller_of(consumer).core.sift(timeout, most, sieve, stops)
+        runs = poller_of(consumer).core.sift(timeout, most, self._core)
         found = []
         for partition, count, size, first_timestamp, last_timestamp, taken in runs:
             self.read_count += count
             self.read_bytes += size
-            records = taken if self._decoder is None else [*filter(self.matches, taken)]
-            if self._times != ALL_TIMES:
-                records = [one for one in records if one.timestamp in self._times]
+            if self._filter and self._filter.encoded_count:
+                records = taken.select(list(map(self.matches, taken)))
+            else:
+                records = self._confirmed(taken)
             found.append(Sifted(partition, first_timestamp, last_timestamp, records))
         return found
+
+    def _confirmed(self, taken: _core.RecordList) -> _core.RecordList:
+        """Return those that match, of the records that meet the condition in the core."""
+        return taken
 
     def matches(self, record: Record) -> bool:
         """Return whether a record matches."""
@@ -86,7 +104,7 @@ class Sieve:
         )
 
     def _decoded(self, record: Record, part: Part) -> bytes | None:
-        if self._decoder is None or part not in self._parts:
+        if self._decoder is None or f"decoded_{part}" not in self._functions:
             return None
         try:
             if decoded := self._decoder.decode(record, part):
@@ -95,10 +113,13 @@ class Sieve:
             # A large number starts like the id of a schema.
             is_number = part == "key" and number_in(record.key or b"") is not None
             if not is_number or isinstance(error.__cause__, RegistryUnavailableError):
-                self._failure_count += 1
-                self._failure = self._failure or str(error)
+                self._note_failure(error)
         data: bytes | None = getattr(record, part)
         return data
+
+    def _note_failure(self, error: ValueError) -> None:
+        self._failure_count += 1
+        self._failure = self._failure or str(error)
 
     def findings(self) -> tuple[int, int, list[str]]:
         """Return the numbers of undecoded and incomparable records, and sentences about them."""
@@ -115,8 +136,13 @@ class Sieve:
         if incomparable_count:
             notes.append(
                 f"Skipped {_records(incomparable_count)} in which the filter met an unexpected "
-                "type, such as text where it needs a number."
+                "type, such as text where it needs a number, or an invalid or ambiguous time."
             )
+        notes += [
+            f"In a filter, {name} means the record's {name}, not the field of that name: write "
+            f"value.{name} for the field, or _{name} for the record's."
+            for name in self._filter.shared_names()
+        ]
         return undecoded_count, incomparable_count, [*notes, *self._unseen()]
 
     def misspellings(self) -> list[str]:
@@ -141,29 +167,24 @@ def _records(count: int) -> str:
     return counted(count, "record", commas=True)
 
 
-def _condition(where: str | Expr | None, key: str | bytes | int | UUID | None) -> Term:
-    from pabal.search import language, terms
-
-    conditions = []
-    if isinstance(key, str):
-        conditions.append(terms.compare("equal", KEY, constant(key)))
-    elif isinstance(key, bytes):
-        conditions.append(call("equal", KEY, constant(key)))
-    elif isinstance(key, int | UUID) and not isinstance(key, bool):
-        binary = (call("equal", KEY, constant(one)) for one in forms_of(key).values())
-        conditions.append(call("any", *binary, terms.compare("equal", KEY, constant(str(key)))))
-    elif key is not None:
-        raise TypeError(f"key must be a str, bytes, an int or a UUID, not {type(key).__name__}")
+def condition_of(where: str | Expr | Term) -> Term:
+    """Return the condition of a filter, or raise a `FilterError`."""
+    if isinstance(where, Term):
+        return where
     if isinstance(where, str):
-        conditions.append(language.parse(where))
-    elif where is not None:
-        from pabal.search import expressions  # It loads all of Streams.
+        from pabal.search import language
 
-        conditions.append(expressions.translate(where))
-    return call("all", *conditions)
+        return language.parse(where)
+    from pabal.search import expressions  # It loads all of Streams.
+
+    return expressions.translate(where)
 
 
-def _decoded_parts(term: Term) -> set[str]:
-    if term._function.startswith("decoded_"):
-        return {term._function.removeprefix("decoded_")}
-    return {part for operand in term._arguments for part in _decoded_parts(operand)}
+def _has_key(key: object) -> Term:
+    if isinstance(key, str):
+        return compare("equal", KEY, constant(key))
+    if isinstance(key, bytes):
+        return call("equal", KEY, constant(key))
+    if isinstance(key, int | UUID) and not isinstance(key, bool):
+        return call("any", *map(_has_key, [*forms_of(key).values(), str(key)]))
+    raise TypeError(f"key must be a str, bytes, an int or a UUID, not {type(key).__name__}")

@@ -21,17 +21,15 @@ _MOST_OPERANDS = 10_000
 _MOST_PATTERNS = 8  # A compiled pattern may take megabytes.
 
 _HEADERS = Term("headers")  # Stands for the name until a header is chosen.
-_NAMES = {
+_PARTS = {
     "key": KEY,
     "value": VALUE,
     "headers": _HEADERS,
     "partition": Term("partition"),
     "offset": Term("offset"),
     "timestamp": Term("timestamp"),
-    "null": NULL,
-    "true": constant(True),
-    "false": constant(False),
 }
+_WORDS = {"null": NULL, "true": constant(True), "false": constant(False)}
 _COMPARISONS: dict[type, str] = {
     ast.Eq: "equal",
     ast.NotEq: "not_equal",
@@ -105,7 +103,7 @@ def parse(text: str) -> Term:
         raise FilterError(reason, indent + at) from None
     except (MemoryError, RecursionError):
         raise FilterError(f"it is nested more than {_MOST_DEPTH} levels deep") from None
-    return _Parser(line, indent).condition(tree.body)
+    return _Parser(line, indent).whole(tree.body)
 
 
 def as_filter(typed: str) -> str:
@@ -150,12 +148,32 @@ class _Parser:
         self._depth = 0
         self._operand_count = 0
         self._pattern_count = 0
+        self._ambiguous: set[str] = set()  # Names of the record's parts that a field may have.
+        self._fields: set[str] = set()  # Those of the names like `_key` that mean a field now.
+
+    def whole(self, root: ast.expr) -> Term:
+        names = {self._text(node) for node in ast.walk(root) if isinstance(node, ast.Name)}
+        marked = [name for name in names - _PARTS.keys() if name.lstrip("_") in _PARTS]
+        term = self._either(root, sorted(marked))
+        for name in sorted(self._ambiguous):
+            term = call("watch", term, value=name)
+        return term
+
+    def _either(self, root: ast.expr, marked: list[str]) -> Term:
+        """As in a frame, `_key` is the record's key unless a field has that very name."""
+        if not marked:
+            return self.condition(root)
+        as_part = self._either(root, marked[1:])
+        self._fields.add(marked[0])
+        as_field = self._either(root, marked[1:])
+        self._fields.remove(marked[0])
+        return call("if_field", as_field, as_part, value=marked[0])
 
     def condition(self, node: ast.expr) -> Term:
         term = self._operand(node)
         if term._function in ("member", "item", "boolean"):
             return _or_else(term, False)
-        if term._function not in ("all", "any", "not", "fill_null"):
+        if term._function not in ("all", "any", "not", "fill_null", "is_null", "has_header"):
             raise self._error(node, _EXAMPLE)
         return term
 
@@ -192,7 +210,7 @@ class _Parser:
             case ast.Constant(None | int() | str() | bytes() as value):
                 return constant(value)
             case ast.Name():  # By its spelling, which Python would normalize.
-                return _NAMES.get(name := self._text(node)) or terms.member(VALUE, name)
+                return self._named(self._text(node))
             case ast.Attribute(whole):
                 return self._part(whole, self._text(node).rpartition(".")[2].strip())
             case ast.Subscript(whole, ast.Constant(str(name))):
@@ -215,7 +233,7 @@ class _Parser:
             case ast.BinOp(_, ast.BitAnd() | ast.BitOr()) | ast.UnaryOp(ast.Invert()):
                 raise self._error(node, "write and, or and not instead of &, | and ~")
             case ast.Compare(first, operators, others):
-                return call("all", *map(self._compared, [first, *others], operators, others))
+                return terms.all_of(map(self._compared, [first, *others], operators, others))
             case ast.Call(ast.Name("len"), [argument], []):
                 term = self._operand(argument)
                 return call("size" if terms.is_raw(term) else "length", term)
@@ -227,7 +245,15 @@ class _Parser:
                 raise self._error(node, f"the functions are {_CALLS}")
         raise self._error(node, f"{self._text(node)[:40]} cannot be used here")
 
+    def _named(self, name: str) -> Term:
+        if name in _PARTS:
+            self._ambiguous.add(name)
+        part = None if name in self._fields else _PARTS.get(name.lstrip("_"))
+        return part or _WORDS.get(name) or terms.member(VALUE, name)
+
     def _part(self, whole: ast.expr, name: str) -> Term:
+        if self._text(whole) == "value":  # The spelling of a field, which is not ambiguous.
+            return terms.member(VALUE, name)
         term = self._operand(whole, may_be_headers=True)
         return call("header", value=name.encode()) if term is _HEADERS else terms.member(term, name)
 

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import heapq
 import math
-from collections import deque
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from itertools import repeat
+from itertools import takewhile
 
+from pabal._core import RecordList, merge_records
 from pabal.records import Record
 from pabal.search.reader import Reader, Window
 
@@ -33,9 +32,9 @@ class Room:
     count: float
     size_bytes: float
 
-    def take(self, size: int) -> None:
-        """Subtract one record."""
-        self.count -= 1
+    def take(self, size: int, count: int = 1) -> None:
+        """Subtract some records."""
+        self.count -= count
         self.size_bytes -= size
 
     def is_full(self) -> bool:
@@ -45,15 +44,14 @@ class Room:
 
 @dataclass
 class _Lane:
-    """A partition's unread offsets, and its matches that wait for their turn, with their sizes."""
+    """A partition's unread offsets, and its matches that wait for their turn."""
 
     partition: int
     start: int
     stop: int
-    rank: float = -math.inf  # The place of the unread offsets in the order, judged by their edge.
+    edge: int | None = None  # The timestamp beside the unread offsets, which gives them their turn.
     window_size: int = _FIRST_WINDOW
-    matches: deque[tuple[Record, int]] = field(default_factory=deque)
-    size_bytes: int = 0
+    matches: RecordList = field(default_factory=RecordList)
 
 
 class Merge:
@@ -65,7 +63,7 @@ class Merge:
         self._reader = reader
         self._room = room
         self._backwards = backwards
-        self._sign = -1 if backwards else 1
+        self._pending = RecordList()  # Merged, but not yet yielded.
         spans = sorted(ranges.items(), reverse=backwards)
         self._lanes = {one: _Lane(one, span.start, span.stop) for one, span in spans if span}
         self._total = sum(map(len, ranges.values()))
@@ -74,33 +72,37 @@ class Merge:
 
     def __iter__(self) -> Iterator[Record | None]:
         """Yield the matches until the room is full, and None after each poll."""
-        heap = [self._place(lane) for lane in self._lanes.values()]
-        while heap and not self._room.is_full():
-            lanes = []
-            while heap and not self._lanes[heap[0][2]].matches:
-                lanes.append(self._lanes[heapq.heappop(heap)[2]])
-            if lanes:
-                yield from self._read(lanes)
-            else:
-                lanes = [self._lanes[heapq.heappop(heap)[2]]]
-                record, size = lanes[0].matches.popleft()
-                lanes[0].size_bytes -= size
-                self._room.take(size)
-                yield record
-            for lane in lanes:
-                is_readable = lane.partition not in self._reader.problems
-                if lane.matches or (lane.start < lane.stop and is_readable):
-                    heapq.heappush(heap, self._place(lane))
+        for merged in self.lists():
+            self._pending = merged
+            if not merged:
+                yield None
+            while merged:
+                yield merged.take(1).first()
+
+    def lists(self) -> Iterator[RecordList]:
+        """Yield the same in lists, and an empty list after each poll."""
+        while not self._room.is_full():
+            lanes = sorted(filter(self._has_more, self._lanes.values()), key=self._rank)
+            if not lanes:
+                return
+            if due := list(takewhile(lambda lane: not lane.matches, lanes)):
+                yield from self._read(due)
+                continue
+            unread = ((lane.edge or 0, lane.partition) for lane in lanes if not lane.matches)
+            merged = self._take(lanes, next(unread, None), has_sequels=True)
+            self._room.take(merged.size_bytes, len(merged))
+            yield merged
 
     def rest(self) -> dict[int, int]:
         """Return the next offset of each partition that may have further matches."""
         rest = {}
         for partition, lane in self._lanes.items():
             if lane.matches and partition not in self._windows:
-                rest[partition] = lane.matches[0][0].offset
+                rest[partition] = lane.matches.first().offset
             elif lane.start < lane.stop:
                 rest[partition] = lane.stop - 1 if self._backwards else lane.start
-        return rest
+        pending = self._pending.by_partition().items()
+        return rest | {partition: records.first().offset for partition, records in pending}
 
     def fraction(self) -> float:
         """Return the part of all offsets that was read."""
@@ -108,11 +110,24 @@ class Merge:
         unread -= sum(window.position - first for first, window in self._windows.values())
         return 1 - unread / self._total if self._total else 1.0
 
-    def _place(self, lane: _Lane) -> tuple[float, int, int]:
-        rank = self._sign * lane.matches[0][0].timestamp if lane.matches else lane.rank
-        return rank, self._sign * lane.partition, lane.partition
+    def _has_more(self, lane: _Lane) -> bool:
+        is_readable = lane.partition not in self._reader.problems
+        return bool(lane.matches) or (lane.start < lane.stop and is_readable)
 
-    def _read(self, lanes: list[_Lane]) -> Iterator[None]:
+    def _rank(self, lane: _Lane) -> tuple[float, int]:
+        time = lane.matches.first().timestamp if lane.matches else lane.edge
+        sign = -1 if self._backwards else 1
+        return -math.inf if time is None else sign * time, sign * lane.partition
+
+    def _take(
+        self, lanes: list[_Lane], before: tuple[int, int] | None = None, has_sequels: bool = False
+    ) -> RecordList:
+        """Remove and return the next matches of these lanes, as far as they fit into the room."""
+        lists, room = [lane.matches for lane in lanes], self._room
+        limits = room.count, room.size_bytes
+        return merge_records(lists, self._backwards, *limits, before, has_sequels)
+
+    def _read(self, lanes: list[_Lane]) -> Iterator[RecordList]:
         """Read the next window of lanes that have no matches left."""
         for lane in lanes:
             size = min(lane.window_size, lane.stop - lane.start)
@@ -130,42 +145,37 @@ class Merge:
                 self._end(self._lanes[window.partition], edges.get(window.partition))
             if ended and self._slack.is_full():
                 self._prune()
-            yield None
+            yield RecordList()
 
-    def _add(self, lane: _Lane, records: list[Record]) -> None:
-        matches = [(record, size_of(record)) for record in records]
-        (lane.matches.extendleft if self._backwards else lane.matches.extend)(matches)
-        lane.size_bytes += sum(size for _, size in matches)
-        first, window = self._windows[lane.partition]
-        while lane.matches and (
-            len(lane.matches) > self._room.count
-            or lane.size_bytes - lane.matches[-1][1] >= self._room.size_bytes
-        ):
-            # The window shrinks to the matches that can still be returned.
-            record, size = lane.matches.pop()
-            lane.size_bytes -= size
-            if self._backwards:
-                first = record.offset + 1
-            else:
-                window.stop = min(window.stop, record.offset)
-        self._windows[lane.partition] = first, window
+    def _add(self, lane: _Lane, records: RecordList) -> None:
+        if self._backwards:
+            lane.matches, records = records.reversed(), lane.matches
+        lane.matches.extend(records)
+        room = self._room
+        if len(lane.matches) <= room.count and lane.matches.size_bytes <= room.size_bytes:
+            return
+        # The window shrinks to the matches that can still be returned.
+        lane.matches, dropped = self._take([lane]), lane.matches
+        _, window = self._windows[lane.partition]
+        if dropped and self._backwards:
+            self._windows[lane.partition] = dropped.first().offset + 1, window
+        elif dropped:
+            window.stop = min(window.stop, dropped.first().offset)
 
     def _end(self, lane: _Lane, edge: int | None) -> None:
         first, window = self._windows.pop(lane.partition)
         if lane.partition in self._reader.problems:
-            lane.matches.clear()  # Backwards, they would come before newer ones that are unread.
-            lane.size_bytes = 0
+            lane.matches = RecordList()  # Backwards, they would come before newer, unread ones.
             return
-        self._slack.count -= len(lane.matches)
-        self._slack.size_bytes -= lane.size_bytes
+        self._slack.take(lane.matches.size_bytes, len(lane.matches))
         if self._backwards:
             lane.stop = first
         else:
             lane.start = window.stop
         lane.start = max(lane.start, self._reader.log_starts.get(lane.partition, 0))
         if edge is not None:
-            lane.rank = self._sign * edge
-        if lane.size_bytes < _ENOUGH_BYTES:
+            lane.edge = edge
+        if lane.matches.size_bytes < _ENOUGH_BYTES:
             lane.window_size = min(4 * lane.window_size, _LARGEST_WINDOW)
 
     def _new_slack(self) -> Room:
@@ -177,23 +187,14 @@ class Merge:
         lanes = [
             lane for one, lane in self._lanes.items() if lane.matches and one not in self._windows
         ]
-        room = Room(self._room.count, self._room.size_bytes)
         self._slack = self._new_slack()
-        kept = dict.fromkeys(self._lanes, 0)
-        for (_, size), lane in heapq.merge(
-            *(zip(lane.matches, repeat(lane)) for lane in lanes),
-            key=lambda entry: self._sign * entry[0][0].timestamp,
-        ):
-            if room.is_full():
-                break
-            room.take(size)
-            kept[lane.partition] += 1
+        kept = self._take(lanes).by_partition()
         for lane in lanes:
-            while len(lane.matches) > kept[lane.partition]:
-                record, size = lane.matches.pop()
-                lane.size_bytes -= size
-                lane.rank = self._sign * record.timestamp
+            if lane.matches:
+                dropped = lane.matches.first()
+                lane.edge = dropped.timestamp
                 if self._backwards:
-                    lane.stop = record.offset + 1
+                    lane.stop = dropped.offset + 1
                 else:
-                    lane.start = record.offset
+                    lane.start = dropped.offset
+            lane.matches = kept.get(lane.partition, RecordList())

@@ -1,23 +1,33 @@
-"""Reads ranges of offsets of one topic. It joins no group, commits nothing and creates no topic."""
+"""Finds and sifts the offsets of one topic, for searches and tables alike.
+
+It joins no group, commits nothing and creates no topic.
+"""
 
 from __future__ import annotations
 
+import math
 from collections.abc import Generator, Iterable, Mapping
 from contextlib import ExitStack
 from dataclasses import dataclass
+from datetime import datetime
+from functools import partial
 from typing import Any
 
 from pabal import _requests
 from pabal._base.arguments import LOG_END, LOG_START
 from pabal._base.local_clusters import Address
 from pabal._base.plurals import counted
-from pabal._base.real_time import monotonic
+from pabal._base.positions import Bound, offsets_at
+from pabal._base.real_time import attempts, monotonic
+from pabal._client.ranges import RangeReader
+from pabal._client.steps import run_steps
 from pabal.admin import Admin, client_of
 from pabal.consumer import Consumer, poller_of
 from pabal.errors import (
     BrokerNotAvailableError,
     KafkaError,
     OffsetOutOfRangeError,
+    UnknownTopicIdError,
     UnknownTopicOrPartitionError,
 )
 from pabal.search.filtering import Sieve, Sifted
@@ -34,7 +44,6 @@ class Window:
     partition: int
     position: int
     stop: int
-    moved_at: float = 0.0
 
 
 _Poll = tuple[list[Sifted], list[Window]]
@@ -55,6 +64,7 @@ class Reader(ExitStack):
         super().__init__()
         self.problems: dict[int, str] = {}
         self.log_starts: dict[int, int] = {}  # Of partitions in which retention overtook a window.
+        self.high_watermarks: dict[int, int] = {}  # At the last call of `ends`.
         self._topic = topic
         self._sieve = sieve
         self._timeout = timeout
@@ -66,11 +76,17 @@ class Reader(ExitStack):
         self._outage = ""
         self._is_following = False
 
-    def connect(self) -> None:
-        """Create the clients."""
+    def connect(self, chosen: Iterable[int] | None, named: Iterable[int]) -> list[int]:
+        """Create the clients, and return the chosen partitions. The ``named`` must exist too."""
         self._admin = self.enter_context(Admin(self._servers, **self._settings))
         # A fetch that waits at the end of a log delays the next window on the same broker.
         self._open_consumer(2)
+        existing = self.partitions()
+        partitions = existing if chosen is None else sorted(chosen)
+        if missing := {*partitions, *named}.difference(existing):
+            count = len(existing)
+            raise ValueError(f"{self._topic} has no partition {min(missing)}; it has {count}")
+        return partitions
 
     def begin_following(self) -> list[int]:
         """Continue with a consumer whose requests wait for new records. Return all partitions."""
@@ -106,12 +122,15 @@ class Reader(ExitStack):
             self._outage = str(error)
         return sorted(self._leaders)
 
-    def has_leader(self, partition: int) -> bool:
-        """Return whether a partition had a leader in the last call of `partitions`."""
-        return self._leaders.get(partition, -1) >= 0
+    def await_leaders(self, partitions: list[int]) -> None:
+        """Wait for the end of an election that is under way."""
+        for _ in attempts(monotonic() + self._timeout):
+            if all(self._leaders.get(partition, -1) >= 0 for partition in partitions):
+                return
+            self.partitions()
 
     def _check_leader(self, partition: int) -> None:
-        if not self.has_leader(partition):
+        if self._leaders.get(partition, -1) < 0:
             self.problems.setdefault(partition, "no leader")
 
     def offsets(self, partitions: Iterable[int], timestamp: int) -> dict[int, int]:
@@ -135,73 +154,83 @@ class Reader(ExitStack):
 
     def ends(self, partitions: Iterable[int]) -> dict[int, int]:
         """Look up the offsets after the last readable records."""
-        ends = self.offsets(partitions, LOG_END)
+        ends = self.high_watermarks = self.offsets(partitions, LOG_END)
         if self._isolation_level == "read_committed" and ends:
             client = client_of(self._admin).within(self._timeout)
             marks = _requests.offsets.of_topic(client, self._topic, LOG_END, ends).items()
+            self.high_watermarks = dict(marks)
             stable = self.offsets(ends, LOG_END)  # Again, or new records would count as hidden.
             self._hidden_count = sum(max(0, mark - stable.get(one, mark)) for one, mark in marks)
         return ends
 
-    def read(self, windows: Iterable[Window]) -> Generator[_Poll, None, None]:
-        """Yield the matches of each poll, and the windows that it has ended.
+    def ranges(
+        self, ends: Mapping[int, int], since: Bound | None, until: Bound | None
+    ) -> dict[int, range]:
+        """Return the offsets between two bounds, without the partitions that have a problem."""
+        starts = self.offsets(ends, LOG_START)
+        look_up = partial(self.offsets, starts)
+        firsts = starts if since is None else offsets_at(since, starts, ends, look_up)
+        # Older records may follow newer ones, so only the sieve can apply an upper time.
+        if until is not None and not isinstance(until, datetime):
+            ends = offsets_at(until, starts, ends, look_up)
+        return {index: range(firsts[index], ends[index]) for index in sorted(firsts)}
 
-        A window ends by position, because markers and compaction leave offsets without records.
-        """
+    def read(
+        self, windows: Iterable[Window], *, is_sequential: bool = False
+    ) -> Generator[_Poll, None, None]:
+        """Yield the matches of each poll, and the windows that it has ended."""
         waiting = list(windows)[::-1]
-        at_once = len(waiting) if self._is_following else _PARTITIONS_AT_ONCE
-        active: dict[int, Window] = {}
+        at_once = 1 if is_sequential else _PARTITIONS_AT_ONCE
+        patience = self._timeout
+        if self._is_following:
+            at_once, patience = len(waiting), math.inf
+        ranges = RangeReader(poller_of(self._consumer), patience)
+        active: list[Window] = []
         try:
             while waiting or active:
-                added = [waiting.pop() for _ in range(min(len(waiting), at_once - len(active)))]
-                active.update((window.partition, window) for window in added)
-                self._consumer.assign([(self._topic, partition) for partition in active])
-                for window in added:
-                    self._consumer.seek((self._topic, window.partition), window.position)
-                    window.moved_at = monotonic()
+                while waiting and len(active) < at_once:
+                    active.append(waiting.pop())
                     if not self._is_following:
-                        self._check_leader(window.partition)
-                stops = {partition: window.stop for partition, window in active.items()}
+                        self._check_leader(active[-1].partition)
+                ranges.move_on(
+                    {(self._topic, at.partition): range(at.position, at.stop) for at in active}
+                )
                 ended: list[Window] = []
                 while not ended:
-                    sifted = self._poll(active, stops)
+                    sifted = self._poll(ranges, active)
                     ended = [
                         window
-                        for window in active.values()
+                        for window in active
                         if window.position >= window.stop or window.partition in self.problems
                     ]
                     yield sifted, ended
-                for window in ended:
-                    del active[window.partition]
+                active = [window for window in active if window not in ended]
         finally:
-            self._consumer.assign([])
+            self._fetcher.assign([])
 
-    def _poll(self, active: Mapping[int, Window], stops: dict[int, int]) -> list[Sifted]:
-        # Markers move a position without ending a poll, so a window near its end polls briefly.
-        wait = 0.2 if self._is_following else 0.005
-        replacement_count = self._fetcher.replacement_count()
+    def _poll(self, ranges: RangeReader, active: list[Window]) -> list[Sifted]:
+        sifted, problem = [], None
         try:
-            sifted = self._sieve.poll(self._consumer, wait, stops)
+            take = partial(self._sieve.poll, self._consumer, 0)
+            sifted = run_steps(self._fetcher, ranges.advance(take))
         except OffsetOutOfRangeError:
-            for window in active.values():
+            for window in active:
                 if self._fetcher.state((self._topic, window.partition))[0] < 0:
                     self._catch_up(window)
-            return []
-        if self._fetcher.replacement_count() != replacement_count:
-            self.problems.update(dict.fromkeys(active, "the topic was deleted and created again"))
-            return []
-        now, problem_count = monotonic(), len(self.problems)
-        for _, partition, position, _ in self._fetcher.positions():
-            window = active[partition]
-            if position > window.position:
-                window.position, window.moved_at = min(position, window.stop), now
-            elif not sifted and not self._is_following and now - window.moved_at > self._timeout:
-                late = f"no records arrived within {self._timeout:g} s"
-                self.problems[partition] = self._fetcher.outages.explain(late)
-        if len(self.problems) > problem_count:  # Spares the other partitions the same wait.
-            self.partitions_if_known()
+        except UnknownTopicIdError:
+            problem = "the topic was deleted and created again"
+        except TimeoutError:
+            late = f"no records arrived within {self._timeout:g} s"
+            problem = self._fetcher.outages.explain(late)
+            self.partitions_if_known()  # Spares the other partitions the same wait.
             if self._outage:
                 self._leaders = dict.fromkeys(self._leaders, -1)
+        states = self._fetcher.states()
+        for window in active:
+            position = states[self._topic, window.partition][0]
+            window.position = max(window.position, min(position, window.stop))
+            if problem:
+                self.problems.setdefault(window.partition, problem)
         return sifted
 
     def _catch_up(self, window: Window) -> None:
@@ -212,8 +241,7 @@ class Reader(ExitStack):
             self.problems.setdefault(partition, "the log was truncated during the search")
             return
         self.log_starts[partition] = log_start
-        window.position, window.moved_at = min(log_start, window.stop), monotonic()
-        self._consumer.seek((self._topic, partition), log_start)
+        poller_of(self._consumer).seek((self._topic, partition), log_start)
 
     def notes(self) -> list[str]:
         """Return a sentence for each reason why records were not read."""

@@ -3,14 +3,20 @@
 Functions without operands are constants and the parts of a record. ``json`` parses a text, and
 ``plain`` removes its JSON escapes. ``member``, ``item``, ``header``, ``matches`` and ``calculate``
 have their name, index, pattern or operator as the term's value. As in Streams, null gives null.
+
+``bytes`` decodes a field that is declared as bytes. ``maybe`` is true unless its operand is false.
+``if_field`` is its first operand if the record has the named field, and otherwise its second.
+``watch`` is its operand, and reports whether a record has the named field.
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from decimal import Decimal
+
+from pabal.rows.column_types import Type
 
 _SWAPPED = {"greater": "less", "greater_equal": "less_equal"}
 
@@ -45,7 +51,11 @@ class Term:
     _function: str
     _arguments: tuple[Term, ...] = ()
     _value: str | bytes = ""
-    _type: None = None
+    _type: Type | None = None  # Of a text that stands for a time.
+
+
+class _Bytes(Term):
+    """A constant that was given as bytes."""
 
 
 NULL = Term("null")
@@ -63,7 +73,11 @@ def constant(value: bool | float | Decimal | str | bytes | None) -> Term:
     if value is None:
         return NULL
     if isinstance(value, str | bytes):
-        return call("text", value=value if isinstance(value, bytes) else value.encode())
+        return (
+            Term("text", (), value.encode())
+            if isinstance(value, str)
+            else _Bytes("text", (), value)
+        )
     digits = str(value) if isinstance(value, Decimal) else json.dumps(value)
     return call("boolean" if isinstance(value, bool) else "number", value=digits)
 
@@ -104,6 +118,8 @@ def either_spelling(term: Term, test: Callable[[Term], Term], joint: str = "any"
 
 def compare(function: str, left: Term, right: Term) -> Term:
     """Return a comparison, or a test of a text such as ``starts_with``."""
+    if isinstance(left, _Bytes) or isinstance(right, _Bytes):
+        left, right = (term if is_raw(term) else call("bytes", term) for term in (left, right))
     if function in _SWAPPED:
         function, left, right = _SWAPPED[function], right, left
     if function in ("equal", "not_equal") and is_raw(right):
@@ -126,6 +142,8 @@ def calculate(operator: str, left: Term, right: Term) -> Term:
 
 def paths_in(term: Term) -> list[tuple[str, ...]]:
     """Return the fields of the value that a condition reads, such as ("customer", "country")."""
+    if term._function == "if_field":
+        return paths_in(term._arguments[1])
     names, inner = [], term
     while inner._function == "member" and isinstance(inner._value, bytes):
         names.append(inner._value.decode())
@@ -133,6 +151,22 @@ def paths_in(term: Term) -> list[tuple[str, ...]]:
     if names and inner == parsed(VALUE):
         return [tuple(reversed(names))]
     return list(dict.fromkeys(path for operand in inner._arguments for path in paths_in(operand)))
+
+
+def walk(term: Term) -> Iterator[Term]:
+    """Yield a term and all within it. One that is used several times comes once."""
+    seen, waiting = set(), [term]
+    while waiting:
+        if id(term := waiting.pop()) not in seen:
+            seen.add(id(term))
+            waiting += term._arguments
+            yield term
+
+
+def all_of(terms: Iterable[Term]) -> Term:
+    """Return whether all the terms are true."""
+    listed = list(terms)
+    return listed[0] if len(listed) == 1 else call("all", *listed)
 
 
 def any_of(terms: Iterable[Term]) -> Term:

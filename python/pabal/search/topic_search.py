@@ -7,16 +7,15 @@ import math
 from collections.abc import Generator, Iterable, Iterator, Mapping
 from contextlib import closing
 from datetime import datetime, timedelta
-from functools import partial
 from inspect import signature
 from typing import TYPE_CHECKING, Any, Literal
 from uuid import UUID
 
-from pabal._base.arguments import INT32, INT64, LOG_START, items, timestamp, topic_name, whole
+from pabal._base.arguments import INT32, INT64, items, timestamp, topic_name, whole
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import hint
 from pabal._base.local_clusters import Address
-from pabal._base.positions import Bound, Position, bounds, moment, offsets_at, times_between
+from pabal._base.positions import Bound, Position, bounds, moment, times_between
 from pabal._base.real_time import monotonic
 from pabal.records import Record
 from pabal.search.filtering import Sieve
@@ -144,8 +143,8 @@ class Search:
             math.inf if limit is None else whole(limit, "limit", 1),
             math.inf if max_bytes is None else whole(max_bytes, "max_bytes", 1),
         )
-        times = times_between(self._since, self._until)
-        self._sieve = Sieve(where, key, registry, self._topic, times)
+        self._sieve = Sieve(where, key, registry, self._topic)
+        self._sieve.restrict(times_between(self._since, self._until))
         patience = seconds(timeout, "timeout")
         self._reader = Reader(
             bootstrap_servers, self._topic, self._sieve, isolation_level, patience, settings
@@ -192,13 +191,8 @@ class Search:
                 self._publish(ending)
 
     def _records(self) -> Generator[Record | None, None, None]:
-        self._reader.connect()
-        existing = self._reader.partitions()
-        chosen = set(existing) if self._chosen is None else self._chosen
         named = self._start.keys() if isinstance(self._start, dict) else set()
-        if missing := (chosen | named) - set(existing):
-            count = len(existing)
-            raise ValueError(f"{self._topic} has no partition {min(missing)}; it has {count}")
+        chosen = set(self._reader.connect(self._chosen, named))
         if isinstance(self._start, dict):
             chosen = chosen & named
         ends = self._reader.ends(chosen)
@@ -220,23 +214,17 @@ class Search:
 
     def _ranges(self, ends: Mapping[int, int]) -> dict[int, range]:
         """Return the offsets to read, without the partitions that have a problem."""
-        starts = self._reader.offsets(ends, LOG_START)
-        look_up = partial(self._reader.offsets, starts)
-        if self._since is not None:
-            starts = offsets_at(self._since, starts, ends, look_up)
-        # Older records may follow newer ones, so only the sieve can apply an upper time.
-        if self._until is not None and not isinstance(self._until, datetime):
-            ends = offsets_at(self._until, starts, ends, look_up)
+        spans = self._reader.ranges(ends, self._since, self._until)
         backwards = self._order == "newest"
         if isinstance(self._start, datetime):
-            found = self._reader.offsets(starts, timestamp(self._start) + backwards)
-            cuts = {one: ends[one] if at < 0 else at for one, at in found.items()}
+            found = self._reader.offsets(spans, timestamp(self._start) + backwards)
+            cuts = {one: spans[one].stop if at < 0 else at for one, at in found.items()}
         else:
-            cuts = {one: self._first_offset(one) + backwards for one in starts}
+            cuts = {one: self._first_offset(one) + backwards for one in spans}
         return {
-            one: range(starts[one], min(cut, ends[one]))
+            one: range(spans[one].start, min(cut, spans[one].stop))
             if backwards
-            else range(max(cut, starts[one]), ends[one])
+            else range(max(cut, spans[one].start), spans[one].stop)
             for one, cut in cuts.items()
         }
 

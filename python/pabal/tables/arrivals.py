@@ -58,7 +58,7 @@ class Arrivals:
             )
         self._function = where if callable(where) else None
         key = options.get("key")
-        self._sieve = sieve_for(None if callable(where) else where, options)
+        self._sieve = sieve_for(topic, None if callable(where) else where, options)
         self._noun = "record" if where is None and key is None else "matching record"
         self._decoder = RowDecoder(options)
         self._matches: dict[TopicPartition, list[Row]] = {}

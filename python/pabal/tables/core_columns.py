@@ -84,6 +84,8 @@ def _for_core(column: Any, kind: Type) -> Any:
 
 
 def _from_core(column: Any, kind: Type) -> Any:
+    if kind.kind == "null" and not kind.is_category:
+        return column
     if kind.is_category:
         return _categories(_from_core(column, kind.values), kind.categories)
     match kind.kind, kind.storage:

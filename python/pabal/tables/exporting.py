@@ -6,7 +6,8 @@ The rows wait in a temporary file until their columns and their order are known.
 from __future__ import annotations
 
 import shutil
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable
+from itertools import chain
 from os import PathLike
 from pathlib import Path
 from tempfile import TemporaryDirectory, TemporaryFile
@@ -37,13 +38,13 @@ def export(reader: FrameReader, path: str | PathLike[str], write: Writer) -> Non
                 stream.write_batch(batch)
             return position
 
-        def load(positions: list[int]) -> Iterator[Any]:
-            for position in positions:
-                spool.seek(position)
-                yield pa.ipc.open_stream(spool).read_all()
+        def load(position: int) -> Any:
+            spool.seek(position)
+            return pa.ipc.open_stream(spool).read_all()
 
-        draft, stored = Path(folder, target.name), reader.stored(store)
-        write(draft, next(load(stored)).schema, load(stored))
+        draft, tables = Path(folder, target.name), reader.spooled(store, load)
+        first = next(tables)
+        write(draft, first.schema, chain([first], filter(len, tables)))
         if target.exists():
             shutil.copymode(target, draft)
         draft.replace(target)

@@ -6,10 +6,11 @@ again, so that every value is checked against its final type.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator, Iterator, Sequence
+from collections.abc import Callable, Collection, Generator, Iterator, Sequence
 from contextlib import closing
+from copy import deepcopy
 from operator import itemgetter
-from typing import Any
+from typing import Any, NamedTuple
 
 from pabal._base.arguments import flag, items
 from pabal._base.guesses import did_you_mean
@@ -17,8 +18,10 @@ from pabal._base.libraries import library
 from pabal._base.notices import warn
 from pabal.rows.arrow_types import arrow_type, chosen_types, pa, pc
 from pabal.rows.changes import Headers
-from pabal.rows.column_types import NULL, Columns
+from pabal.rows.column_types import ANY, NULL, Columns, Type, structure_of
+from pabal.rows.inference import PLAIN
 from pabal.search.decoding import Part
+from pabal.search.terms import VALUE, Term, member
 from pabal.tables.core_columns import nulls
 from pabal.tables.declarations import distinct_headers, frame_columns, pandas_notes
 from pabal.tables.decoding import RowDecoder
@@ -26,22 +29,41 @@ from pabal.tables.held_rows import HeldRows
 from pabal.tables.json_columns import JsonColumns, mask_of
 from pabal.tables.pandas_frames import to_pandas
 from pabal.tables.part_columns import PartColumns
+from pabal.tables.polars_filter import restrict, within_limit
 from pabal.tables.polars_frames import to_polars
-from pabal.tables.record_batches import batch_of, batches_of, runs_of
+from pabal.tables.record_batches import batch_of, runs_of
 from pabal.tables.row import METADATA, name_beside
 from pabal.tables.scan import Scan
 
 _SAMPLE_RECORDS = 16
+_PARTS = (*METADATA, "headers")
 
 
 def _same(rows: Any) -> Any:
     return rows
 
 
+class _Decoded(NamedTuple):
+    """A batch of records, with the columns of their keys and values."""
+
+    records: Any
+    keys: dict[str, Any]
+    fields: dict[str, Any]
+
+    def without(self, rows: Collection[int]) -> _Decoded:
+        if not rows:
+            return self
+        stays = pc.invert(mask_of(rows, len(self.records)))
+        parts = ({name: part[name].filter(stays) for name in part} for part in self[1:])
+        return _Decoded(self.records.filter(stays), *parts)
+
+
 class FrameReader:
     """Learns the columns of a topic while it reads. The options are those of `FrameOptions`.
 
     ``written`` has the headers of the handle's last write, which say what an empty frame had.
+    ``where`` is an expression of Polars. It sees the chosen columns and any others that it names,
+    with all their rows, since it may compare one with the others.
     """
 
     def __init__(
@@ -51,34 +73,66 @@ class FrameReader:
         columns: Sequence[str] | None = None,
         schema: Any = None,
         metadata: bool = True,
+        where: Any = None,
     ) -> None:
+        self.topic = scan.topic
         self._scan = scan
         self._written = written
-        self._wanted = None if columns is None else items(columns, "columns")
+        self._where = where
         self._has_metadata = flag(metadata, "metadata")
         self._decoder = RowDecoder(scan.options)
-        self._fields = JsonColumns({} if schema is None else chosen_types(schema), self._wanted)
+        self._fields = JsonColumns({} if schema is None else chosen_types(schema), None)
         self._keys = PartColumns("key", self._decoder, JsonColumns({}, None))
         self._values = PartColumns("value", self._decoder, self._fields)
         self._notes: dict[str, Any] = {}
-        names = METADATA * metadata if self._wanted is None else self._wanted
+        self._select(None if columns is None else items(columns, "columns"))
+
+    def _select(self, columns: list[str] | None) -> None:
+        self._wanted = columns
+        names = list(METADATA * self._has_metadata if columns is None else columns)
+        names += [] if self._where is None else self._where.meta.root_names()
         self._needs_keys = "key" in [name.lstrip("_") for name in names]
+        if columns is not None:
+            self._fields.select({*names, *(name.removeprefix("value.") for name in names)})
+
+    def copy_for(self, scan: Scan, columns: list[str] | None = None) -> FrameReader:
+        """Return a reader that starts with the same types, for some or all of the columns."""
+        reader = deepcopy(self, {id(self._scan): scan, id(self._decoder): RowDecoder(scan.options)})
+        if columns is not None:
+            reader._select(columns)
+        return reader
 
     def to_arrow(self) -> Any:
         """Return the rows of a scan in order of partition and offset, and held ones as they are."""
-        return pa.Table.from_batches(self._runs())
+        runs, matches = self._filtered_runs()
+        table = pa.Table.from_batches(runs)
+        return table if matches is None else table.filter(matches.to_arrow())
 
-    def stored(self, store: Callable[[Any], int]) -> list[int]:
-        """Hand each batch to ``store``, and return its results for the batches of `to_arrow`."""
-        return self._runs(keep=store)
+    def spooled(self, store: Callable[[Any], int], load: Callable[[int], Any]) -> Iterator[Any]:
+        """Hand all batches to ``store``, and then yield those of `to_arrow`, at least one."""
+        runs, matches = self._filtered_runs(keep=store)
+        for table in map(load, runs):
+            if matches is None:
+                yield table
+            else:
+                yield table.filter(matches[: len(table)].to_arrow())
+                matches = matches[len(table) :]
 
     def to_polars(self, keep: Callable[[Any], Any] = _same) -> Any:
         """Return a frame of Polars, made of what ``keep`` returns for each piece of it."""
         polars = library("polars", "polars")
-        frame = polars.concat(self._runs(to_polars, keep), rechunk=False)
+        runs, matches = self._filtered_runs(self.polars_frame, keep)
+        frame = polars.concat(runs, rechunk=False)
+        return frame if matches is None else frame.filter(matches)
+
+    def polars_frame(self, batch: Any) -> Any:
+        """Return a batch of this reader as a frame of Polars."""
+        frame = to_polars(batch)
         for name, kind in self._values.types.items():
-            if kind.kind == "text" and kind.categories is not None and name in frame:
-                frame = frame.with_columns(frame[name].cast(polars.Enum(kind.categories)))
+            if kind.kind == "text" and kind.categories is not None:
+                enum = library("polars", "polars").Enum(kind.categories)
+                named = (column for column in frame if self._field(column.name) == name)
+                frame = frame.with_columns(column.cast(enum) for column in named)
         return frame
 
     def to_pandas(self) -> Any:
@@ -88,71 +142,147 @@ class FrameReader:
         is_bare = not self._has_metadata and self._wanted is None
         return to_pandas(table, self._notes, has_index=is_bare)
 
+    def narrow(self, scan: Scan) -> None:
+        """Restrict this reader's scan to the records that match ``where``."""
+        if not self._where.meta.has_multiple_outputs():
+            self._select([])
+        _, positions, matches = self._judged_runs(scan, len, _same)
+        restrict(scan, positions.filter(matches))
+
     def learn(self, scan: Scan) -> None:
-        """Make the columns fit these records, without keeping them."""
-        for _ in self._decode(scan):
+        """Make the columns fit these records, without keeping them.
+
+        A field of several types becomes text, so that it does not block queries of the others.
+        """
+        for _ in self._decode(scan, takes_text=scan.options.get("on_error") != "skip"):
             pass
         self._complete_types(scan)
 
-    def stream(self, scan: Scan) -> Iterator[Any]:
-        """Yield record batches for records that `learn` has seen."""
-        with closing(self._decode(scan)) as batches:
-            yield from (rows for _, rows in batches)
+    def stream(self) -> Generator[Any, None, None]:
+        """Yield record batches, whose columns may change for records that `learn` has not seen."""
+        with closing(self._decode(self._scan)) as batches:
+            yield from (self._assembled(batch, self._shown()) for batch in batches)
+        self._decoder.misfits.report()
 
     def empty(self) -> Any:
         """Return a record batch with the columns that are known, and no rows."""
-        return self._assembled(batch_of([]), {}, {})
+        return self._assembled(_Decoded(batch_of([]), {}, {}), self._shown())
 
-    def _runs(
+    @property
+    def row_type(self) -> Type:
+        """The fields that are known."""
+        return structure_of(self._values.types)
+
+    def term_of(self, name: str) -> Term | None:
+        """Return a column as a part of a condition, if the core sees the values of the frame."""
+        if (field := self._field(name)) is None:
+            part = name.lstrip("_")
+            return Term(part) if part in ("partition", "offset") else None
+        is_plain = self._values.types[field] in PLAIN.values() and field not in self._fields.chosen
+        is_decoded = self._decoder.has_deserializer("value")
+        return member(VALUE, field) if is_plain and not is_decoded else None
+
+    def _filtered_runs(
         self, convert: Callable[[Any], Any] = _same, keep: Callable[[Any], Any] = _same
-    ) -> list[Any]:
-        """Return the rows in pieces. Each is converted at once, so that none is kept twice."""
+    ) -> tuple[list[Any], Any]:
+        """Return the rows in pieces, and which of them match; None if all do."""
+        if self._where is None or isinstance(scan := self._scan, HeldRows):
+            return [rows for rows, _ in self._runs(convert, keep)], None
+        runs, positions, matches = self._judged_runs(scan, keep, convert)
+        return runs, matches if scan.limit is None else within_limit(scan, positions, matches)
+
+    def _judged_runs(
+        self, scan: Scan, keep: Callable[[Any], Any], convert: Callable[[Any], Any]
+    ) -> tuple[list[Any], Any, Any]:
+        """Return the pieces of all rows, their partitions and offsets, and which of them match."""
+        limit, scan.limit = scan.limit, None
+        runs, evidence = zip(*self._runs(convert, keep), strict=True)
+        scan.limit = limit
+        frame = library("polars", "polars").concat(evidence, rechunk=False)
+        positions = frame[:, :2]
+        positions.columns = ["partition", "offset"]
+        # An empty topic has no fields to look up.
+        where = self._where if self._values.types or len(frame) else False
+        visible = frame[:, 2:] if frame.width > 2 else positions
+        return list(runs), positions, visible.with_columns(matches=where)["matches"]
+
+    def _evidence(self, batch: _Decoded) -> Any:
+        """Return the partition, the offset, and the columns that ``where`` may look at."""
+        meta = self._where.meta
+        names = self._shown() * meta.has_multiple_outputs() + meta.root_names()
+        known = [name for name in names if self._has_column(name)]
+        position = [name_beside(f"_{part}", [*known, *self._values.types]) for part in METADATA[:2]]
+        return self.polars_frame(_compact(self._assembled(batch, position + known)))
+
+    def _runs(self, convert: Callable[[Any], Any], keep: Callable[[Any], Any]) -> list[Any]:
+        """Return pieces of rows with their evidence. Each is converted at once, to save memory."""
+
+        def pieces(batch: _Decoded) -> Iterator[tuple[int, Any]]:
+            rows = convert(_compact(self._assembled(batch, self._shown())))
+            evidence = () if self._where is None else self._evidence(batch)
+            is_whole = isinstance(self._scan, HeldRows) or not len(batch.records)
+            for index, at in (
+                [(0, slice(None))] if is_whole else runs_of(batch.records["partition"])
+            ):
+                yield index, (keep(rows[at]), evidence[at])
+
         runs: list[tuple[int, Any]] = []
         knowledge: object = None
         while knowledge != self._knowledge():
             runs, knowledge = [], None
-            for partitions, rows in self._decode(self._scan):
+            for batch in self._decode(self._scan):
                 knowledge = knowledge or self._knowledge()
                 if knowledge == self._knowledge():
-                    converted = convert(_compact(rows))
-                    if isinstance(self._scan, HeldRows):
-                        runs.append((0, keep(converted)))
-                    else:
-                        runs += [(one, keep(converted[at])) for one, at in runs_of(partitions)]
+                    runs += pieces(batch)
             self._complete_types(self._scan)
             knowledge = knowledge or self._knowledge()
         self._decoder.misfits.report()
         runs.sort(key=itemgetter(0))
-        return [rows for _, rows in runs] or [keep(convert(self.empty()))]
+        return [piece for _, piece in runs or pieces(_Decoded(batch_of([]), {}, {}))]
 
     def _knowledge(self) -> object:
         return self._keys.knowledge, self._values.knowledge
 
-    def _decode(self, scan: Scan | HeldRows) -> Generator[tuple[Any, Any], None, None]:
-        """Yield the partitions and the rows of the records that fit, batch by batch."""
+    def _decode(
+        self, scan: Scan | HeldRows, *, takes_text: bool = False
+    ) -> Generator[_Decoded, None, None]:
+        """Yield the records that fit, batch by batch."""
         self._decoder.misfits.clear()
         kept = 0
         if isinstance(scan, HeldRows):
             batches = scan.batches()
         else:
-            batches = batches_of(scan, self._decoder, lambda: kept)
+            batches = scan.batches(self._decoder, lambda: kept)
         with closing(batches):
-            for batch in batches:
-                headers, partitions = distinct_headers(batch), batch["partition"]
+            for batch in map(pa.record_batch, batches):
+                headers = distinct_headers(batch)
                 self._notes = pandas_notes(headers) or self._notes
                 keys, of_keys = self._keys.read(batch, headers) if self._needs_keys else ({}, {})
                 fields, of_values = self._values.read(batch, headers)
+                while takes_text and self._take_as_text(batch, of_values):
+                    fields, of_values = self._values.read(batch, headers)
                 reasons = of_values | of_keys
                 for row in sorted(reasons):
-                    partition, offset = partitions[row].as_py(), batch["offset"][row].as_py()
                     part: Part = "key" if row in of_keys else "value"
-                    self._decoder.misfits.add(scan.topic, partition, offset, part, reasons[row])
-                rows = self._assembled(batch, keys, fields)
-                if reasons:
-                    fits = pc.invert(mask_of(reasons, len(rows)))
-                    partitions, rows = partitions.filter(fits), rows.filter(fits)
-                kept += len(partitions)
-                yield partitions, rows
+                    self._decoder.misfits.add(
+                        self.topic, *_position(batch, row), part, reasons[row]
+                    )
+                kept += len(batch) - len(reasons)
+                yield _Decoded(batch, keys, fields).without(reasons)
+        self._fields.follow_majority()
+
+    def _take_as_text(self, batch: Any, reasons: dict[int, str]) -> bool:
+        for row in sorted(reasons):
+            if name := self._fields.blamed(reasons[row]):
+                partition, offset = _position(batch, row)
+                warn(
+                    f"column {name!r} is text in queries, because {self.topic}-{partition} at "
+                    f"offset {offset} has another type than other records: cast it, or query "
+                    'scan_polars(schema=..., on_error="skip")'
+                )
+                self._fields.types = self._fields.types | {name: ANY}
+                return True
+        return False
 
     def _complete_types(self, scan: Scan | HeldRows) -> None:
         """Add the columns that no chosen record has, so that queries work on an empty range."""
@@ -170,7 +300,8 @@ class FrameReader:
                 warn(f"schema has {name!r}, which no record has{way or did_you_mean(name, known)}")
         self._fields.declare(chosen)
         names = [*self._own_names(), *self._values.types]
-        if known and (missing := [name for name in self._wanted or () if name not in names]):
+        missing = [name for name in self._wanted or () if not self._has_column(name)]
+        if known and missing:
             raise ValueError(f"{scan.topic} has no column {missing[0]!r}, only {', '.join(names)}")
 
     def _chosen_fields(self) -> Columns:
@@ -184,25 +315,40 @@ class FrameReader:
 
     def _own_names(self) -> dict[str, str]:
         """Return the columns of a record, by their names in the frame."""
-        return {name_beside(name, self._values.types): name for name in (*METADATA, "headers")}
+        return {name_beside(name, self._values.types): name for name in _PARTS}
 
-    def _assembled(self, batch: Any, keys: dict[str, Any], fields: dict[str, Any]) -> Any:
-        own = self._own_names()
+    def _shown(self) -> list[str]:
+        own = list(self._own_names())[: len(METADATA) * self._has_metadata]
+        return [*own, *self._values.types] if self._wanted is None else self._wanted
+
+    def _field(self, column: str) -> str | None:
+        """Return the field that a column stands for, also if it is spelled like ``value.key``."""
+        names = column, column.removeprefix("value.")
+        return next((name for name in names if name in self._values.types), None)
+
+    def _has_column(self, name: str) -> bool:
+        return self._field(name) is not None or name.lstrip("_") in _PARTS
+
+    def _assembled(self, batch: _Decoded, names: list[str]) -> Any:
+        records = batch.records
 
         def column(name: str) -> Any:
-            read, types = fields, self._values.types
-            if own.get(name) == "key":
-                name, read, types = "key", keys, self._keys.types
-            elif name in own:
-                return batch[own[name]]
-            return read[name] if name in read else nulls(len(batch), types.get(name, NULL))
+            read, types, part = batch.fields, self._values.types, name.lstrip("_")
+            if (field := self._field(name)) is not None:
+                name = field
+            elif part == "key":
+                name, read, types = part, batch.keys, self._keys.types
+            elif part in _PARTS:
+                return records[part]
+            return read[name] if name in read else nulls(len(records), types.get(name, NULL))
 
-        shown = [name for name in own if self._has_metadata and own[name] in METADATA]
-        names = [*shown, *self._values.types] if self._wanted is None else self._wanted
+        columns = {name: column(name) for name in names}
         # A batch without columns keeps its number of rows only this way.
-        return (
-            pa.record_batch({name: column(name) for name in names}) if names else batch.select([])
-        )
+        return pa.record_batch(columns) if names else records.select([])
+
+
+def _position(batch: Any, row: int) -> tuple[int, int]:
+    return batch["partition"][row].as_py(), batch["offset"][row].as_py()
 
 
 def _compact(rows: Any) -> Any:

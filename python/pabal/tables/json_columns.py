@@ -6,6 +6,8 @@ The core reads every object. Python sees only those that it refuses, and widens 
 from __future__ import annotations
 
 import math
+import re
+from collections import Counter, defaultdict
 from collections.abc import Collection
 from contextlib import suppress
 from decimal import Decimal
@@ -21,6 +23,8 @@ from pabal.rows.type_names import is_real
 from pabal.tables.core_columns import read_json
 
 _MAX_DEPTH = 48  # Arrow allows 64.
+_UNWANTED = Type("null", form="untyped")  # The core only checks the syntax of such a field.
+_NUMBER = re.compile(r"-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][+-]?[0-9]+)?")
 _LOCAL = r"^\d{4}-\d\d-\d\d([Tt ][\d:.,]+)?$"
 
 
@@ -35,6 +39,27 @@ class JsonColumns:
         self.types: Columns = {}
         self.chosen = chosen
         self._wanted = wanted
+        self._fitting: Counter[str] = Counter()  # The number of values in each column.
+        self._refused: dict[str, Counter[Type]] = defaultdict(Counter)  # And of the others.
+        self._outvoted: set[str] = set()
+
+    def select(self, wanted: Collection[str] | None) -> None:
+        """Read only these of the wanted fields from now on."""
+        self._wanted = wanted
+        self.declare(self.types)
+
+    def blamed(self, reason: str) -> str | None:
+        """Return the field that a reason is about, if the records have decided its type."""
+        path = found[1] if (found := re.search("field '(.*?)'[: ]", reason)) else None
+        names = () if path is None else (path, re.split(r"[.\[]", path)[0])
+        return next((name for name in names if name in self.types and self.is_learned(name)), None)
+
+    def follow_majority(self) -> None:
+        """Give a field the type of its refused values, if these outnumber the others."""
+        for name, kinds in self._refused.items():
+            if kinds.total() > self._fitting[name] and name not in self._outvoted:
+                self.types = self.types | {name: reduce(widened, dict(kinds.most_common()))}
+                self._outvoted.add(name)
 
     def is_learned(self, name: str) -> bool:
         """Return whether the records decide the type of a field."""
@@ -55,7 +80,8 @@ class JsonColumns:
                 self._learn(present[0].as_py())
         examined: dict[int, str] = {}
         while True:
-            columns, reasons = read_json(values, self.types)
+            unwanted = () if self._wanted is None else self.types.keys() - self._wanted
+            columns, reasons = read_json(values, self.types | dict.fromkeys(unwanted, _UNWANTED))
             refused = sorted(reasons.keys() - examined.keys())[: 8 * (len(examined) + 1)]
             if not refused:
                 break
@@ -67,6 +93,10 @@ class JsonColumns:
                     examined[row] = str(error)
             values = pc.replace_with_mask(values, mask_of(refused, len(values)), _array(texts))
         self._add_names(present[-1:])  # The core accepts an unknown field that is null.
+        self._fitting.update({name: len(at) - at.null_count for name, at in columns.items()})
+        for row, reason in reasons.items():
+            if not examined[row] and (name := self.blamed(reason)):
+                self._refused[name][type_of(json_object(values[row].as_py()).get(name))] += 1
         hint = "; schema={name: type} chooses a field's type, and str takes every value"
         explained = {row: examined[row] or reason + hint for row, reason in reasons.items()}
         return columns, self._without_zone(values) | explained
@@ -161,6 +191,8 @@ def _respelled(value: Any, kind: Type, *, may_round: bool) -> object:
             return [_respelled(item, kind.item, may_round=may_round) for item in value]
         case float(), "text" if not math.isfinite(value):  # `to_json` would make it a text.
             raise ValueError(f"expected a text, found {value}; schema={{name: str}} accepts it")
+        case str(), "integer" | "real" if may_round and _NUMBER.fullmatch(value):
+            return _respelled(from_json(value), kind, may_round=True)
         case int() | float(), "real" if not (isinstance(value, bool) or kind.storage):
             if may_round or is_real(value, kind.name):
                 return pa.scalar(float(to_text(value)), arrow_type(kind.values)).as_py()

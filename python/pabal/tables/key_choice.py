@@ -1,17 +1,19 @@
-"""The option ``key``: finds a key by its bytes, and by the value that a row shows for it."""
+"""The option ``key``: finds a key by its value, however its writer has spelled it."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+import re
+from typing import TYPE_CHECKING
 from uuid import UUID
 
-from pabal._base.plurals import counted
-from pabal._base.positions import ALL_TIMES
-from pabal.consumer import Consumer
+from pabal._core import RecordList
 from pabal.records import Record
-from pabal.search.filtering import Sieve, Sifted
+from pabal.rows.keys import is_key
+from pabal.search.declarations import layout_if_valid
+from pabal.search.filtering import Sieve, condition_of
 from pabal.search.number_keys import forms_of, number_in
-from pabal.tables.decoding import RowDecoder, parsed
+from pabal.search.terms import KEY, Term, all_of, any_of, call, constant
+from pabal.tables.decoding import RowDecoder
 from pabal.tables.encoding import as_data, key_bytes
 from pabal.tables.options import ReadOptions, WaitOptions
 
@@ -20,66 +22,74 @@ if TYPE_CHECKING:
 
 
 def sieve_for(
-    where: str | Expr | None, options: ReadOptions | WaitOptions, times: range = ALL_TIMES
+    topic: str, where: str | Expr | Term | None, options: ReadOptions | WaitOptions
 ) -> Sieve:
-    """Return the sieve for a filter and the options. The core compares the keys if it can."""
-    key, registry = as_data(options.get("key")), options.get("registry")
-    is_decoded = registry or options.get("key_deserializer") or isinstance(key, dict | list)
-    if key is not None and is_decoded:
-        return _KeySieve(key, RowDecoder(options), Sieve(where, None, registry), times)
-    wanted: Any = key if type(key) in (int, UUID) else key_bytes(key)
-    return Sieve(where, wanted, registry, times=times)
+    """Return the sieve for a filter and the options."""
+    if (key := as_data(options.get("key"))) is None:
+        return Sieve(where, None, options.get("registry"), topic)
+    return _KeySieve(topic, where, key, options)
 
 
 class _KeySieve(Sieve):
-    """Passes the records with one key on to another sieve."""
+    """The core drops the keys that cannot have the value, and Python compares the others."""
 
-    def __init__(self, key: object, decoder: RowDecoder, rest: Sieve, times: range) -> None:
-        super().__init__(times=times)
+    def __init__(
+        self,
+        topic: str,
+        where: str | Expr | Term | None,
+        key: object,
+        options: ReadOptions | WaitOptions,
+    ) -> None:
         self._key = key
         self._forms = {key_bytes(key)}
         if isinstance(key, int | UUID) and not isinstance(key, bool):
             self._forms.update(forms_of(key).values())
-        self._rows = decoder
-        self._rest = rest
-        self._seems_several = False  # Records were seen, but none with the list as its key.
+        self._rows = RowDecoder(options)
         self._is_found = False
-
-    def poll(self, consumer: Consumer, timeout: float, stops: dict[int, int]) -> list[Sifted]:
-        runs = super().poll(consumer, timeout, stops)
-        return [run._replace(records=[*filter(self.matches, run.records)]) for run in runs]
+        conditions = [] if self._rows.has_deserializer("key") else [self._may_have_key()]
+        conditions += [] if where is None else [condition_of(where)]
+        super().__init__(all_of(conditions), None, options.get("registry"), topic)
 
     def matches(self, record: Record) -> bool:
-        has_key = record.key in self._forms or self._shows_key(record)
-        self._is_found |= has_key
-        self._seems_several = isinstance(self._key, list) and not self._is_found
-        return has_key and self._rest.matches(record)
+        return super().matches(record) and self._has_key(record)
 
     def findings(self) -> tuple[int, int, list[str]]:
-        undecoded_count, incomparable_count, notes = self._rest.findings()
-        if self._failure_count:
-            keys = counted(self._failure_count, "key", commas=True)
-            notes.append(f"Cannot decode {keys}; the first: {self._failure}")
-        if self._seems_several:
+        undecoded_count, incomparable_count, notes = super().findings()
+        if isinstance(self._key, list) and not self._is_found:
             notes.append(
-                'No record has the list as its key: for several keys, filter by key in ["a", "b"].'
+                'No match has the list as its key: for several keys, filter by key in ["a", "b"].'
             )
         return undecoded_count, incomparable_count, notes
 
-    def misspellings(self) -> list[str]:
-        return self._rest.misspellings()
+    def _confirmed(self, taken: RecordList) -> RecordList:
+        return taken.select(list(map(self._has_key, taken)))
 
-    def _shows_key(self, record: Record) -> bool:
+    def _may_have_key(self) -> Term:
+        def tests(function: str, *texts: str | bytes | None) -> list[Term]:
+            return [call(function, KEY, constant(text)) for text in texts]
+
+        key = self._key
+        parts = key.values() if isinstance(key, dict) else key if isinstance(key, list) else [key]
+        plain = " ".join(str(part) for part in parts if type(part) in (int, str))
+        words = re.findall("[A-Za-z0-9]+", plain)  # No writer escapes these.
+        spelled = tests("contains", *sorted(words, key=len, reverse=True)[:3])
+        if type(key) in (int, str, bytes):
+            spelled.insert(0, any_of(tests("starts_with", "{", "[", '"')))
+        ways = [*tests("equal", *self._forms), all_of(spelled)]
+        if self._rows.has_registry:
+            has_id = call("maybe", call("has_header", value="__key_schema_id"))
+            ways += [*tests("starts_with", b"\0", b"\1"), has_id]
+        return any_of(ways)
+
+    def _has_key(self, record: Record) -> bool:
         try:
-            shown = as_data(self._rows.decode(record, "key"))
+            has_key = record.key in self._forms or is_key(
+                self._key, as_data(self._rows.decode(record, "key")), layout_if_valid(record)
+            )
         except ValueError as error:
             # A large number starts like the id of a schema.
             if self._rows.has_deserializer("key") or number_in(record.key or b"") is None:
-                self._failure_count += 1
-                self._failure = self._failure or str(error)
+                self._note_failure(error)
             return False
-        if not isinstance(shown, str):
-            return bool(shown == self._key)
-        if isinstance(self._key, dict | list):
-            return parsed(shown) == self._key
-        return shown.encode(errors="surrogatepass") in self._forms
+        self._is_found |= has_key
+        return has_key

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, MutableMapping, Sequence
 from typing import TYPE_CHECKING, Any, Literal, TypeAlias, TypedDict
 
 from pabal._base.guesses import hint
@@ -42,7 +42,13 @@ class ReadOptions(TypedDict, total=False):
         One partition, or several; by default all.
     since, until : int, str, datetime or timedelta
         An offset, a time, or a duration before now such as ``"1h"``. ``since`` is included and
-        ``until`` is not. A time is compared with the timestamp of each record.
+        ``until`` is not. A time is compared with the timestamp of each record. A dict has an
+        offset for each partition; one that it lacks stands at its start.
+    positions : dict
+        Only what is new since the last read with this dict, which begins empty. A read that
+        succeeds stores the next offset of each partition in it.
+    group : str
+        The same with the committed offsets of a consumer group, which must have no members.
     key : object
         Only the records with this key, given as it was written or as a row shows it.
     latest : bool
@@ -73,8 +79,10 @@ class ReadOptions(TypedDict, total=False):
 
     partition: int | None
     partitions: Iterable[int] | None
-    since: Position | None
-    until: Position | None
+    since: Position | Mapping[int, int] | None
+    until: Position | Mapping[int, int] | None
+    positions: MutableMapping[int, int] | None
+    group: str | None
     key: object
     latest: bool
     limit: int | None

@@ -1,43 +1,80 @@
-"""Chooses records with an expression of Polars.
-
-The expression may compare a row with all others, so it is evaluated on the whole frame.
-"""
+"""Chooses rows with an expression of Polars, and lets the core drop records before that."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from copy import copy
-from typing import TYPE_CHECKING
+import json
+import math
+from collections.abc import Callable
+from functools import partial
+from typing import TYPE_CHECKING, Any
 
-from pabal._base.arguments import items
-from pabal.tables.frame_reading import FrameReader
-from pabal.tables.row import METADATA
+from pabal import _core
+from pabal._base.libraries import library
+from pabal.search.terms import NULL, Term, call, compare, constant
+from pabal.tables.decoding import RowDecoder
 from pabal.tables.scan import Scan
 
 if TYPE_CHECKING:
     import polars
 
+_COMPARISONS = {
+    "Eq": "equal",
+    "NotEq": "not_equal",
+    "Lt": "less",
+    "LtEq": "less_equal",
+    "Gt": "greater",
+    "GtEq": "greater_equal",
+}
+_MOST_DEPTH = 32
 
-def narrow(
-    scan: Scan,
-    expression: polars.Expr,
-    columns: Sequence[str] | None = None,
-    schema: object = None,
-    metadata: bool = True,
-) -> Scan:
-    """Restrict a scan to the matching records, and return a scan of all that were examined.
 
-    The expression sees the columns that the `FrameOptions` choose, and any others that it names.
+def restrict(scan: Scan, positions: polars.DataFrame) -> None:
+    """Restrict a scan to the records with these values of ``partition`` and ``offset``."""
+    scan.offsets = _core.OffsetSet(dict(positions.group_by("partition").agg("offset").iter_rows()))
+
+
+def within_limit(scan: Scan, positions: polars.DataFrame, matches: polars.Series) -> polars.Series:
+    """Return which matches are within the limit, which counts in the order of `Scan.rows`."""
+    restrict(scan, positions.filter(matches))
+    sizes: list[int] = []
+    for batch in scan.batches(RowDecoder({}), partial(sum, sizes)):
+        sizes += [len(batch)]
+    stops = positions["partition"].replace_strict(scan.rest, default=0, return_dtype=int)
+    return matches & (positions["offset"] < stops)
+
+
+def precondition(predicate: polars.Expr, term_of: Callable[[str], Term | None]) -> Term | None:
+    """Return a condition that all matches meet, made of the comparisons with plain constants.
+
+    Polars still judges what is left, so a part that is not understood only costs time.
     """
-    scan.locate()
-    examined = copy(scan)
-    examined.limit = None
-    frame = FrameReader(examined, schema=schema).to_polars()
-    own, fields = frame.columns[: len(METADATA)], frame.columns[len(METADATA) :]
-    if fields or len(frame):  # An empty topic has no fields to look up.
-        shown = own * metadata + fields if columns is None else items(columns, "columns")
-        names = dict.fromkeys([*shown, *expression.meta.root_names()])
-        visible = frame[[name for name in names if name in frame]]
-        frame = frame.filter(visible.with_columns(matches=expression)["matches"])
-    scan.restrict(set(frame[own[:2]].iter_rows()))
-    return examined
+
+    def translated(node: Any, depth: int) -> Term:
+        match node["BinaryExpr"] if "BinaryExpr" in node and depth < _MOST_DEPTH else None:
+            case {"left": left, "op": "And" | "Or" as joint, "right": right}:
+                parts = [translated(left, depth + 1), translated(right, depth + 1)]
+                is_useless = parts.count(NULL) > (joint == "And")
+                return NULL if is_useless else call("all" if joint == "And" else "any", *parts)
+            case {"left": {"Column": name}, "op": sign, "right": {"Literal": {"Scalar": scalar}}}:
+                if sign in _COMPARISONS and (column := term_of(name)):
+                    return _compared(_COMPARISONS[sign], column, scalar)
+        return NULL
+
+    try:
+        condition = translated(json.loads(predicate.meta.serialize(format="json")), 0)
+    except (library("polars", "polars").exceptions.PolarsError, RecursionError):
+        return None  # It calls Python, for example.
+    return None if condition is NULL else call("maybe", condition)
+
+
+def _compared(function: str, column: Term, scalar: object) -> Term:
+    match scalar:
+        case {"Int64": int(number)} | {"Int32": int(number)}:
+            return compare(function, column, constant(number))
+        case {"String": str(text)} if function == "equal":
+            return compare(function, column, constant(text))
+        case {"Float64": float(real)} if function.startswith(("less", "greater")):
+            # The core compares digits, which Polars sees rounded.
+            wider = math.nextafter(real, math.inf if "less" in function else -math.inf)
+            return compare(function, column, constant(wider))
+    return NULL

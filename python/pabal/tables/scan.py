@@ -5,29 +5,37 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Generator, Iterator, Mapping
 from contextlib import closing, contextmanager
+from copy import copy
 from datetime import datetime
-from functools import partial
-from itertools import islice
+from itertools import chain, islice
 from typing import Any
 
 from pabal._base.arguments import INT32, LOG_START, flag, items, whole
 from pabal._base.duration import seconds
 from pabal._base.notices import warn
-from pabal._base.positions import Bound, bounds, offsets_at, times_between
-from pabal._base.real_time import attempts, monotonic
-from pabal.consumer import Consumer
+from pabal._base.plurals import counted
+from pabal._base.positions import ALL_TIMES, bounds, times_between
+from pabal._core import NewestRecords, OffsetSet, RecordList
+from pabal._requests import Client
 from pabal.display import progress_line
-from pabal.errors import PabalError
+from pabal.errors import OffsetOutOfRangeError, PabalError
 from pabal.records import ArrowBatch, Record
-from pabal.search.filtering import Sieve, Sifted
+from pabal.rows.keys import row_identity
+from pabal.rows.layout import DESCRIBING
+from pabal.search.declarations import layout_if_valid
+from pabal.search.filtering import Sieve
 from pabal.search.merging import Merge, Room
 from pabal.search.reader import Reader, Window
-from pabal.tables.decoding import RowDecoder
+from pabal.search.terms import Term
+from pabal.serializers import SerializationError
+from pabal.tables.bookmarks import Bookmark, checked_offsets
+from pabal.tables.decoding import Misfits, RowDecoder
 from pabal.tables.key_choice import sieve_for
 from pabal.tables.options import Condition, ReadOptions, check_options
 from pabal.tables.row import Row
 
 _BATCH_RECORDS = 16_384
+_BATCH_BYTES = 16 << 20
 _LIKE_A_TIME = 10**9  # Seconds since 1970 are larger.
 
 
@@ -40,130 +48,183 @@ class Scan:
     ----------
     ranges : dict of int to range
         The offsets in each partition.
-    times : range
-        The timestamps. Within a partition, they need not be in order.
+    offsets : OffsetSet or None
+        Those of them that an earlier pass has left over, if any.
     limit : int or None
         The most rows. Skipped records do not count.
-    needs_records : bool
-        Whether the options ask for more than `ranges` and `times`.
+    rest : dict of int to int
+        The offsets at which the last pass has ended.
+    is_sequential : bool
+        Whether a pass ends each partition before it begins the next, whatever the limit is.
     """
 
     def __init__(
-        self, topic: str, login: Mapping[str, Any], where: Condition, options: ReadOptions
+        self,
+        topic: str,
+        login: Mapping[str, Any],
+        where: Condition,
+        options: ReadOptions,
+        admin: Callable[[], Client],
     ) -> None:
         if isinstance(where, int):
             raise TypeError(f"where must be a filter such as 'cups > 2': use limit={where}")
         check_options(options, ReadOptions)
         self.topic = topic
         self.options = options
+        self.where: Condition | Term = where
         self.ranges: dict[int, range] = {}
+        self.offsets: OffsetSet | None = None
+        self.rest: dict[int, int] = {}
+        self.is_sequential = False
         self.shows_progress = True
         self._login = login
-        self._where = None if callable(where) else where
-        self._test = where if callable(where) else None
-        self._places: set[tuple[int, int]] | None = None
+        self._admin = admin
+        self._bookmark = bookmark = Bookmark(topic, admin, options)
         self._partitions = _partitions(options)
         self._is_latest = flag(options.get("latest", False), "latest")
         self._timeout = seconds(options.get("timeout", 30.0), "timeout")
-        limit = options.get("limit")
+        limit, since, until = options.get("limit"), options.get("since"), options.get("until")
         self.limit = None if limit is None else whole(limit, "limit")
-        since, until = bounds(options.get("since"), options.get("until"))
-        self._since: Bound = "earliest" if since is None else since
-        self._until: Bound = "latest" if until is None else until
-        self.times = times_between(since, until)
-        choices = (where, options.get("key"), limit)
-        self.needs_records = self._is_latest or any(one is not None for one in choices)
-
-    def restrict(self, places: set[tuple[int, int]]) -> None:
-        """Keep only some of the chosen records, given as pairs of partition and offset."""
-        self._places, self.needs_records = places, True
+        self._firsts = checked_offsets(since, "since") if isinstance(since, Mapping) else {}
+        self._stops = checked_offsets(until, "until") if isinstance(until, Mapping) else None
+        self._bounds = bounds(*(None if isinstance(at, Mapping) else at for at in (since, until)))
+        self._times = ALL_TIMES if bookmark.is_used else times_between(*self._bounds)
+        if bookmark.is_used and isinstance(self._bounds[1], datetime):
+            raise ValueError(
+                "until cannot be a time with group or positions, because the next read would miss "
+                "the later records in between: pass an offset or a limit"
+            )
 
     def rows(self, *, backwards: bool = False) -> Generator[Row, None, None]:
         """Yield the decoded records: by offset within a partition, by timestamp between them."""
-        decoder = RowDecoder(self.options)
-        with closing(self._records(decoder, backwards)) as records:
-            yield from islice(decoder.rows(records), self.limit)
+        if backwards and self._bookmark.is_used:
+            raise TypeError("tail() takes neither group nor positions: use read() or head()")
+        decoder, self.rest = RowDecoder(self.options), {}
+        with closing(self.records(backwards=backwards)) as records:
+            test = self.where if callable(self.where) else None
+            yield from islice(filter(test, decoder.rows(records)), self.limit)
         decoder.misfits.report()
 
-    def records(self, decoder: RowDecoder | None = None) -> Generator[Record, None, None]:
-        """Yield the records undecoded, and beyond `limit`, since the caller may skip some."""
-        return self._records(decoder or RowDecoder(self.options), False)
+    def records(self, *, backwards: bool = False) -> Generator[Record, None, None]:
+        """Yield the records undecoded, so neither `limit` nor a function of rows applies."""
+        with closing(self._chosen(is_merged=True, backwards=backwards)) as lists:
+            for record in chain.from_iterable(lists):
+                self.rest[record.partition] = record.offset + 1
+                yield record
+        self.rest = {partition: span.stop for partition, span in self.ranges.items()}
 
-    def newest(self, count: int) -> list[Record]:
-        """Return the last records of the whole topic, whatever the options choose."""
-        whole_topic = Scan(self.topic, self._login, None, {"timeout": self._timeout})
-        with closing(whole_topic._merged(Sieve(), backwards=True)) as records:
-            return list(islice(records, count))
+    def batches(
+        self, decoder: RowDecoder, kept: Callable[[], int]
+    ) -> Generator[ArrowBatch, None, None]:
+        """Yield the records of `rows`, those of each partition in order.
+
+        ``kept`` tells how many of them have become rows: only these count towards the limit.
+        """
+
+        def room() -> int:
+            left = _BATCH_RECORDS if self.limit is None else self.limit - kept()
+            return min(_BATCH_RECORDS, left)
+
+        pending, self.rest = RecordList(), {}
+        is_merged = self.limit is not None and not self.is_sequential
+        with closing(self._chosen(is_merged=is_merged)) as lists:
+            while room():
+                while len(pending) < room() and pending.size_bytes < _BATCH_BYTES:
+                    if (more := next(lists, None)) is None:
+                        break
+                    pending.extend(more)
+                if not (batch := pending.take(room())):
+                    self.rest = {partition: span.stop for partition, span in self.ranges.items()}
+                    return
+                for partition, run in batch.by_partition().items() if is_merged else ():
+                    self.rest[partition] = run.last().offset + 1
+                if callable(test := self.where):
+                    rows = map(decoder.row, batch)
+                    batch = batch.select([bool(row and test(row)) for row in rows])
+                if batch:
+                    yield batch.to_arrow()
 
     def count(self) -> int:
         """Return the number of records. Offsets cannot tell it, since some have no record."""
-        if self._places is not None and self.limit is None:
-            return len(self._places)
         may_skip = self.options.get("on_error", "raise") != "raise"
-        if self._is_latest or self._test or self.limit is not None or may_skip:
+        if callable(self.where) or may_skip:
             return sum(1 for _ in self.rows())
-        return sum(len(run.records) for runs in self._polls(self._sieve()) for run in runs)
+        count = 0
+        with closing(self._chosen()) as lists:
+            for records in lists:
+                count += len(records)
+                if self.limit is not None and count >= self.limit:
+                    return self.limit
+        return count
 
-    def batches(self) -> Generator[ArrowBatch, None, None]:
-        """Yield all records in `ranges`, and maybe some that follow them."""
-        sieve = _BatchSieve()
-        with closing(self._polls(sieve)) as polls:
-            for _ in polls:
-                if sieve.batches:
-                    yield sieve.batches.pop()
+    def commit(self) -> None:
+        """Move the bookmark behind the last pass, once the caller has its result."""
+        self._bookmark.store(self.rest)
 
     def locate(self) -> None:
         """Fix `ranges` without reading."""
         with self._reading(Sieve()):
             pass
 
-    def _records(self, decoder: RowDecoder, backwards: bool) -> Generator[Record, None, None]:
-        with closing(self._sifted(decoder, backwards)) as records:
-            for record in records:
-                place = record.partition, record.offset
-                if self._places is not None and place not in self._places:
-                    continue
-                if self._test is None or ((row := decoder.row(record)) and self._test(row)):
-                    yield record
+    def within(self, ranges: dict[int, range]) -> Scan:
+        """Return a scan of other offsets, without ``latest`` and the limit."""
+        scan = copy(self)
+        scan.ranges, scan.offsets, scan.limit, scan._is_latest = ranges, None, None, False
+        return scan
 
-    def _sifted(self, decoder: RowDecoder, backwards: bool) -> Generator[Record, None, None]:
-        if not self._is_latest:
-            yield from self._merged(self._sieve(), backwards)
-            return
-        sieve = self._sieve()
-        newest: dict[bytes, Record] = {}
-        for record in self._merged(sieve_for(None, self.options, self.times), False):
-            if record.key is None:
-                reason = "is null, so latest=True cannot tell which record it replaces"
-                decoder.misfits.add(self.topic, record.partition, record.offset, "key", reason)
-                continue
-            newest.pop(record.key, None)
-            if record.value is not None:
-                newest[record.key] = record
-        matches = list(filter(sieve.matches, newest.values()))
-        self._warn(sieve.findings()[2])
-        yield from reversed(matches) if backwards else matches
+    def newest(self, count: int) -> list[Record]:
+        """Return the last records of the whole topic, whatever the options choose."""
+        whole_topic = Scan(self.topic, self._login, None, {"timeout": self._timeout}, self._admin)
+        with closing(whole_topic.records(backwards=True)) as records:
+            return list(islice(records, count))
 
-    def _sieve(self) -> Sieve:
-        return sieve_for(self._where, self.options, self.times)
+    def _chosen(
+        self, *, is_merged: bool = False, backwards: bool = False
+    ) -> Generator[RecordList, None, None]:
+        sieve = sieve_for(self.topic, None if callable(self.where) else self.where, self.options)
+        if self._is_latest and self.offsets is None:
+            self.offsets = self._latest_offsets()
+        yield from self._pass(sieve, is_merged=is_merged, backwards=backwards)
+        if self.offsets and (lost := len(self.offsets) - sieve.admitted_count):
+            self._warn(f"lost {counted(lost, 'record')} to compaction or retention: read again")
 
-    def _merged(self, sieve: Sieve, backwards: bool) -> Generator[Record, None, None]:
+    def _latest_offsets(self) -> OffsetSet:
+        misfits = Misfits(self.options.get("on_error", "raise"))
+        newest = NewestRecords(list(DESCRIBING), _identifier)
+        reason = "is null, so latest=True cannot tell which record it replaces"
+        with closing(self._pass(sieve_for(self.topic, None, self.options))) as lists:
+            for record in chain.from_iterable(map(newest.add, lists)):
+                misfits.add(self.topic, record.partition, record.offset, "key", reason)
+        misfits.report()
+        offsets, tie_count = newest.result()
+        if tie_count:
+            self._warn(
+                f"for {counted(tie_count, 'key')}, the last records in two partitions have the "
+                "same timestamp; latest=True takes that of the higher partition"
+            )
+        return offsets
+
+    def _pass(
+        self, sieve: Sieve, *, is_merged: bool = False, backwards: bool = False
+    ) -> Generator[RecordList, None, None]:
+        sieve.restrict(self._times, self.offsets)
         with self._reading(sieve) as (reader, advance):
-            merge = Merge(reader, self.ranges, Room(math.inf, math.inf), backwards=backwards)
-            for record in merge:
-                if record is None:
+            ranges = self.ranges
+            self.rest = {partition: span.start for partition, span in ranges.items()}
+            if self.offsets is not None:
+                ranges = {index: range(*ends) for index, ends in self.offsets.extents().items()}
+            if is_merged:
+                merge = Merge(reader, ranges, Room(math.inf, math.inf), backwards=backwards)
+                for records in merge.lists():
                     advance(merge.fraction())
-                else:
-                    yield record
-
-    def _polls(self, sieve: Sieve) -> Generator[list[Sifted], None, None]:
-        with self._reading(sieve) as (reader, advance):
-            windows = [Window(one, at.start, at.stop) for one, at in self.ranges.items() if at]
-            total = sum(map(len, self.ranges.values()))
-            with closing(reader.read(windows)) as polls:
+                    yield records
+                return
+            windows = [Window(index, at.start, at.stop) for index, at in ranges.items() if at]
+            total = sum(map(len, ranges.values()))
+            with closing(reader.read(windows, is_sequential=self.is_sequential)) as polls:
                 for sifted, _ in polls:
-                    advance(1 - sum(one.stop - one.position for one in windows) / total)
-                    yield sifted
+                    advance(1 - sum(window.stop - window.position for window in windows) / total)
+                    yield from (run.records for run in sifted)
 
     @contextmanager
     def _reading(self, sieve: Sieve) -> Iterator[tuple[Reader, Callable[[float], None]]]:
@@ -181,66 +242,63 @@ class Scan:
                 show(share, f"reading {self.topic}")
 
         with reader, progress_line() as show:
-            reader.connect()
-            partitions = self._await_leaders(reader)
+            partitions = reader.connect(self._partitions, [*self._firsts, *(self._stops or ())])
+            reader.await_leaders(partitions)
             self.ranges = self.ranges or self._ranges(reader, partitions)
             advance(0)
             try:
                 yield reader, advance
             finally:
                 if not reader.problems:
-                    self._warn([*reader.notes(), *sieve.findings()[2]])
-
-    def _await_leaders(self, reader: Reader) -> list[int]:
-        """Return the chosen partitions, once an election that is under way has ended."""
-        existing = reader.partitions()
-        chosen = existing if self._partitions is None else self._partitions
-        if missing := set(chosen).difference(existing):
-            raise ValueError(
-                f"{self.topic} has no partition {min(missing)}; it has {len(existing)}"
-            )
-        for _ in attempts(monotonic() + self._timeout):
-            if all(map(reader.has_leader, chosen)):
-                break
-            reader.partitions()
-        return chosen
+                    self._warn(*reader.notes(), *sieve.findings()[2])
 
     def _ranges(self, reader: Reader, partitions: list[int]) -> dict[int, range]:
+        firsts = self._firsts | self._bookmark.load()
         ends = reader.ends(partitions)
-        for place in (self._since, self._until):
-            if isinstance(place, int) and place > max([_LIKE_A_TIME, *ends.values()]):
-                self._warn([f"{place} is taken for an offset; pass a datetime for a time"])
-        starts = reader.offsets(ends, LOG_START)
-        look_up = partial(reader.offsets, starts)
-        until: Bound = "latest" if isinstance(self._until, datetime) else self._until
-        firsts = offsets_at(self._since, starts, ends, look_up)
-        stops = offsets_at(until, starts, ends, look_up)
-        return {one: range(firsts[one], stops[one]) for one in sorted(firsts)}
+        for bound in self._bounds:
+            if isinstance(bound, int) and bound > max([_LIKE_A_TIME, *ends.values()]):
+                self._warn(f"{bound} is taken for an offset; pass a datetime for a time")
+        ranges = reader.ranges(ends, *self._bounds)
+        log_starts = reader.offsets(firsts.keys() & ranges.keys(), LOG_START)
+        for partition, span in ranges.items():
+            first, log_start = firsts.get(partition, span.start), log_starts.get(partition, 0)
+            if first > reader.high_watermarks[partition]:
+                raise OffsetOutOfRangeError(
+                    f"cannot continue {self.topic}-{partition} at offset {first}, because it ends "
+                    f"at {ends[partition]}: if the topic was created again, begin with new offsets"
+                )
+            if first < log_start:
+                self._warn(
+                    f"offsets {first} to {log_start - 1} of partition {partition} were deleted"
+                )
+            first = max(first, log_start)
+            stop = span.stop if self._stops is None else self._stops.get(partition, 0)
+            ranges[partition] = range(first, max(first, min(stop, span.stop)))
+        return ranges
 
-    def _warn(self, notes: list[str]) -> None:
+    def _warn(self, *notes: str) -> None:
         for note in notes:
             warn(f"reading {self.topic}: {note}")
 
 
-class _BatchSieve(Sieve):
-    """Keeps the last poll in Arrow's format, without an object for each record."""
+def _identifier(record: Record) -> Callable[[Record], bytes | None] | None:
+    """Return what identifies the rows of such records, unless their keys do."""
+    return _identity if layout_if_valid(record).row_key else None
 
-    def __init__(self) -> None:
-        super().__init__()
-        self.batches: list[ArrowBatch] = []
 
-    def poll(self, consumer: Consumer, timeout: float, stops: dict[int, int]) -> list[Sifted]:
-        if not (batch := consumer.poll_arrow(timeout, _BATCH_RECORDS)):
-            return []
-        self.batches.append(batch)
-        _, partition, _, time, _, _ = batch.head(1)[0]
-        return [Sifted(partition, time, time, [])]  # The reader must see that records arrive.
+def _identity(record: Record) -> bytes | None:
+    try:
+        return row_identity(record.key, record.value, record.headers)
+    except (ValueError, LookupError) as error:
+        reason = f"does not tell latest=True which row it replaces: {error}"
+        position = record.partition, record.offset
+        raise SerializationError(record.topic, "value", reason, *position) from None
 
 
 def _partitions(options: ReadOptions) -> list[int] | None:
-    one, several = options.get("partition"), options.get("partitions")
-    if one is not None and several is not None:
+    single, several = options.get("partition"), options.get("partitions")
+    if single is not None and several is not None:
         raise TypeError("give either partition or partitions")
     if several is not None:
         return sorted({whole(at, "a partition", 0, INT32) for at in items(several, "partitions")})
-    return None if one is None else [whole(one, "partition", 0, INT32)]
+    return None if single is None else [whole(single, "partition", 0, INT32)]

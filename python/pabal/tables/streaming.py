@@ -1,42 +1,62 @@
-"""A topic as an Arrow stream, which DuckDB reads in bounded memory.
+"""A topic as an Arrow stream for DuckDB, or as a lazy frame of Polars.
 
-A stream declares its columns before its first row, so a first pass has to learn them. DuckDB asks
-for several streams in each query; only the records that are new since the last one are examined.
+Both state their columns before their first row. If the records declare them, samples are enough to
+learn them. Otherwise a first pass examines all records that are new since the last query.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from copy import copy
+from collections.abc import Callable, Generator, Iterator
+from contextlib import closing
+from threading import Lock
 from typing import Any
 
+from pabal._base.libraries import library
+from pabal.records import Record
 from pabal.rows.arrow_types import pa
-from pabal.rows.changes import Headers
+from pabal.rows.column_types import ANY, NULL, VARIANT, Type, structure_of
+from pabal.search.declarations import layout_if_valid
+from pabal.search.decoding import framed
 from pabal.tables.frame_reading import FrameReader
+from pabal.tables.polars_filter import precondition
 from pabal.tables.scan import Scan
+
+_FEW_RECORDS = 50_000  # Reading so many costs little more than the samples.
+_SAMPLE_RECORDS = 16  # At the start, in the middle and at the end of each partition.
 
 
 class TopicStreams:
     """The streams of one handle, and the columns that they have learned."""
 
     def __init__(self) -> None:
-        self._reader: FrameReader | None = None
-        self._source: object = None  # The topic's id, its registry, and where its logs start.
+        self._lock = Lock()
+        self._reader: FrameReader | None = None  # Each stream reads with a copy of it.
+        self._source: object = None  # The topic's id, the options, and where the ranges start.
         self._learned: dict[int, int] = {}  # The offset after the examined records.
+        self._trusts_samples = True
         self._planned: Any = None  # The schema of the last stream, if it was not read.
 
-    def open(self, scan: Scan, topic_id: str, written: Headers) -> Any:
-        """Return a ``pyarrow.RecordBatchReader`` for all records of a scan."""
+    def plan(self, reader: FrameReader, scan: Scan, source: object) -> FrameReader:
+        """Return a reader like this one that knows the columns of its scan."""
         scan.locate()
-        source = topic_id, scan.options, [one.start for one in scan.ranges.values()]
-        if self._reader is None or source != self._source or not any(self._learned.values()):
-            self._reader, self._source, self._learned = FrameReader(scan, written), source, {}
-        reader, new = self._reader, copy(scan)
-        new.ranges = {
-            one: range(self._learned.get(one, at.start), at.stop) for one, at in scan.ranges.items()
-        }
-        reader.learn(new)
-        self._learned = {one: at.stop for one, at in scan.ranges.items() if at}
+        source = source, scan.options, [span.start for span in scan.ranges.values()]
+        with self._lock:
+            if self._reader is None or source != self._source or not any(self._learned.values()):
+                self._reader, self._source, self._learned = reader, source, {}
+            reader = self._reader
+            new = {
+                partition: range(self._learned.get(partition, span.start), span.stop)
+                for partition, span in scan.ranges.items()
+            }
+            if any(new.values()) or not self._learned:
+                may_sample = self._trusts_samples and sum(map(len, new.values())) > _FEW_RECORDS
+                if not (may_sample and _learn_from_samples(reader, scan.within(new))):
+                    reader.learn(scan.within(new))
+            self._learned = {index: span.stop for index, span in scan.ranges.items() if span}
+            return reader.copy_for(scan)
+
+    def arrow_stream(self, reader: FrameReader) -> Any:
+        """Return a ``pyarrow.RecordBatchReader`` for the result of `plan`."""
         schema = reader.empty().schema
         planned, self._planned = self._planned or schema, schema
 
@@ -45,8 +65,70 @@ class TopicStreams:
             # DuckDB plans with one stream and reads the next, without comparing their types.
             if planned.types != schema.types[: len(planned)]:
                 raise ValueError(
-                    f"the types in {scan.topic} have just changed: run the query again"
+                    f"the types in {reader.topic} have just changed: run the query again"
                 )
-            yield from reader.stream(scan)
+            yield from self._batches(reader, "run the query again")
 
         return pa.RecordBatchReader.from_batches(schema, batches())
+
+    def lazy_frame(self, planned: FrameReader, new_scan: Callable[[], Scan]) -> Any:
+        """Return a ``polars.LazyFrame`` for the result of `plan`."""
+
+        def frames(columns: list[str] | None, predicate: Any, limit: int | None, _: object) -> Any:
+            scan = new_scan()
+            scan.is_sequential, scan.limit = True, limit
+            reader = planned.copy_for(scan, columns)
+            if predicate is not None and limit is None:  # The limit comes before the predicate.
+                scan.where = precondition(predicate, reader.term_of)
+            with closing(self._batches(reader, "call scan_polars() again")) as batches:
+                for frame in map(reader.polars_frame, batches):
+                    yield frame if predicate is None else frame.filter(predicate)
+
+        schema = planned.polars_frame(planned.empty()).schema
+        return library("polars.io.plugins", "polars").register_io_source(frames, schema=schema)
+
+    def _batches(self, reader: FrameReader, way_out: str) -> Generator[Any, None, None]:
+        schema = reader.empty().schema
+        try:
+            with closing(reader.stream()) as batches:
+                for batch in batches:
+                    for column in batch.schema if batch.schema != schema else ():
+                        is_empty = column.type == pa.null() and column.name not in schema.names
+                        if not is_empty and column not in schema:
+                            raise ValueError(
+                                f"a record in {reader.topic} adds or changes the column "
+                                f"{column.name!r}, which the query did not expect: {way_out}"
+                            )
+                    yield batch.select(schema.names)
+        except ValueError:
+            self._trusts_samples, self._source = False, None
+            raise
+
+
+def _learn_from_samples(reader: FrameReader, scan: Scan) -> bool:
+    """Return whether the samples declare all their columns, and agree about them."""
+    found = set()
+    for halves in range(3):
+        ranges = {
+            partition: span[max(0, len(span) - _SAMPLE_RECORDS) * halves // 2 :][:_SAMPLE_RECORDS]
+            for partition, span in scan.ranges.items()
+        }
+        sample = [record for record in scan.within(ranges).records() if record.value is not None]
+        if not sample or not all(_declares_all(record, scan) for record in sample):
+            return False
+        reader.learn(scan.within(ranges))
+        found.add(reader.row_type)
+    return len(found) == 1 and _is_fixed(reader.row_type)
+
+
+def _declares_all(record: Record, scan: Scan) -> bool:
+    layout = layout_if_valid(record)
+    if layout.is_complete or layout.is_of_frame:
+        return ANY not in layout.columns.values() and _is_fixed(structure_of(layout.columns))
+    return bool(scan.options.get("registry") and framed(record, "value"))
+
+
+def _is_fixed(kind: Type) -> bool:
+    """Return whether a column has the same type in a frame, whatever its values are."""
+    is_open = kind in (NULL, VARIANT, Type("decimal"))
+    return not is_open and all(_is_fixed(field.type) for field in kind.fields)

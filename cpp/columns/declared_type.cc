@@ -1,0 +1,148 @@
+#include "columns/declared_type.h"
+
+#include <algorithm>
+
+#include "columns/decimals.h"
+#include "columns/number_order.h"
+#include "columns/numbers.h"
+#include "columns/timestamps.h"
+
+namespace pabal::columns {
+namespace {
+
+// Nanoseconds, or the index of a category. Empty if a value is not of the type.
+using TypedRank = std::optional<Int128>;
+
+// Adds the seventh to ninth decimals of a time, which the parsers drop.
+TypedRank with_nanoseconds(TypedRank microseconds, std::string_view text) {
+    if (!microseconds) return std::nullopt;
+    const std::size_t point = text.rfind('.');
+    int rest = 0;
+    if (point != std::string_view::npos && text.size() > point + 7) {
+        text.remove_prefix(point + 1);
+        text = text.substr(0, text.find_first_not_of("0123456789"));
+        for (std::size_t at = 6; at < 9; ++at)
+            rest = (rest * 10) + (at < text.size() ? text[at] - '0' : 0);
+    }
+    return (*microseconds * 1000) + rest;
+}
+
+// A year, a month or an hour stands for its beginning.
+std::optional<std::int64_t> parse_period(std::string_view text) {
+    constexpr std::string_view beginning = "0000-01-01T00:00";
+    if (text.size() != 4 && text.size() != 7 && text.size() != 13) return std::nullopt;
+    return parse_timestamp(std::string(text).append(beginning.substr(text.size())));
+}
+
+TypedRank instant_rank(const JsonValue& value, const DeclaredType& beside) {
+    const std::string_view text = value.content;
+    const bool is_declared = value.type != nullptr && value.type->kind == Kind::timestamp;
+    if (value.kind == JsonValue::number) {
+        const auto microseconds = is_declared ? parse_scaled(text, 3) : std::nullopt;
+        return microseconds ? TypedRank(Int128{microseconds->value} * 1000) : std::nullopt;
+    }
+    auto time = parse_timestamp(text);
+    if (!time) time = parse_period(text);
+    if (!time || is_infinite(*time) || is_declared) return with_nanoseconds(time, text);
+    if (has_offset(text)) {
+        // A column without a zone is kept as if it were in UTC, which fits no other offset.
+        const bool fits = !beside.is_local || text.ends_with('Z') || text.ends_with("+00:00");
+        return fits ? with_nanoseconds(time, text) : std::nullopt;
+    }
+    if (!beside.zone) return std::nullopt;
+    const TimeZone::Offsets offsets = beside.zone->offsets_of(TimeZone().reading_at(*time));
+    if (offsets.before != offsets.after) return std::nullopt;
+    return with_nanoseconds(Int128{*time} - offsets.before - beside.fixed_offset, text);
+}
+
+TypedRank typed_rank(const JsonValue& value, const DeclaredType& type) {
+    const std::string_view text = value.content;
+    if (type.kind == Kind::time) return with_nanoseconds(parse_time(text), text);
+    if (type.kind != Kind::duration) return instant_rank(value, type);
+    if (!spells_number(value)) return with_nanoseconds(parse_duration(text), "");
+    const auto nanoseconds = parse_scaled(text, 9);
+    return nanoseconds ? TypedRank(nanoseconds->value) : std::nullopt;
+}
+
+std::partial_ordering order_of_ranks(TypedRank left, TypedRank right) {
+    return left && right ? *left <=> *right : std::partial_ordering::unordered;
+}
+
+std::optional<std::partial_ordering> order_if_times(std::string_view left, std::string_view right) {
+    if (left.size() < 5 || (left[2] != ':' && left[4] != '-')) return std::nullopt;
+    const auto parse = left[2] == ':' ? parse_time : parse_timestamp;
+    const auto order =
+        order_of_ranks(with_nanoseconds(parse(left), left), with_nanoseconds(parse(right), right));
+    return order == std::partial_ordering::unordered ? std::nullopt : std::optional(order);
+}
+
+// Returns the type that says more about how to compare, if either value has one.
+const DeclaredType* deciding_type(const DeclaredType* left, const DeclaredType* right) {
+    if (left == nullptr || right == nullptr) return left == nullptr ? right : left;
+    if (right->kind == Kind::null) return left;
+    const bool yields =
+        left->kind == Kind::null || left->kind == Kind::text || right->kind == Kind::timestamp;
+    return yields ? right : left;
+}
+
+}  // namespace
+
+DeclaredType DeclaredType::of(const Field& field) {
+    const Type& from = field.type;
+    DeclaredType type{.name = field.name, .kind = from.kind, .is_local = from.form == Form::local};
+    if (const auto midnight = parse_timestamp("1970-01-01T00:00" + from.zone)) {
+        type.fixed_offset = -*midnight;
+    } else {
+        const auto named = TimeZone::named(from.zone);
+        type.zone = named ? std::optional(named.value()) : std::nullopt;
+    }
+    Arena arena;
+    for (const std::string& choice : field.choices) {
+        JsonCursor cursor(choice);
+        type.categories.emplace_back(read_json_value(&cursor, &arena).content);
+    }
+    for (const Field& inner : from.fields) type.fields.push_back(of(inner));
+    return type;
+}
+
+const DeclaredType* DeclaredType::find(std::string_view field_name) const {
+    const auto found = std::ranges::find(fields, field_name, &DeclaredType::name);
+    return found == fields.end() ? nullptr : &*found;
+}
+
+JsonValue typed_part(const JsonValue& whole, std::string_view name, JsonValue part) {
+    static const DeclaredType undeclared;
+    part.type = whole.type == nullptr ? nullptr : whole.type->find(name);
+    if (part.type == nullptr) part.type = &undeclared;
+    return part;
+}
+
+std::optional<std::partial_ordering> order_by_type(const JsonValue& left, const JsonValue& right) {
+    if (left.kind == JsonValue::number && right.kind == JsonValue::number)
+        return order_of_numbers(left.content, right.content);
+    const DeclaredType* type = deciding_type(left.type, right.type);
+    if (type == nullptr || std::max(left.kind, right.kind) != JsonValue::text) return std::nullopt;
+    switch (type->kind) {
+        case Kind::date:
+        case Kind::time:
+        case Kind::timestamp:
+        case Kind::duration:
+            return order_of_ranks(typed_rank(left, *type), typed_rank(right, *type));
+        case Kind::decimal:
+            if (!spells_number(left) || !spells_number(right))
+                return std::partial_ordering::unordered;
+            return order_of_numbers(left.content, right.content);
+        case Kind::text:
+        case Kind::bytes: break;
+        default: return order_if_times(left.content, right.content);
+    }
+    if (left.kind != right.kind) return std::nullopt;
+    if (type->categories.empty()) return left.content <=> right.content;
+    const auto rank = [&](const JsonValue& value) {
+        const auto found = std::ranges::find(type->categories, value.content);
+        return found == type->categories.end() ? TypedRank() : found - type->categories.begin();
+    };
+    return order_of_ranks(rank(left), rank(right));
+}
+
+}  // namespace pabal::columns

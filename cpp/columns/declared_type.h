@@ -1,0 +1,41 @@
+// The type that a record declares for a field, as far as a `RecordFilter` needs it to compare the
+// field's JSON by what it means: a time as an instant, or a category by its rank.
+#pragma once
+
+#include <compare>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "columns/json_value.h"
+#include "columns/time_zone.h"
+#include "columns/type.h"
+
+namespace pabal::columns {
+
+struct DeclaredType {
+    // The choices of a field are its ordered categories.
+    static DeclaredType of(const Field& field);
+
+    // Returns null if the type has no such field. That of a list is named "item".
+    const DeclaredType* find(std::string_view field_name) const;
+
+    std::string name;
+    Kind kind = Kind::null;  // Null if the values decide.
+    bool is_local = false;
+    std::optional<TimeZone> zone = TimeZone();  // Empty if this machine does not know it.
+    std::int64_t fixed_offset = 0;              // Microseconds, for a zone such as "+05:30".
+    std::vector<std::string> categories;
+    std::vector<DeclaredType> fields;
+};
+
+// Returns a member or an item of `whole` with its type, which is never null.
+JsonValue typed_part(const JsonValue& whole, std::string_view name, JsonValue part);
+
+// Compares two values by the type of either. Fields without a declared type are times if both
+// values spell one. Returns nothing if `order_of` has to decide.
+std::optional<std::partial_ordering> order_by_type(const JsonValue& left, const JsonValue& right);
+
+}  // namespace pabal::columns

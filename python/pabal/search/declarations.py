@@ -1,0 +1,86 @@
+"""What the core needs to know about a record to compare its fields by their types."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import replace
+
+from pabal import _core
+from pabal.records import Record
+from pabal.registry_client import RegistryError
+from pabal.rows.column_types import NULL, TEXT, Field, Type, structure_of
+from pabal.rows.json_values import from_json, to_json
+from pabal.rows.layout import DESCRIBING, Layout, layout_of
+from pabal.rows.protobuf_types import message_type
+from pabal.search.decoding import Decoder, RecordDecoder, framed
+from pabal.search.terms import Term
+
+HEADERS = [*DESCRIBING, "__value_schema_id"]
+
+
+def layout_if_valid(record: Record, schema: Type | None = None) -> Layout:
+    """Return what a record declares. With a malformed header, its values have to show it."""
+    try:
+        return layout_of(record.headers, schema)
+    except ValueError:
+        return layout_of((), schema)
+
+
+class Declarations:
+    """Describes records for the ``terms`` of a condition."""
+
+    def __init__(self, terms: list[Term], topic: str, decoder: RecordDecoder | None) -> None:
+        self._read = _names(terms, "member")
+        self._watched = _names(terms, "watch", "if_field")
+        self._subject = f"{topic}-value"
+        is_needed = self._read or self._watched
+        self._decoder = decoder if isinstance(decoder, Decoder) and is_needed else None
+
+    def __call__(self, record: Record) -> tuple[Type, _core.AvroJson | None, int]:
+        """Return the type of the value, its reader if it is Avro, and the bytes of its id.
+
+        The result holds for all records with the same `HEADERS` and schema.
+        """
+        schema, avro, id_bytes = None, None, 0
+        with suppress(ValueError):  # The sieve counts such records if it needs their values.
+            schema, avro, id_bytes = self._of_schema(record)
+        layout = layout_if_valid(record, schema)
+        # A frame declares every type that JSON spells as a string, except text.
+        texts = dict.fromkeys(self._read - self._watched if layout.is_of_frame else (), TEXT)
+        return self._pruned(structure_of({**texts, **layout.columns})), avro, id_bytes
+
+    def _of_schema(self, record: Record) -> tuple[Type | None, _core.AvroJson | None, int]:
+        decoder, frame = self._decoder, framed(record, "value")
+        if not (decoder and frame and (decoded := decoder.decode(record, "value"))):
+            return None, None, 0
+        if decoded.format == "Protobuf":
+            return message_type(getattr(decoder.deserialize(*frame), "DESCRIPTOR", None)), None, 0
+        if decoded.format != "Avro":
+            fields = from_json(decoded.json)
+            names = fields if isinstance(fields, dict) else ()
+            return structure_of(dict.fromkeys(names, NULL)), None, 0
+        from pabal.rows.avro_plan import AvroPlan
+        from pabal.rows.avro_reading import AvroReader
+
+        schema_id, data, prefix_bytes = frame
+        reader, defaults = AvroReader(registry=decoder.registry), None
+        # As in a frame, an old record has the default of a new field.
+        with suppress(RegistryError):  # The user may have the right to look up ids only.
+            if latest := reader.latest(self._subject):
+                defaults = AvroPlan(latest.schema).defaults()
+        plan = AvroPlan(reader.reading_of(schema_id).schema, added=defaults)
+        id_bytes = prefix_bytes if data == record.value else 0  # Else the id is in a header.
+        return plan.type, plan.json if self._read else None, id_bytes
+
+    def _pruned(self, whole: Type) -> Type:
+        fields = (
+            Field(name, self._pruned(kind), choices=tuple(map(to_json, kind.categories or ())))
+            for name, kind in whole.columns.items()
+            if name in self._read or name in self._watched or whole.kind == "list"
+        )
+        return replace(whole, fields=tuple(fields))
+
+
+def _names(terms: list[Term], *functions: str) -> set[str]:
+    values = (term._value for term in terms if term._function in functions)
+    return {value if isinstance(value, str) else value.decode() for value in values}

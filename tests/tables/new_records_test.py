@@ -1,0 +1,75 @@
+"""Reads that continue where the last one has ended."""
+
+import random
+from typing import Any
+
+import polars as pl
+import pytest
+
+from pabal import Cluster, Topic
+from pabal.errors import OffsetOutOfRangeError
+from pabal.serializers import SerializationError
+from support.seed import SEED
+
+
+@pytest.mark.parametrize("where", [None, "n % 3 > 0", pl.col("n") % 3 > 0], ids=str)
+def test_each_record_comes_once(wide: Topic, where: Any) -> None:
+    draw = random.Random(SEED)
+    bookmarks: list[Any] = [{"positions": {}}, {"group": wide.name}]
+    seen: list[list[int]] = [[], []]
+    for step, limit in enumerate([7, 0, 25, None, 1, 9, None]):
+        if step == 4:
+            wide.add_partitions(5)
+        rows = [{"n": 20 * step + n, "at": 10**12 + draw.randrange(9)} for n in range(20)]
+        wide.write(rows, key="n", timestamp="at", partitioner="java")
+        for bookmark, numbers in zip(bookmarks, seen, strict=True):
+            expected = len(numbers) + wide.count(where, limit=limit, **bookmark)
+            if draw.random() < 0.6:
+                numbers.extend(wide.to_polars(where, limit=limit, **bookmark)["n"])
+            else:
+                numbers.extend(row["n"] for row in wide.read(where, limit=limit, **bookmark))
+            assert len(numbers) == expected
+    assert sorted(seen[0]) == sorted(seen[1]) == [n for n in range(140) if where is None or n % 3]
+    assert wide.to_polars(where, **bookmarks[1]).shape == (0, 6)
+
+
+def test_offsets_for_each_partition(wide: Topic) -> None:
+    for partition in range(3):
+        wide.write(range(3), partition=partition)
+    frame = wide.to_polars(since={0: 2}, until={0: 9, 1: 1})
+    assert frame[:, :2].rows() == [(0, 2), (1, 0)]
+    with pytest.raises(ValueError, match="no partition 4"):
+        wide.read(since={4: 0})
+
+
+def test_a_read_that_fails_keeps_its_position(topic: Topic) -> None:
+    topic.write([{"n": 1}, {"n": "many"}])
+    with pytest.raises(SerializationError):
+        topic.to_pandas(group=topic.name)
+    assert len(topic.read(group=topic.name)) == 2
+
+
+@pytest.mark.filterwarnings("ignore:.*Open transactions")
+def test_an_open_transaction_is_read_later(cluster: Cluster, topic: Topic) -> None:
+    topic.write(["old"])
+    options: Any = {"positions": {}, "since": "latest"}
+    with cluster.producer(transactional_id=topic.name) as producer:
+        producer.begin_transaction()
+        producer.send(topic.name, "tea").result()
+        assert topic.read(**options) == []
+        producer.commit_transaction()
+    topic.wait_for(2)
+    assert topic.read(**options).values == ["tea"]
+
+
+def test_no_gap_is_passed_in_silence(topic: Topic) -> None:
+    topic.write(range(5))
+    topic.clear()
+    with pytest.warns(RuntimeWarning, match="offsets 2 to 4 of partition 0 were deleted"):
+        topic.read(positions={0: 2})
+    with pytest.raises(OffsetOutOfRangeError, match="at offset 6"):
+        topic.read(positions={0: 6})
+    with pytest.raises(ValueError, match="until cannot be a time"):
+        topic.read(positions={}, until="1h")
+    with pytest.raises(TypeError, match="neither group nor positions"):
+        topic.tail(positions={})
