@@ -28,6 +28,7 @@ TABLES_WITH_OPTIONS = {
     "failing_jobs": "failing_jobs",
     "search": "search",
     "tables": "tables",
+    "reading": "reading",
     "csv_files": "csv_files",
     "streams": "streams.rows",
 }
@@ -81,7 +82,7 @@ def parse_arguments() -> argparse.Namespace:
         type=int,
         metavar="N",
         help="offsets in offsets, partitions in large_image, or each input of summary, streams, "
-        "links, queues, failing_jobs, search, csv_files and tables",
+        "links, queues, failing_jobs, search, csv_files, reading and tables",
     )
     add = parser.add_argument_group("options of streams --cell keys").add_argument
     add("--jobs", nargs="+", choices=JOBS, default=JOBS, help="the jobs of pabal (default all)")

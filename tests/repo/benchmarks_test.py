@@ -204,6 +204,11 @@ def test_the_good_jobs_of_a_queue_are_measured_beside_failing_ones() -> None:
     run_benchmarks("failing_jobs", "--runs", "1", "--records", "1000")
 
 
+@pytest.mark.exhaustive
+def test_the_ways_to_read_a_part_of_a_topic_are_measured() -> None:
+    run_benchmarks("reading", "--runs", "1", "--records", "1000")
+
+
 def test_heartbeats_and_commits_are_measured() -> None:
     run_benchmarks("coordinators", "--runs", "1", "--records", "200")
 
