@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import compress, filterfalse
+from itertools import compress
 from json.encoder import encode_basestring
 from operator import itemgetter
 from typing import Literal
@@ -153,7 +153,7 @@ class CsvRows(FileRows):
                 required = [at for at in self.layout.required if at < len(self.columns)]
                 rows = zip(labels, *map(block.column, required), strict=True)
                 samples = [cells[0] or "" for cells in rows if None in cells]
-            doubtful.update(filterfalse(looks_like, set(samples)))
+            doubtful.update(cell for cell in set(samples) if not looks_like(cell))
         return list(compress(range(len(labels)), map(doubtful.__contains__, labels)))
 
     def is_plain_row(self, cells: Cells) -> bool:

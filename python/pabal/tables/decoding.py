@@ -86,7 +86,7 @@ class RowDecoder:
             return None
         row = Row(*place, record.timestamp, key, value, RowHeaders(record.headers))
         if (self.has_registry and _has_schema(record)) or any(self._chosen.values()):
-            row._original = Original(record.key, record.value, record.headers, self)
+            row._keep(Original(record.key, record.value, record.headers, self))
         return row
 
     def decode(self, record: Encoded, part: Part) -> object:

@@ -20,7 +20,9 @@ class _Decoded:
     """
 
     __slots__ = ("_original",)
-    _original: object
+
+    def _keep(self, original: object) -> None:
+        self._original = original
 
 
 @dataclass(slots=True)
