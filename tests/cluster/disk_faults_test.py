@@ -45,6 +45,10 @@ def test_a_voter_of_a_dynamic_quorum_votes_again_with_its_new_disk():
         cluster.add_controller()
         cluster.broker(0).lose_disk()
         cluster.broker(1).kill()
+        with cluster.admin() as admin:  # Until it is fenced, a dead broker can get the replica.
+            cluster.wait_until(
+                lambda: 1 not in [node.id for node in admin.describe_cluster().brokers]
+            )
         assert filled(cluster, replication_factor=1).read().values == DRINKS
 
 

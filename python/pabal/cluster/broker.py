@@ -68,10 +68,10 @@ class Broker(Connected):
         before_outage: Callable[[], None],
         *,
         is_controller: bool,
-        disk_faults: _DiskFaults,
         is_secured: bool = False,
         listeners: Listeners | None = None,
         after_kill: Callable[[int], None] = lambda _: None,
+        disk_faults: _DiskFaults | None = None,
     ) -> None:
         self._id = broker_id
         self._directory = directory
@@ -298,7 +298,7 @@ class Broker(Connected):
         ...     orders.read().values
         ['tea']
         """
-        self._disk_faults.lose_disk(self, monotonic() + seconds(timeout, "timeout"))
+        self._cluster_disks().lose_disk(self, monotonic() + seconds(timeout, "timeout"))
 
     def damage(
         self, topic: TopicName, partition: int = 0, offset: int = 0, *, timeout: Duration = 30.0
@@ -326,7 +326,12 @@ class Broker(Connected):
         ['tea']
         """
         record = topic_name(topic), whole(partition, "partition"), whole(offset, "offset")
-        self._disk_faults.damage(self, *record, monotonic() + seconds(timeout, "timeout"))
+        self._cluster_disks().damage(self, *record, monotonic() + seconds(timeout, "timeout"))
+
+    def _cluster_disks(self) -> _DiskFaults:
+        if self._disk_faults is None:
+            raise RuntimeError(f"broker {self._id} has no cluster: get it from Cluster.broker")
+        return self._disk_faults
 
     def log_tail(self, lines: int = 20) -> list[str]:
         """The last lines of the broker's own log, oldest first.
