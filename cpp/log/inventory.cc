@@ -72,6 +72,22 @@ IoResult<bool> is_outdated(PartitionLog::State& log, const SegmentList& list) {
     return false;
 }
 
+// The list knows no final size from its last segment on. If it is an old copy, that segment is one
+// too, and ends before those that stayed or that the journal has written again.
+IoStatus check_unlisted_joins(PartitionLog::State& log, Offset last_listed, Offset kept_end) {
+    for (std::size_t i = log.segment_of(last_listed); i < log.segment_of(kept_end); ++i) {
+        Segment& segment = *log.segments[i];
+        PABAL_TRY_ASSIGN(const Headers headers, read_headers(segment, 0));
+        // With other replicas, healing finds out whether compaction has left the gap.
+        const bool is_explained = headers.show_compaction && log.copies != Copies::several;
+        if (headers.end >= log.end_of_segment(i) || is_explained) continue;
+        REACHED("unlisted-segment-ends-early");
+        segment.mark_cut();
+        log.mark_stale_from(segment.base());
+    }
+    return {};
+}
+
 }  // namespace
 
 IoResult<Inventory> take_inventory(PartitionLog::State& log, const LogCheckpoint& checkpoint,
@@ -122,7 +138,12 @@ IoResult<Inventory> take_inventory(PartitionLog::State& log, const LogCheckpoint
         }
         inventory.matches &= !is_missing && !differs;
     }
-    if (!checkpoint.is_foreign) inventory.list = std::move(list);
+    if (checkpoint.is_foreign) return inventory;
+    const Offset last_listed = list->segments.back().base;
+    inventory.has_unlisted = log.active().base() > last_listed;
+    PABAL_TRY(check_unlisted_joins(log, std::max(last_listed, checkpoint.log_start_offset),
+                                   kept_writes ? Offset(INT64_MAX) : checkpoint.recovery_point));
+    inventory.list = std::move(list);
     return inventory;
 }
 

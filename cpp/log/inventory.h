@@ -13,6 +13,7 @@ namespace pabal::log {
 struct Inventory {
     std::optional<SegmentList> list;  // Nothing if there is none that can be relied on.
     bool matches = false;             // The list needs no change.
+    bool has_unlisted = false;        // Segments follow the last listed one.
     bool has_lost_end = false;        // The last listed segment is missing or has shrunk.
 };
 

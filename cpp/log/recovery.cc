@@ -174,6 +174,9 @@ IoStatus Recovery::judge_end() {
         return log_.roll(now_);
     }
     LogTail tail{checkpoint_.tail};
+    // A checkpoint that may be outdated may also be right.
+    if (std::max(log_.log_end, checkpoint_.log_start_offset) < checkpoint_.recovery_point)
+        tail.state = std::max(tail.state, LogTail::State::doubtful);
     if (is_short || inventory_.has_lost_end)
         tail = {LogTail::State::lost, checkpoint_.clean_shutdown && is_short ? had : Offset(-1)};
     if (tail.state <= log_.tail.state) return {};
@@ -365,6 +368,7 @@ IoStatus Recovery::make_segments() {
 // Adds the epochs after the latest known one from the batches, including those below the recovery
 // point, which no other step reads.
 IoStatus Recovery::learn_epochs() {
+    log_.epochs_dirty |= has_epochs_;
     // The scan learns the others, and knows damage when it sees it.
     const Offset scanned_from = notes_damage() && !checkpoint_.clean_shutdown
                                     ? checkpoint_.recovery_point
@@ -394,14 +398,16 @@ IoStatus Recovery::read_epochs() {
     const std::string file = log_.directory + "/" + std::string(leader_epoch_file);
     PABAL_TRY_ASSIGN(const std::string text, io::read_file(log_.disk, file, max_epoch_file_bytes));
     auto parsed = LeaderEpochHistory::parse(text);
-    log_.epochs_checksum = crc32c(as_bytes(text));
-    const bool is_listed =
-        inventory_.list ? inventory_.list->epochs_checksum == log_.epochs_checksum
-                        : !has_list_ || checkpoint_.is_foreign;
+    const std::uint32_t checksum = crc32c(as_bytes(text));
+    const bool is_listed = inventory_.list ? inventory_.list->epochs_checksum == checksum
+                                           : !has_list_ || checkpoint_.is_foreign;
     if (parsed.ok() && is_listed) {
         log_.epochs = std::move(*parsed);
         // A loss of power may have undone a truncation in the segments, but not in this file.
         if (log_.truncation_unsynced && !checkpoint_.writes_survived) return learn_epochs();
+        if (inventory_.has_unlisted) return learn_epochs();  // The file is as old as the list.
+        // The next list must not vouch for a file that was found wanting.
+        log_.epochs_checksum = checksum;
     } else if (notes_damage() || text.find_first_not_of('\0') == std::string::npos) {
         // After a crash, the replaced file may just not have reached the disk.
         if (checkpoint_.clean_shutdown) log_.rebuilt.push_back(file);

@@ -102,7 +102,7 @@ private:
                                         Offset offset) {
         const auto is_it = [offset](const ReadRecord& read) { return read.offset == offset; };
         const auto behind = std::find_if(next, records.end(), is_it);
-        return behind != records.end() ? behind : std::find_if(records.begin(), next, is_it);
+        return behind != records.end() ? behind : std::ranges::find_if(records, is_it);
     }
 
     FlushPolicy policy_;

@@ -44,13 +44,20 @@ void replace_tree(io::Disk& disk, const std::string& path, const Files& files) {
     ASSERT(is_done && disk.sync_file_system("/").ok(), "a disk without faults can be changed");
 }
 
-bool is_low_byte_of_epoch(const std::string& segment, std::size_t position) {
-    record::BatchWalker walker(as_bytes(segment));
+// No checksum covers a batch's base offset and leader epoch. Nothing tells an offset from another
+// one in the same gap of a compacted log, or, after a crash, an epoch from a neighbouring one.
+bool may_change_unnoticed(const std::string& path, const std::string& content,
+                          std::size_t position) {
+    if (!path.ends_with(".log")) return false;
+    record::BatchWalker walker(as_bytes(content));
     while (walker.position() + record::magic_position <= position) {
         const auto batch = walker.next();
         if (!batch.ok() || !*batch) return false;
     }
-    return walker.position() + record::magic_position == position + 1;
+    const bool is_compacted = path.find("/__consumer_offsets") != std::string::npos ||
+                              path.find("/__transaction_state") != std::string::npos;
+    return position + 1 == walker.position() + record::magic_position ||
+           (position + 1 == walker.position() + sizeof(Offset) && is_compacted);
 }
 
 class DamageFault : public Fault {
@@ -158,9 +165,13 @@ class DiskDamage final : public DamageFault {
                 (is_metadata && random.chance(2, 3)))
                 continue;
             if (!harms_top && random.chance(1, 5)) {
-                const bool is_deleted = is_metadata || random.chance(1, 2);
-                remark(stage, victim, (is_deleted ? "loses " : "gets an old copy of ") + folder);
-                replace_tree(disk, folder, is_deleted ? Files() : old);
+                constexpr const char* harms[] = {"loses ", "gets an old copy of ",
+                                                 "gets an old copy over "};
+                const auto harm = is_metadata ? 0 : random.below(std::size(harms));
+                Files left = harm == 0 ? Files() : old;
+                if (harm == 2) left.insert(files.begin(), files.end());
+                remark(stage, victim, harms[harm] + folder);
+                replace_tree(disk, folder, left);
                 continue;
             }
             auto kind = std::next(kinds.begin(), random.between(0, std::ssize(kinds) - 1));
@@ -178,8 +189,7 @@ class DiskDamage final : public DamageFault {
         // The first bytes of a batch are those that its checksum does not cover.
         std::size_t position = random.below(
             random.chance(1, 3) ? std::min<std::size_t>(17, content.size()) : content.size());
-        // After a crash, nothing tells a leader epoch from a neighbouring one.
-        if (path.ends_with(".log") && is_low_byte_of_epoch(content, position)) --position;
+        if (may_change_unnoticed(path, content, position)) --position;
         const std::string where = path + " at byte " + std::to_string(position);
         switch (random.below(4)) {
             case 0: files->erase(path); return "loses " + path;
@@ -218,7 +228,7 @@ class RotEverywhere final : public DamageFault {
             stretch += 2;
             const auto bit = static_cast<std::uint8_t>(stage->random.below(8));
             for (const auto& [path, content] : files) {
-                if (is_low_byte_of_epoch(content, position)) --position;
+                if (may_change_unnoticed(path, content, position)) --position;
                 if (broker->machine().disk().rot(path, position, bit).ok()) {
                     remark(stage, broker,
                            "flips a bit of " + path + " at byte " + std::to_string(position));

@@ -37,6 +37,7 @@ public:
                 marker(i % 3 == 0 ? Type::abort : Type::commit, producer, ProducerEpoch(0));
             EXPECT_TRUE(log->append(end, epoch, noon, AppendOrigin::coordinator).ok());
             EXPECT_TRUE(!random.chance(1, 12) || log->flush().ok());
+            if (random.below(static_cast<std::uint64_t>(i) + 1) == 0) old_copy_ = disk;
         }
         EXPECT_TRUE(ending != Ending::stop || log->close(noon).ok());
         checkpoint_ = log->checkpoint();
@@ -68,6 +69,12 @@ public:
             bytes[position] ^= static_cast<std::uint8_t>(1U << random.below(8));
         }
         return "harm " + std::to_string(kind) + " to " + path + " at " + std::to_string(position);
+    }
+
+    // As `cp -r` does it: files that the copy lacks stay.
+    std::string put_old_copy_back() {
+        for (const auto& [path, content] : old_copy_.files) disk.files[path] = content;
+        return "an old copy";
     }
 
     void reopen() { log = open_log(disk, config_, checkpoint_); }
@@ -121,6 +128,7 @@ public:
 
 private:
     MemoryDisk oracle_disk_;
+    MemoryDisk old_copy_;
     LogConfig config_;
     LogCheckpoint checkpoint_;
 };
@@ -130,7 +138,9 @@ TEST(LogDamage, is_never_served_and_heals_to_what_was_written) {
         Prng random(seed);
         const auto ending = static_cast<Ending>(seed % 3);
         HarmedLog world(random, ending, Copies::several);
-        SCOPED_TRACE("seed " + std::to_string(seed) + ": " + world.harm(random));
+        const bool is_restored = ending != Ending::none && random.chance(1, 6);
+        SCOPED_TRACE("seed " + std::to_string(seed) + ": " +
+                     (is_restored ? world.put_old_copy_back() : world.harm(random)));
         if (ending != Ending::none) world.reopen();
         ASSERT_TRUE(world.log);
         world.compare_reads();
@@ -168,7 +178,8 @@ TEST(LogDamage, of_an_only_copy_keeps_its_offsets_and_can_be_given_up) {
     for (std::uint64_t seed = 1; seed <= 200 && !HasFailure(); ++seed) {
         Prng random(seed);
         HarmedLog world(random, Ending::stop, Copies::one);
-        SCOPED_TRACE("seed " + std::to_string(seed) + ": " + world.harm(random));
+        SCOPED_TRACE("seed " + std::to_string(seed) + ": " +
+                     (random.chance(1, 6) ? world.put_old_copy_back() : world.harm(random)));
         world.reopen();
         ASSERT_TRUE(world.log);
         world.check_all();
