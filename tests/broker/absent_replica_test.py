@@ -6,6 +6,7 @@ import pytest
 
 import pabal
 from support.clients_world import eventually
+from support.damage import stored_values
 
 SETTINGS = {
     "cleanup.policy": "compact",
@@ -112,3 +113,5 @@ def test_an_old_copy_of_a_disk_is_copied_anew(cluster, tmp_path):
     shutil.rmtree(absent.directory)
     shutil.copytree(tmp_path / "backup", absent.directory)
     assert table_after_return(cluster, absent) == {b"committed", b"later"}
+    (aside,) = absent.directory.glob("table-0.*-removed-stray")
+    assert stored_values(aside) == stored_values(tmp_path / "backup" / "table-0") != []

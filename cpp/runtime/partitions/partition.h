@@ -422,6 +422,8 @@ private:
     void report_findings(const std::vector<log::Damage>& known);
     IoStatus change_log(const std::function<IoStatus()>& change);
     bool predates_unclean_election() const;
+    // Begins to set the log aside from `first` on, and returns true once that is done.
+    bool ensure_set_aside(Offset first);
     io::Task<void> set_tail_aside(Offset first);
     bool lacks_reset() const;
     void complete_fail_over();

@@ -160,22 +160,27 @@ bool Partition::may_truncate(const replication::FollowerStep& step) {
     // The leader of a link's copy has asked for consent itself.
     if (config_->link.is_copy() || log_->latest_epoch() < config_->link.fail_over_epoch)
         return true;
-    if (config_->allows_unclean_election || predates_unclean_election()) {
-        if (set_aside_ && set_aside_->first <= step.offset && set_aside_->second == leader_epoch())
-            return true;
-        if (!std::exchange(sets_aside_, true)) io::detach(set_tail_aside(step.offset));
-    } else if (!fitness_.contradicts_leader()) {
+    if (config_->allows_unclean_election || predates_unclean_election())
+        return ensure_set_aside(step.offset);
+    if (!fitness_.contradicts_leader()) {
         REACHED("follower-keeps-committed-records");
         logger().error(
             "the leader lacks committed records of this replica, which keeps them; if the "
-            "partition "
-            "stays without a leader, choose one with pabal cluster elect-leaders --unclean",
+            "partition stays without a leader, choose one with pabal cluster elect-leaders "
+            "--unclean",
             {{"leader", leader()},
              {"first_offset", step.offset},
              {"end_offset", high_watermark()}});
         fitness_.contradict(leader_epoch());
         context_->condition_changed(*this);
     }
+    return false;
+}
+
+bool Partition::ensure_set_aside(Offset first) {
+    if (set_aside_ && set_aside_->first <= first && set_aside_->second == leader_epoch())
+        return true;
+    if (!std::exchange(sets_aside_, true)) io::detach(set_tail_aside(first));
     return false;
 }
 

@@ -72,6 +72,9 @@ ReplicateOutcome Partition::replicate(const Bytes& batches,
         return outcome;
     };
     if (may_have_missed_tombstones(batches, answer)) {
+        // The leader may have damage that it has not found yet. Invariant: intact-copy-survives.
+        if (!ensure_set_aside(log_->log_start_offset()))
+            return {ErrorCode::replica_not_available, "the old log is being set aside"};
         REACHED("compacted-log-is-copied-anew");
         storage_->log->warning(
             "copying a compacted log anew: its leader may have removed tombstones that it lacks",

@@ -1,6 +1,6 @@
-// Folders in a log directory with committed records that a replica has removed with an operator's
-// consent: `topic-3.<milliseconds>-removed-stray`, which Kafka ignores too. Their `.log` files can
-// be dumped like any segment. All functions block.
+// Folders in a log directory with committed records that a replica has had to remove:
+// `topic-3.<milliseconds>-removed-stray`, which Kafka ignores too. Their `.log` files can be dumped
+// like any segment. All functions block.
 #pragma once
 
 #include <string>
