@@ -86,6 +86,8 @@ WallTime Shard::wall_now() const {
     const auto wall = std::chrono::duration_cast<std::chrono::nanoseconds>(
                           std::chrono::system_clock::now().time_since_epoch())
                           .count();
+    const bool was_advanced = policy_time_->at(Instant()) != Instant();
+    if (!was_advanced) return WallTime{wall / 1'000'000};  // Saves reading a second clock.
     const Instant link = steady_now();
     const Duration moved = policy_time_at(link) - link;
     return WallTime{(wall + moved.to_nanoseconds()) / 1'000'000};

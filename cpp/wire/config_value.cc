@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <charconv>
+#include <unordered_map>
 
 #include "base/double_text.h"
 #include "base/edit_distance.h"
@@ -116,8 +117,14 @@ std::string_view without_listener(std::string_view name) {
 
 const ConfigRow* find_config(ConfigScope scope, std::string_view name) {
     if (scope == ConfigScope::broker) name = without_listener(name);
-    for (const ConfigRow& row : config_table())
-        if (row.scope == scope && row.name == name) return &row;
+    // Requests read settings by name. The index is never destroyed, since brokers may outlive main.
+    static const auto* const rows = [] {
+        auto* index = new std::unordered_multimap<std::string_view, const ConfigRow*>();
+        for (const ConfigRow& row : config_table()) index->emplace(row.name, &row);
+        return index;
+    }();
+    for (auto [found, end] = rows->equal_range(name); found != end; ++found)
+        if (found->second->scope == scope) return found->second;
     return nullptr;
 }
 
