@@ -533,7 +533,8 @@ private:
     }
     py::object next_record(FetchedRecords::Lock lock, Holder holder) {
         if (!is_taking_ || records_->rebalance(lock)) return py::none();
-        std::vector<FetchedSlice> slices;
+        // Moved out, because a deserializer can let another thread make a step.
+        std::vector<FetchedSlice> slices = std::move(spare_slices_);
         const std::uint64_t replacement_count = records_->replacement_count(lock);
         records_->take_next(lock, turn_length_, &slices);
         if (records_->replacement_count(lock) != replacement_count) quick_until_ = Instant();
@@ -541,7 +542,10 @@ private:
         records_->hand_out(lock, slices, holder);
         lock.unlock();
         try {
-            return first_record(slices.front(), deserializers_);
+            py::object record = first_record(slices.front(), deserializers_);
+            slices.clear();
+            spare_slices_ = std::move(slices);
+            return record;
         } catch (...) {
             records_->put_back(records_->lock(), slices, 0);
             throw;
@@ -568,6 +572,7 @@ private:
     std::shared_ptr<LoopAlarm> alarm_ = std::make_shared<LoopAlarm>();
     std::int64_t reset_to_ = -1;
     Deserializers deserializers_;
+    std::vector<FetchedSlice> spare_slices_;  // Empty; saves an allocation for each record.
     std::unique_ptr<embedded::Consumer> consumer_;
     std::shared_ptr<FetchedRecords> records_;
     std::shared_ptr<client::Outages> outages_;
