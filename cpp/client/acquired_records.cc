@@ -56,9 +56,10 @@ Result<std::vector<AcquiredRecord>> AcquiredRecords::Poll::take(Duration limit) 
 
 void AcquiredRecords::decide(Decision decision) {
     const std::lock_guard lock(mutex_);
+    const bool may_wait = decision.type == Acknowledgement::accept;
     decisions_.push_back(std::move(decision));
     ++last_wish_;
-    if (decisions_.size() == 1) wake_();  // The shard takes them all at once.
+    if (!std::exchange(is_shard_due_, true) || !may_wait) wake_();
 }
 
 void AcquiredRecords::request_renewal() {
@@ -99,6 +100,7 @@ std::vector<std::string> AcquiredRecords::take_warnings() {
 
 AcquiredRecords::Wishes AcquiredRecords::take_wishes() {
     const std::lock_guard lock(mutex_);
+    is_shard_due_ = !decisions_.empty();
     return {.first = std::exchange(last_taken_, last_wish_) + 1,
             .decisions = std::exchange(decisions_, {}),
             .wants_renewal = std::exchange(wants_renewal_, false),

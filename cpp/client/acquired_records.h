@@ -101,7 +101,9 @@ public:
         std::size_t record_count = 0;  // The records that pollers wait for and that are not ready.
         Instant deadline;              // The end of the longest poll.
     };
-    // Returns the decisions since the last call, and what the pollers wait for.
+    // Returns the decisions since the last call, and what the pollers wait for. If there are some,
+    // the shard calls again within `busy_interval`, so that acceptances need not wake it.
+    static constexpr Duration busy_interval = Duration::milliseconds(1);
     Wishes take_wishes();
     // Notes that the wishes that were taken are answered, up to but without this one.
     void settled_before(std::uint64_t wish);
@@ -124,6 +126,7 @@ private:
     Instant deadline_;
     bool was_polled_ = false;  // A poll has begun since the shard last looked.
     std::vector<Decision> decisions_;
+    bool is_shard_due_ = false;  // It will take the wishes soon.
     bool wants_renewal_ = false;
     std::uint64_t last_wish_ = 0;
     std::uint64_t last_taken_ = 0;

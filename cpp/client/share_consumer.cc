@@ -83,6 +83,7 @@ void ShareConsumer::pump() {
     for (const Decision& decision : wishes.decisions) {
         session(decision.receipt.broker).held().decide(decision, now, wishes.first);
     }
+    if (!wishes.decisions.empty()) timer_.wake_at(now + AcquiredRecords::busy_interval);
     const bool is_polling = wishes.record_count > 0 && now < wishes.deadline && !is_stopping_;
     if ((wishes.was_polled || is_polling) && !is_stopping_) {
         if (std::exchange(polled_at_, now) == Instant::never()) {

@@ -44,3 +44,22 @@ def test_jobs_taken_ahead_do_not_wait_for_a_slow_one_nor_lose_a_try(
         queue.run(handle, until_empty=True)
         assert queue.is_stopped
     assert sorted((job.offset, job.delivery_count) for job in jobs) == [(n, 1) for n in range(3010)]
+
+
+def test_a_distant_broker_does_not_keep_a_quick_function_from_taking_jobs_ahead(
+    cluster, topic, producer, monkeypatch
+):
+    monkeypatch.setattr("pabal.queues.schedule._QUICK_RATE", 70)
+    monkeypatch.setattr("pabal.queues.schedule._AHEAD_SECONDS", 1)
+    monkeypatch.setattr("pabal.queues.schedule._QUICK_STREAK", 1)
+    producer.send_many(topic, [b"v"] * 500).result()
+    held_counts = []
+
+    def handle(_):
+        held_counts.append(queue.metrics()["held_jobs"])
+        if held_counts[-1] > 1:
+            queue.stop()
+
+    with cluster.queue(topic, group=topic) as queue, cluster.delay_clients(0.01):
+        queue.run(handle, until_empty=True)
+    assert max(held_counts) > 1

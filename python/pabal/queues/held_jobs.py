@@ -65,8 +65,8 @@ class HeldJobs:
         """
         jobs = []
         with self._changed:
-            for delivery in deliveries:
-                job = Job(*delivery, self)
+            for record, delivery_count, receipt in deliveries:
+                job = Job(record, delivery_count, receipt, self)
                 begun = self._locked.get(job._identity)
                 if begun is not None and (is_run or begun.delivery_count == job.delivery_count):
                     begun._receipt, begun.delivery_count = job._receipt, job.delivery_count
@@ -215,7 +215,8 @@ class HeldJobs:
         del self._open[job]
         self.counts[decision.outcome] += 1
         self._timed.pop(job, None)
-        if self.rules.tries is not None and self._is_final_failure(job, decision):
+        has_failed = decision.outcome != "accepted" and self.rules.tries is not None
+        if has_failed and self._is_final_failure(job, decision):
             self._failed.append((job, decision))
             self._changed.notify_all()
         else:

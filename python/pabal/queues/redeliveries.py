@@ -7,7 +7,6 @@ delivery count, while the old leader refuses the decisions on them.
 from __future__ import annotations
 
 from itertools import islice
-from typing import NamedTuple
 
 from pabal import _core
 from pabal._base.real_time import monotonic
@@ -17,12 +16,8 @@ _FEWEST = 1_024  # Entries at which the confirmed decisions are forgotten.
 _MOST = 65_536
 _LIFETIME_SECONDS = 300.0
 
-
-class _Sent(NamedTuple):
-    decision: Decision
-    wish: int  # The core's number for it.
-    refused_count: int  # The core's count before it.
-    time: float
+# A decision, the core's number for it, the core's count of refusals before it, and its time.
+_Sent = tuple[Decision, int, int, float]
 
 
 class Redeliveries:
@@ -37,8 +32,7 @@ class Redeliveries:
     def send(self, job: Job, decision: Decision) -> None:
         """Pass a decision on to the brokers, and remember it."""
         wish, refused_count = self._core.decide(job._receipt, decision.code, decision.delay_ms)
-        sent = _Sent(decision, wish, refused_count, monotonic())
-        self._sent[job._identity, job.delivery_count] = sent
+        self._sent[job._identity, job.delivery_count] = decision, wish, refused_count, monotonic()
         if len(self._sent) >= self._limit:
             self._forget_confirmed()
         if decision.outcome == "released":
@@ -52,11 +46,12 @@ class Redeliveries:
         A confirmed job comes again only on purpose, after a reset of the group.
         """
         sent = self._sent.pop((job._identity, job.delivery_count), None)
-        if sent is None or sent.time < monotonic() - _LIFETIME_SECONDS:
+        if sent is None:
             return None
-        is_answered = self._core.await_settled(sent.wish, 0)
-        is_confirmed = is_answered and sent.refused_count == self._core.refused_count()
-        return None if is_confirmed else sent.decision
+        decision, wish, refused_count, time = sent
+        is_answered = self._core.await_settled(wish, 0)
+        is_confirmed = is_answered and refused_count == self._core.refused_count()
+        return None if is_confirmed or time < monotonic() - _LIFETIME_SECONDS else decision
 
     def is_suspect(self, job: Job) -> bool:
         """Return whether the previous try may have killed its worker.
@@ -68,12 +63,12 @@ class Redeliveries:
 
     def _forget_confirmed(self) -> None:
         entries = list(self._sent.items())[-_MOST:]
-        middle = entries[len(entries) // 2][1].wish
+        _, (_, middle, _, _) = entries[len(entries) // 2]
         answered = middle if self._core.await_settled(middle, 0) else 0
         refused_count, oldest = self._core.refused_count(), monotonic() - _LIFETIME_SECONDS
         self._sent = {
-            key: sent
-            for key, sent in entries
-            if sent.time >= oldest and (sent.wish > answered or sent.refused_count != refused_count)
+            key: (decision, wish, refused_before, time)
+            for key, (decision, wish, refused_before, time) in entries
+            if (wish > answered or refused_before != refused_count) and time >= oldest
         }
         self._limit = max(_FEWEST, 2 * len(self._sent))

@@ -66,6 +66,7 @@ class JobWork:
         self._backlog = Backlog(queue) if until_empty else None
         self._run = run
         self._checked_at = monotonic()
+        self._starved_seconds = 0.0  # Since then, in which no job ran because of a fetch.
 
     @property
     def is_stopped(self) -> bool:
@@ -78,11 +79,15 @@ class JobWork:
         goes_on = self._watch()
         with run.lock:
             count = self.schedule.wanted_count() if goes_on else 0
+            is_starved = not self.schedule.running
         if not count:
             run.wait(SLICE_SECONDS)
             return True
         timeout = POLL_SECONDS if backlog is None else backlog.wait()
+        began = monotonic()
         jobs = self._queue.take(timeout, count, self._watch, is_run=True)
+        if is_starved:
+            self._starved_seconds += monotonic() - max(began, self._checked_at)
         with run.lock:
             kept = self.schedule.safe_count(jobs)
         if kept < len(jobs):
@@ -141,9 +146,12 @@ class JobWork:
         """Give up the jobs that have exceeded their time, and return whether the run goes on."""
         if (elapsed := monotonic() - self._checked_at) >= SLICE_SECONDS:
             self._checked_at += elapsed
+            # A distant broker must not make a quick function look slow.
+            worked = max(elapsed - self._starved_seconds, elapsed / 10)
+            self._starved_seconds = 0.0
             with self._run.lock:
                 running = list(self.schedule.running)
-                stalled = self.schedule.elapsed(elapsed)
+                stalled = self.schedule.elapsed(worked)
             self._queue.jobs.give_back(stalled)
             self._run.give_up([job for job in running if not self._queue.jobs.check_time(job)])
         return self._run.goes_on()
