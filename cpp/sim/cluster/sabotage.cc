@@ -35,7 +35,7 @@ const std::vector<Sabotage>& sabotages() {
         {"last-leader-is-trusted", "elects the last leader, whatever its disk has lost", "damage",
          8},
         {"lost-end-is-believed", "lets a replica lead that has lost its folder or its end",
-         "damage", 16},
+         "damage", 38},
         {"segments-are-not-listed", "takes a missing file for a deleted one", "damage", 2},
         {"reads-are-not-checked", "serves damaged batches", "damage", 18},
         {"own-clock-is-trusted", "lets data expire by its own wrong clock", "clocks"},
