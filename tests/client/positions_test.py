@@ -6,12 +6,13 @@ import copy
 import pickle
 import random
 import re
+from contextlib import suppress
 from itertools import islice
 
 import pytest
 
 import pabal
-from support.clients_world import eventually, fresh, read
+from support.clients_world import PATIENCE, eventually, fresh, read
 from support.seed import seeds
 
 
@@ -181,3 +182,20 @@ def test_records_can_be_built_copied_and_pickled(cluster: pabal.Cluster) -> None
         pabal.Record(topic, partition=-1)
     with pytest.raises(TypeError, match=r"Record\(\).*topic"):
         pabal.Record()
+
+
+@pytest.mark.parametrize("commits", [False, True])
+def test_closing_leaves_what_a_loop_over_a_poll_has_not_reached(cluster, commits):
+    topic = cluster.create_topic(fresh())
+    with cluster.producer() as producer:
+        producer.send_many(topic, [b"tea"] * 10)
+    with cluster.consumer(topic, group=topic.name, since="earliest") as consumer:
+        records = consumer.poll(PATIENCE)
+        with suppress(KeyboardInterrupt):
+            for record in records:
+                if record.offset == 3:
+                    raise KeyboardInterrupt
+        if commits:
+            consumer.commit()
+    assert cluster.group(topic.name).lag == (0 if commits else 6)
+    assert type(pickle.loads(pickle.dumps(records))) is list

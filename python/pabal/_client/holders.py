@@ -12,6 +12,7 @@ import weakref
 from typing import NamedTuple, Protocol
 
 from pabal import _core
+from pabal._client.polled_records import PolledRecords
 
 __all__ = ["POLLS", "Holder", "Holders", "ThreadWorker", "Worker"]
 
@@ -72,6 +73,14 @@ class Holders:
         self._core = core
         self._repeats_failed_work = repeats_failed_work
         self._working: dict[int, tuple[weakref.ref[Holder], Worker]] = {}
+        self._polled: PolledRecords | None = None
+
+    def watched(self, records: list[_core.Record]) -> list[_core.Record]:
+        """Return the records of a poll, in a list that tells `end` which were never reached."""
+        if not (records and self._repeats_failed_work):
+            return records
+        polled = self._polled = PolledRecords(records)
+        return polled
 
     def note(self, holder: Holder, worker: Worker) -> None:
         """Note who has got records."""
@@ -80,6 +89,7 @@ class Holders:
 
     def ask_for_more(self, asking: Holder, caller: Worker) -> None:
         """Finish all records, except those of loops that other workers are still in."""
+        self._polled = None
         if asking.number not in self._working:  # An error may have come before `note`.
             self._core.finish(asking.number, {})
         for number, (reference, worker) in tuple(self._working.items()):
@@ -103,4 +113,14 @@ class Holders:
         """Finish the records of the worker that closes the consumer, and of those that are done."""
         for number, (_, worker) in tuple(self._working.items()):
             if worker.has_succeeded() or (worker == caller and not worker.has_failed()):
-                self._core.finish(number, {})
+                self._core.finish(number, self._unreached() if number == POLLS.number else {})
+
+    def _unreached(self) -> dict[tuple[str, int], int]:
+        """Return the first offsets of such records, unless a commit or a seek has passed them."""
+        finished = {(topic, index): offset for topic, index, offset, *_ in self._core.finished()}
+        firsts: dict[tuple[str, int], int] = {}
+        for record in self._polled.unreached() if self._polled else ():
+            partition = record.topic, record.partition
+            if record.offset >= finished.get(partition, 0):
+                firsts[partition] = min(record.offset, firsts.get(partition, record.offset))
+        return firsts

@@ -93,7 +93,7 @@ class Poller:
 
     def take_records(self, most: int) -> list[Record]:
         """Return the fetched records for a poll."""
-        return self.core.poll(most, POLLS.number, True)
+        return self.holders.watched(self.core.poll(most, POLLS.number, True))
 
     def take_arrow(self, most: int) -> ArrowBatch:
         """Return them as an Arrow batch."""
