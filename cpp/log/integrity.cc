@@ -18,6 +18,7 @@ namespace pabal::log {
 IoStatus PartitionLog::State::write_list(std::size_t first) {
     if (copies == Copies::unknown) return {};
     SegmentList list{{}, epochs_checksum, !snapshots.empty(), stale_from};
+    list.awaits_flush = epochs_dirty || producers_dirty;
     list.segments.reserve(segments.size());
     for (const auto& segment : std::span(segments).subspan(first)) {
         ListedSegment& listed = list.segments.emplace_back();
@@ -30,7 +31,7 @@ IoStatus PartitionLog::State::write_list(std::size_t first) {
     // On a full disk, no list is better than an outdated one.
     if (!io::replace_file_unsynced(disk, path_of(segment_list_file), list.encode()).ok())
         return remove_list();
-    list_state = ListState::unsynced;
+    list_state = list.awaits_flush ? ListState::outdated : ListState::unsynced;
     lists_snapshot = list.has_snapshot;
     new_names = true;
     return {};

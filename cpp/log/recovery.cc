@@ -57,6 +57,7 @@ private:
                            const std::string& reason);
     IoResult<bool> damaged_between(std::size_t index);
     IoResult<Extent> pass_damage(Segment& segment, IntactBatches& batches);
+    bool is_copy_of_open_log() const;
     IoStatus judge_end();
     IoStatus check_suspects();
     bool notes_damage() const { return log_.copies != Copies::unknown; }
@@ -135,10 +136,7 @@ IoStatus Recovery::run() {
     if (!inventory_.list && log_.tail.state == LogTail::State::lost) {
         for (std::size_t i = 0; i + 1 < log_.segments.size(); ++i) log_.segments[i]->mark_cut();
     }
-    // In a copy of a running broker's folder, the derived files lag behind the batches.
-    if (checkpoint_.clean_shutdown && !checkpoint_.is_foreign && log_.log_end > log_.log_start &&
-        (!inventory_.list || inventory_.list->segments.back().size < log_.active().size()))
-        log_.mark_stale_from(Offset(0));
+    if (is_copy_of_open_log()) log_.mark_stale_from(Offset(0));
     PABAL_TRY(check_suspects());
     if (log_.stale_from) {
         PABAL_TRY(log_.rebuild_from(*log_.stale_from));
@@ -147,6 +145,16 @@ IoStatus Recovery::run() {
     const bool is_new = !has_list_ && log_.log_end == Offset(0);
     if (is_new || (inventory_.matches && clean_)) return {};
     return log_.write_list();
+}
+
+// Whether the checkpoint speaks of a flush that this folder has not seen, so that its derived files
+// lag behind its batches.
+bool Recovery::is_copy_of_open_log() const {
+    if (checkpoint_.is_foreign || log_.log_end <= log_.log_start) return false;
+    const std::optional<SegmentList>& list = inventory_.list;
+    if (list && list->awaits_flush && checkpoint_.recovery_point >= log_.log_end) return true;
+    return checkpoint_.clean_shutdown &&
+           (!list || inventory_.has_unlisted || list->segments.back().size < log_.active().size());
 }
 
 // Compares the end of the log with what the disk is known to have had.

@@ -10,6 +10,8 @@ constexpr std::uint8_t list_version = 0;
 constexpr std::size_t list_checksum_bytes = 4;  // The checksum of the rest comes first.
 constexpr std::size_t list_header_bytes = list_checksum_bytes + 14;
 constexpr std::size_t list_entry_bytes = 22;
+constexpr unsigned has_snapshot_flag = 1;
+constexpr unsigned awaits_flush_flag = 2;
 
 template <class Integer>
 void put_next(std::uint8_t*& at, Integer value) {
@@ -32,7 +34,8 @@ std::string SegmentList::encode() const {
     std::uint8_t* at = begin + list_checksum_bytes;
     put_next(at, list_version);
     put_next(at, epochs_checksum);
-    put_next(at, has_snapshot);
+    put_next(at, static_cast<std::uint8_t>((has_snapshot ? has_snapshot_flag : 0) |
+                                           (awaits_flush ? awaits_flush_flag : 0)));
     put_next(at, stale_from.value_or(Offset(-1)).value());
     for (const ListedSegment& segment : segments) {
         put_next(at, segment.base.value());
@@ -55,7 +58,9 @@ std::optional<SegmentList> SegmentList::decode(std::string_view content) {
         return std::nullopt;
     SegmentList list;
     list.epochs_checksum = get_next<std::uint32_t>(at);
-    list.has_snapshot = get_next<bool>(at);
+    const auto flags = get_next<std::uint8_t>(at);
+    list.has_snapshot = (flags & has_snapshot_flag) != 0;
+    list.awaits_flush = (flags & awaits_flush_flag) != 0;
     if (const Offset stale(get_next<std::int64_t>(at)); stale >= Offset(0)) list.stale_from = stale;
     list.segments.resize((bytes.size() - list_header_bytes) / list_entry_bytes);
     for (ListedSegment& segment : list.segments) {

@@ -30,6 +30,7 @@ struct SegmentList {
     std::uint32_t epochs_checksum = 0;  // Of `leader-epoch-checkpoint`; 0 without that file.
     bool has_snapshot = false;          // Of producers.
     std::optional<Offset> stale_from;   // See PartitionLog::State.
+    bool awaits_flush = false;          // The files of epochs or producers lag behind the batches.
 
     std::string encode() const;
     // Returns nothing if the content is damaged or of another version.
