@@ -6,6 +6,7 @@
 #include "base/probe.h"
 #include "io/disk.h"
 #include "io/disk_error.h"
+#include "log/epoch_learner.h"
 #include "log/file_name.h"
 #include "log/partition_log_state.h"
 #include "log/segment_list.h"
@@ -262,10 +263,9 @@ IoStatus PartitionLog::State::learn_epochs_from(Offset from) {
     if (from <= log_start) epochs.clear();
     epochs.truncate_from_end(from);
     epochs_dirty = true;
-    const auto learn = [this](Segment&, BatchScanner& scanner) -> IoStatus {
-        const LeaderEpoch epoch = scanner.batch().leader_epoch();
-        if (epoch > epochs.latest().value_or(no_leader_epoch))
-            epochs.assign(epoch, scanner.batch().base_offset());
+    EpochLearner learner(&epochs);
+    const auto learn = [&](Segment&, BatchScanner& scanner) -> IoStatus {
+        learner.learn(scanner.batch().leader_epoch(), scanner.batch().base_offset());
         return {};
     };
     PABAL_TRY(replay(from, learn));

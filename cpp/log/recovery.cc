@@ -8,6 +8,7 @@
 #include "io/disk.h"
 #include "log/batch_scanner.h"
 #include "log/checkpoint_text.h"
+#include "log/epoch_learner.h"
 #include "log/file_name.h"
 #include "log/inventory.h"
 #include "log/segment_check.h"
@@ -81,6 +82,7 @@ private:
     bool has_epochs_ = false;
     bool has_list_ = false;
     Inventory inventory_;
+    EpochLearner learner_{&log_.epochs};
     bool clean_ = false;           // The files need no scan.
     bool standing_holds_ = false;  // The checkpoint's standing matches the files.
     bool saw_producers_ = false;
@@ -681,9 +683,7 @@ IoResult<Extent> Recovery::pass_damage(Segment& segment, IntactBatches& batches)
 }
 
 void Recovery::note_epoch(const record::RecordBatchView& batch) {
-    if (batch.leader_epoch() <= log_.epochs.latest().value_or(no_leader_epoch)) return;
-    log_.epochs.assign(batch.leader_epoch(), batch.base_offset());
-    log_.epochs_dirty = true;
+    if (learner_.learn(batch.leader_epoch(), batch.base_offset())) log_.epochs_dirty = true;
 }
 
 // Handles a segment before `index` that ends early, after a whole batch: its last writes are
