@@ -131,7 +131,8 @@ def test_a_field_keeps_a_name_with_an_underscore(topic: Topic) -> None:
 
 @pytest.mark.filterwarnings("ignore:.*partitioner")
 def test_latest_and_limits_agree_with_a_model(wide: Topic, tmp_path: Path) -> None:
-    draw, last = random.Random(SEED), {}
+    draw = random.Random(SEED)
+    last: dict[tuple[int, int], int] = {}
     for partition in range(4):
         rows = [
             {"k": draw.randrange(90), "at": 10**12 + 4 * draw.randrange(999) + partition}

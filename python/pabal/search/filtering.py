@@ -89,11 +89,11 @@ class Sieve:
             if self._filter and self._filter.encoded_count:
                 records = taken.select(list(map(self.matches, taken)))
             else:
-                records = self._confirmed(taken)
+                records = self.confirmed(taken)
             found.append(Sifted(partition, first_timestamp, last_timestamp, records))
         return found
 
-    def _confirmed(self, taken: _core.RecordList) -> _core.RecordList:
+    def confirmed(self, taken: _core.RecordList) -> _core.RecordList:
         """Return those that match, of the records that meet the condition in the core."""
         return taken
 
@@ -113,11 +113,12 @@ class Sieve:
             # A large number starts like the id of a schema.
             is_number = part == "key" and number_in(record.key or b"") is not None
             if not is_number or isinstance(error.__cause__, RegistryUnavailableError):
-                self._note_failure(error)
+                self.note_failure(error)
         data: bytes | None = getattr(record, part)
         return data
 
-    def _note_failure(self, error: ValueError) -> None:
+    def note_failure(self, error: ValueError) -> None:
+        """Count a key or value that could not be decoded."""
         self._failure_count += 1
         self._failure = self._failure or str(error)
 

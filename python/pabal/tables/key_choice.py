@@ -61,7 +61,7 @@ class _KeySieve(Sieve):
             )
         return undecoded_count, incomparable_count, notes
 
-    def _confirmed(self, taken: RecordList) -> RecordList:
+    def confirmed(self, taken: RecordList) -> RecordList:
         return taken.select(list(map(self._has_key, taken)))
 
     def _may_have_key(self) -> Term:
@@ -89,7 +89,7 @@ class _KeySieve(Sieve):
         except ValueError as error:
             # A large number starts like the id of a schema.
             if self._rows.has_deserializer("key") or number_in(record.key or b"") is None:
-                self._note_failure(error)
+                self.note_failure(error)
             return False
         self._is_found |= has_key
         return has_key

@@ -39,8 +39,9 @@ def within_limit(scan: Scan, positions: polars.DataFrame, matches: polars.Series
     sizes: list[int] = []
     for batch in scan.batches(RowDecoder({}), partial(sum, sizes)):
         sizes += [len(batch)]
-    stops = positions["partition"].replace_strict(scan.rest, default=0, return_dtype=int)
-    return matches & (positions["offset"] < stops)
+    offsets = positions["offset"]
+    stops = positions["partition"].replace_strict(scan.rest, default=0, return_dtype=offsets.dtype)
+    return matches & (offsets < stops)
 
 
 def precondition(predicate: polars.Expr, term_of: Callable[[str], Term | None]) -> Term | None:
