@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import http.client
-import uuid
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
 from pathlib import Path
@@ -47,26 +46,10 @@ def make_target(
     request: pytest.FixtureRequest, tmp_path: Path
 ) -> Iterator[Callable[[str], Target]]:
     """Returns a new target for a name in `targets.ALL`."""
-
-    def make(name: str) -> Target:
-        kind, on_s3, _ = name.partition("-s3")
-        s3 = request.getfixturevalue("s3") if on_s3 else {}
-        path = f"s3://lake/{uuid.uuid4().hex}" if on_s3 else str(tmp_path / kind)
-        if kind in ("postgres", "mysql"):
-            server = request.getfixturevalue(kind.replace("mysql", "mariadb"))
-            return targets.ServerTarget(kind, server)
-        if kind in ("sqlite", "duckdb"):
-            return targets.EmbeddedTarget(kind, path=f"{path}.db")
-        if kind == "delta":
-            return targets.DeltaTarget(kind, path=path + "/{topic}", **s3)
-        if kind == "iceberg":
-            catalog = {f"s3.{key.replace('_', '-')}": value for key, value in s3.items()}
-            catalog |= {"uri": f"sqlite:///{tmp_path}/{name}.db", "warehouse": path}
-            return targets.IcebergTarget(kind, table="shop.{topic}", catalog=catalog)
-        return targets.FileTarget(kind, path=path, **s3)
-
     with ExitStack() as stack:
-        yield lambda name: stack.enter_context(closing(make(name)))
+        yield lambda name: stack.enter_context(
+            closing(targets.make(name, tmp_path, request.getfixturevalue))
+        )
 
 
 @pytest.fixture

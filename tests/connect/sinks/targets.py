@@ -6,8 +6,9 @@ import csv
 import io
 import json
 import sqlite3
+import uuid
 from abc import ABC, abstractmethod
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import closing
 from functools import cache
 from pathlib import Path
@@ -228,3 +229,22 @@ class IcebergTarget(Target):
     def arrow(self, table: str = "orders") -> pa.Table:
         with self.catalog() as catalog:
             return catalog.load_table(f"shop.{table}").scan().to_arrow()
+
+
+def make(name: str, folder: Path, fixture: Callable[[str], Any]) -> Target:
+    """Returns a new target for a name in `ALL`. `fixture` provides the server that it needs."""
+    kind, on_s3, _ = name.partition("-s3")
+    s3 = fixture("s3") if on_s3 else {}
+    path = f"s3://lake/{uuid.uuid4().hex}" if on_s3 else str(folder / kind)
+    if kind in ("postgres", "mysql"):
+        server = fixture(kind.replace("mysql", "mariadb"))
+        return ServerTarget(kind, server)
+    if kind in ("sqlite", "duckdb"):
+        return EmbeddedTarget(kind, path=f"{path}.db")
+    if kind == "delta":
+        return DeltaTarget(kind, path=path + "/{topic}", **s3)
+    if kind == "iceberg":
+        catalog = {f"s3.{key.replace('_', '-')}": value for key, value in s3.items()}
+        catalog |= {"uri": f"sqlite:///{folder}/{name}.db", "warehouse": path}
+        return IcebergTarget(kind, table="shop.{topic}", catalog=catalog)
+    return FileTarget(kind, path=path, **s3)
