@@ -202,7 +202,7 @@ def test_a_table_may_refer_to_itself_and_joins_may_follow_each_other() -> None:
 
     firm = pabal.Streams("firm")
     staff = firm.table("staff", Employee)
-    chain = staff.join(staff, on="boss", suffix="_2").join(staff, on="boss_2", suffix="_3")
+    chain = staff.join(staff, left_on="boss", suffix="_2").join(staff, on="boss_2", suffix="_3")
     chain.select("name_2", "name_3").table("chain")
     test = TestDriver(firm, partitions=3, seed=1, crashes=True)
     for name, boss in ("ab", "bc", "cc", ("", ""), ("d", "")):
