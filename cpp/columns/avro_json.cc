@@ -24,7 +24,7 @@ public:
         : nodes_(nodes),
           rest_(value),
           json_(json),
-          most_bytes_(json->size() + (std::size_t{16} << 20) + (value.size() * 256)) {}
+          most_bytes_(std::max(json->size() + 4096, shared_bytes) + (value.size() * 256)) {}
 
     std::string convert() {
         put_node(0, 0);
@@ -33,6 +33,8 @@ public:
     }
 
 private:
+    // What all values in one buffer may take beyond the proportion to their size.
+    static constexpr std::size_t shared_bytes = 16 << 20;
     static constexpr int most_levels = 500;
     // More than PostgreSQL's largest number. The time grows with the square of the size.
     static constexpr std::size_t most_unscaled_bytes = 1 << 16;

@@ -10,6 +10,7 @@ from random import Random
 from typing import Any
 
 import fastavro
+import pyarrow as pa
 import pytest
 
 from pabal.rows.avro_plan import AvroPlan
@@ -82,6 +83,12 @@ def test_random_values_and_their_damaged_copies() -> None:
 def test_blocks_with_their_sizes() -> None:
     plan = AvroPlan({"type": "array", "items": "int"})
     assert plan.json.of_value(bytes([3, 4, 2, 4, 2, 6, 0])) == b"[1,2,3]"
+
+
+def test_the_values_of_a_batch_share_their_allowance() -> None:
+    values = pa.array([b"\x80\x80\x80\x03\0"] * 3, pa.large_binary())  # 15 MiB of JSON each.
+    _, _, reasons = AvroPlan({"type": "array", "items": "null"}).json.of_array(values, 0)
+    assert list(reasons) == [1, 2]
 
 
 def test_a_small_value_cannot_fill_the_memory_or_the_stack() -> None:
