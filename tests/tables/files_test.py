@@ -109,8 +109,9 @@ def test_the_caller_names_missing_values_and_types(topic: Topic, tmp_path: Path)
     for kind in ("int", list):
         with pytest.raises(ValueError, match=r"column delay has the unknown type .*int64"):
             topic.write(path, types={"delay": kind})
+    assert topic.write(path, null_values="NA") == 3
     with pytest.raises(ValueError, match="must be a list"):
-        topic.write(path, null_values="NA")
+        topic.write(path, null_values=[-999])
 
 
 @pytest.mark.parametrize(

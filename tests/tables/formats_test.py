@@ -71,6 +71,7 @@ def test_types_do_not_depend_on_values(topic: Topic, wide: Topic, avro: Avro) ->
         pa.map_(pa.string(), pa.date32()),
         pa.struct({"a": pa.int32(), "b": pa.date32()}),
     ]
+    assert topic.to_pandas()["days"][0] == row["days"]
     wide.write(topic.to_arrow(columns=["days"]), value_serializer=avro(record("Sale", days=days)))
     assert wide.read().values == [{"days": row["days"]}]
 

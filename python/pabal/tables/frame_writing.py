@@ -17,7 +17,7 @@ from pabal.rows.json_values import to_json
 from pabal.rows.layout import PANDAS, Layout
 from pabal.tables.chunks import CHUNK_ROWS, Chunk, Recipe, chunks_of_values, timestamps_of
 from pabal.tables.core_columns import write_json
-from pabal.tables.pandas_frames import MOST_CATEGORY_LETTERS, from_pandas
+from pabal.tables.pandas_frames import MOST_CATEGORY_LETTERS, from_pandas, python_values
 
 
 def chunks_of_frame(frame: Any, recipe: Recipe) -> Iterator[Chunk]:
@@ -26,7 +26,7 @@ def chunks_of_frame(frame: Any, recipe: Recipe) -> Iterator[Chunk]:
     if library_of(type(frame)) == "pandas":
         frame, notes = from_pandas(frame)
     if recipe.value_serializer:
-        rows = (row for batch in _batches(frame) for row in _rows(batch))
+        rows = (row for batch in _batches(frame) for row in python_values(batch.to_struct_array()))
         yield from chunks_of_values(rows, recipe)
         return
     for batch in _batches(frame):
@@ -77,22 +77,6 @@ def _batches(frame: Any) -> Iterator[Any]:
         yield _simplified(
             pa.record_batch([pa.nulls(0, f.type) for f in schema], schema.names), sums
         )
-
-
-def _rows(batch: Any) -> list[Any]:
-    """Return a dict for each row. A serializer expects one for a map too, where Arrow has pairs."""
-
-    def with_dicts(value: Any, kind: Any) -> Any:
-        if value is None or not pa.types.is_nested(kind):
-            return value
-        if pa.types.is_map(kind):
-            return {key: with_dicts(item, kind.item_type) for key, item in value}
-        if pa.types.is_struct(kind):
-            return {field.name: with_dicts(value[field.name], field.type) for field in kind}
-        return [with_dicts(item, kind.value_type) for item in value]
-
-    rows, kind = batch.to_pylist(), pa.struct(batch.schema)
-    return [with_dicts(row, kind) for row in rows] if "map<" in str(kind) else list(rows)
 
 
 def _simplified(batch: Any, sums: list[int]) -> Any:

@@ -111,7 +111,7 @@ def _series(pandas: Any, column: Any, dtype: object) -> Any:
         return column.to_pandas(types_mapper=pandas.ArrowDtype)
     # For nested values, Arrow would make arrays of NumPy, with floats for nulls.
     if dtype == "object" or pa.types.is_nested(column.type):
-        return pandas.Series(column.to_pylist(), dtype=object)
+        return pandas.Series(python_values(column), dtype=object)
     if dtype in _NULLABLE_DTYPES or (column.null_count and pa.types.is_integer(column.type)):
         nullable = {
             pa.type_for_alias(one): pandas.api.types.pandas_dtype(one) for one in _NULLABLE_DTYPES
@@ -123,3 +123,22 @@ def _series(pandas: Any, column: Any, dtype: object) -> Any:
         is_listed = isinstance(dtype, list) and found.isin(dtype).all()
         return series.cat.set_categories(dtype if is_listed else found)
     return series
+
+
+def python_values(column: Any) -> list[Any]:
+    """Return the values of an array. A map becomes a dict, unless that would lose an entry."""
+    values: list[Any] = column.to_pylist()
+    has_maps = "map<" in str(column.type)
+    return [_with_dicts(value, column.type) for value in values] if has_maps else values
+
+
+def _with_dicts(value: Any, kind: Any) -> Any:
+    if value is None or not pa.types.is_nested(kind):
+        return value
+    if pa.types.is_map(kind):
+        if pa.types.is_nested(kind.key_type) or len(dict(value)) < len(value):
+            return value
+        return {key: _with_dicts(item, kind.item_type) for key, item in value}
+    if pa.types.is_struct(kind):
+        return {field.name: _with_dicts(value[field.name], field.type) for field in kind}
+    return [_with_dicts(item, kind.value_type) for item in value]

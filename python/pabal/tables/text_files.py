@@ -41,6 +41,8 @@ def chunks_of_file(path: Path, recipe: Recipe, options: Mapping[str, Any]) -> It
     """Yield a JSON object for each row. Whatever had to be guessed is a warning."""
     form = CsvFormat(**{name: one for name, one in options.items() if name != "encoding"})
     form.types = {name: _NAMES.get(kind, kind) for name, kind in form.types.items()}
+    if isinstance(form.null_values, str):
+        form.null_values = [form.null_values]
     form.check_format()
     check_encoding(encoding := options.get("encoding"))
     with _opened(path, encoding) as reader:
