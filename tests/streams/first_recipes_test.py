@@ -34,6 +34,7 @@ OF_STREAMS: dict[str, Any] = {
     "day": lambda sales, _, col: sales.with_columns(paid=col("paid").dt.date()),
     "due": lambda sales, _, col: sales.select("id", due=col("at") + timedelta(days=30)),
     "tags": lambda sales, _, col: sales.select("id", "price", "tags").explode("tags"),
+    "look_up": lambda sales, shops, col: sales.join(shops, on="shop", how="left"),
 }
 OF_TABLES: dict[str, Any] = {
     "sums": lambda sales, _, col: sales.group_by("shop").agg(col("price").sum(), col("at").max()),
@@ -41,6 +42,7 @@ OF_TABLES: dict[str, Any] = {
         col("cups").mean()
     ),
     "joined": lambda sales, shops, col: shops.join(sales.select("id", "shop", "price"), on="shop"),
+    "enriched": lambda sales, shops, col: sales.join(shops, on="shop"),
     "report": lambda sales, shops, col: (
         sales.join(shops, on="shop").group_by("opened").agg(col("price").max())
     ),

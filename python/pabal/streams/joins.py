@@ -99,6 +99,20 @@ class Join:
             joined.program._steps.earlier_joins[joined.step] = earlier
         return joined
 
+    def without_copies(self, joined: Node, on: Exprs) -> Node:
+        """Drop the right side's copy of a column in ``on`` that a bare key is declared to hold.
+
+        The engine does so only for keys that are objects. A table with a class keeps the copy,
+        which earlier programs may use.
+        """
+        copies = set()
+        for name, part in () if on is None or self.how == "full" else _key(on):
+            origin = origin_of(self.right.step, part)
+            if (inferred := origin.step.options.get("inferred")) and origin.name in inferred.key:
+                copies |= {name + self.suffix} - {*self.left.names, *self.right.names}
+        kept = [name for name in joined.names if name not in copies]
+        return joined if len(kept) == len(joined.names) else joined.select("select", key_of(kept))
+
     def _earlier(self, left: KeyMatch, right: KeyMatch, shared: list[str]) -> EarlierJoin | None:
         """Return the join of the releases that took all but other columns for the key."""
         with contextlib.suppress(ValueError):  # They have refused it.

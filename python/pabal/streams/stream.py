@@ -373,7 +373,8 @@ class Stream(Flow[T]):
                     "within=, grace= and late= are for the join of two streams; a table is looked "
                     "up at the time of each row, and wait= waits for its updates"
                 )
-            return Stream(join.with_table(on, left_on, right_on, wait or 0))
+            joined = join.with_table(on, left_on, right_on, wait or 0)
+            return Stream(join.without_copies(joined, on))
         if wait is not None:
             raise TypeError("wait= is for the join with a table; two streams take grace=")
         if within is None:

@@ -157,7 +157,8 @@ class Table(Flow[T]):
                 compared, wanted = (on, left_on, right_on), how == "semi"
                 return Table(table_steps.with_matches(join("left"), *compared, wanted=wanted))
             case _:
-                return Table(join(how).of_tables(on, left_on, right_on))
+                joined = join(how).of_tables(on, left_on, right_on)
+                return Table(join(how).without_copies(joined, on))
 
     def merge(self, *others: Table[T]) -> Table[T]:
         """Return the rows of this table and of others with the same columns, like ``union all``.
