@@ -73,6 +73,16 @@ def test_a_column_that_the_samples_miss_fails_one_query(topic: Topic, odd: Any) 
     assert pa.table(topic).equals(topic.to_arrow())
 
 
+@pytest.mark.usefixtures("decoded")
+def test_a_lazy_frame_does_not_lose_a_column_in_silence(topic: Topic) -> None:
+    for rows in (pl.select(n=pl.int_range(50)), {"late": 7}, pl.select(n=pl.int_range(500))):
+        topic.write(rows)
+    assert topic.scan_polars(sample=False).select(pl.sum("late")).collect().item() == 7
+    with pytest.warns(RuntimeWarning, match="field 'late' that the query lacks: .*sample=False"):
+        topic.scan_polars().drop("key").collect()
+    assert "late" in topic.scan_polars().collect_schema()
+
+
 def test_an_open_stream_keeps_its_types(topic: Topic) -> None:
     topic.write({"n": 1})
     first = pa.RecordBatchReader.from_stream(topic)

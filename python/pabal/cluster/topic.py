@@ -9,7 +9,16 @@ from datetime import date, timedelta
 from typing import TYPE_CHECKING, Any, overload
 
 from pabal import _requests
-from pabal._base.arguments import INT32, LOG_END, LOG_START, TopicHandle, text, topic_name, whole
+from pabal._base.arguments import (
+    INT32,
+    LOG_END,
+    LOG_START,
+    TopicHandle,
+    flag,
+    text,
+    topic_name,
+    whole,
+)
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import OWN_CLIENT_ID, Address
@@ -444,11 +453,14 @@ class Topic(TopicHandle):
             frame: polars.DataFrame = reader.to_polars()
         return frame
 
-    def scan_polars(self, **options: Unpack[FrameOptions]) -> polars.LazyFrame:
+    def scan_polars(
+        self, *, sample: bool = True, **options: Unpack[FrameOptions]
+    ) -> polars.LazyFrame:
         """Like `to_polars`, as a lazy frame, which reads only what a query needs.
 
         Its columns are fixed now, and each query reads up to the end that the topic has then.
-        It takes neither ``limit``, ``group`` nor ``positions``.
+        It takes neither ``limit``, ``group`` nor ``positions``. If the records declare their
+        columns, these come from a few records, or with ``sample=False`` from all.
 
         Examples
         --------
@@ -461,7 +473,7 @@ class Topic(TopicHandle):
         for name in ("limit", "group", "positions"):
             if options.get(name) is not None:
                 raise TypeError(f"a lazy frame takes no {name}: use to_polars({name}=...)")
-        streams, reader = self._planned(options)
+        streams, reader = self._planned(options, flag(sample, "sample"))
         frame: polars.LazyFrame = streams.lazy_frame(
             reader, lambda: self._frame_reader(None, options)[1]
         )
@@ -543,13 +555,15 @@ class Topic(TopicHandle):
         streams, reader = self._planned({})
         return streams.arrow_stream(reader).schema.__arrow_c_schema__()
 
-    def _planned(self, options: FrameOptions) -> tuple[TopicStreams, FrameReader]:
+    def _planned(
+        self, options: FrameOptions, sample: bool = True
+    ) -> tuple[TopicStreams, FrameReader]:
         from pabal.tables.streaming import TopicStreams
 
         self._streams = self._streams or TopicStreams()
         current_id = _requests.topics.describe(self._admin(), self._name).id
         reader, scan = self._frame_reader(None, options)
-        return self._streams, self._streams.plan(reader, scan, (current_id, repr(options)))
+        return self._streams, self._streams.plan(reader, scan, (current_id, repr(options)), sample)
 
     def __iter__(self) -> Iterator[Row]:
         """Yield the records of `read` one by one, without keeping them in memory."""

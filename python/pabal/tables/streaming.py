@@ -12,6 +12,7 @@ from threading import Lock
 from typing import Any
 
 from pabal._base.libraries import library
+from pabal._base.notices import warn
 from pabal.records import Record
 from pabal.rows.arrow_types import pa
 from pabal.rows.column_types import ANY, NULL, VARIANT, Type, structure_of
@@ -23,6 +24,7 @@ from pabal.tables.scan import Scan
 
 _FEW_RECORDS = 50_000  # Reading so many costs little more than the samples.
 _SAMPLE_RECORDS = 16  # At the start, in the middle and at the end of each partition.
+_THOROUGH = "a new scan_polars(sample=False)"
 
 
 class TopicStreams:
@@ -36,10 +38,10 @@ class TopicStreams:
         self._trusts_samples = True
         self._planned: Any = None  # The schema of the last stream, if it was not read.
 
-    def plan(self, reader: FrameReader, scan: Scan, source: object) -> FrameReader:
+    def plan(self, reader: FrameReader, scan: Scan, source: object, sample: bool) -> FrameReader:
         """Return a reader like this one that knows the columns of its scan."""
         scan.locate()
-        source = source, scan.options, [span.start for span in scan.ranges.values()]
+        source = source, sample, scan.options, [span.start for span in scan.ranges.values()]
         with self._lock:
             if self._reader is None or source != self._source or not any(self._learned.values()):
                 self._reader, self._source, self._learned = reader, source, {}
@@ -50,7 +52,7 @@ class TopicStreams:
             }
             if any(new.values()) or not self._learned:
                 may_sample = self._trusts_samples and sum(map(len, new.values())) > _FEW_RECORDS
-                if not (may_sample and _learn_from_samples(reader, scan.within(new))):
+                if not (sample and may_sample and _learn_from_samples(reader, scan.within(new))):
                     reader.learn(scan.within(new))
             self._learned = {index: span.stop for index, span in scan.ranges.items() if span}
             return reader.copy_for(scan)
@@ -67,7 +69,7 @@ class TopicStreams:
                 raise ValueError(
                     f"the types in {reader.topic} have just changed: run the query again"
                 )
-            yield from self._batches(reader, "run the query again")
+            yield from self._batches(reader, f"run the query again, or query {_THOROUGH}")
 
         return pa.RecordBatchReader.from_batches(schema, batches())
 
@@ -80,7 +82,7 @@ class TopicStreams:
             reader = planned.copy_for(scan, columns)
             if predicate is not None and limit is None:  # The limit comes before the predicate.
                 scan.where = precondition(predicate, reader.term_of)
-            with closing(self._batches(reader, "call scan_polars() again")) as batches:
+            with closing(self._batches(reader, f"use {_THOROUGH}")) as batches:
                 for frame in map(reader.polars_frame, batches):
                     yield frame if predicate is None else frame.filter(predicate)
 
@@ -88,7 +90,7 @@ class TopicStreams:
         return library("polars.io.plugins", "polars").register_io_source(frames, schema=schema)
 
     def _batches(self, reader: FrameReader, way_out: str) -> Generator[Any, None, None]:
-        schema = reader.empty().schema
+        schema, known = reader.empty().schema, reader.row_type.columns
         try:
             with closing(reader.stream()) as batches:
                 for batch in batches:
@@ -99,6 +101,12 @@ class TopicStreams:
                                 f"a record in {reader.topic} adds or changes the column "
                                 f"{column.name!r}, which the query did not expect: {way_out}"
                             )
+                    # A query such as drop("key") selects only the columns that it knows.
+                    fields = reader.row_type.columns
+                    for name in fields.keys() - known.keys() - set(batch.schema.names):
+                        self._trusts_samples, self._source = False, None
+                        warn(f"{reader.topic} has a field {name!r} that the query lacks: {way_out}")
+                    known = fields
                     yield batch.select(schema.names)
         except ValueError:
             self._trusts_samples, self._source = False, None
