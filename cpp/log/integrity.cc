@@ -19,7 +19,7 @@ namespace pabal::log {
 IoStatus PartitionLog::State::write_list(std::size_t first) {
     if (copies == Copies::unknown) return {};
     SegmentList list{{}, epochs_checksum, !snapshots.empty(), stale_from};
-    list.awaits_flush = epochs_dirty || producers_dirty;
+    list.awaits_flush = (epochs_dirty || producers_dirty) && recovery_point < log_end;
     list.segments.reserve(segments.size());
     for (const auto& segment : std::span(segments).subspan(first)) {
         ListedSegment& listed = list.segments.emplace_back();
