@@ -156,7 +156,8 @@ private:
         if (order == unordered && std::max(left.kind, right.kind) == JsonValue::text) {
             // An unknown category is another value, but a text that is no time is a mistake.
             const Kind kind = (left.type != nullptr ? left : right).type->kind;
-            if (kind != Kind::text || function >= less) return mismatch;
+            const bool is_empty = left.content.empty() || right.content.empty();
+            if ((kind != Kind::text && !is_empty) || function >= less) return mismatch;
             order.reset();
         }
         // Decimals and 64-bit integers are often written as texts, and "9" is less than "10".

@@ -105,6 +105,7 @@ def test_types_apply_within_lists_structures_and_sums(topic: Topic) -> None:
     topic.write({"trip": {"stops": VALUES["berlin"]}, "price": Decimal("0.10"), "at": TIMES[1]})
     assert topic.count("trip.stops[1] == '2024-01-01 09:00' and '2024-01-01 15:00' in trip.stops")
     assert topic.count("price * 3 == 0.3 and '2024-01' < at < '2025' and at < _timestamp")
+    assert topic.count("at != ''") == 1
     for doubtful in ("at != 'noon'", "at > '2020-01-01T00:00+09:00'", "at > 2020"):
         with pytest.warns(RuntimeWarning, match="unexpected type"):
             assert topic.count(doubtful) == 0
