@@ -143,3 +143,8 @@ def test_long_names_of_state_are_shortened(program, sales):
 def test_mistakes_are_explained(sales, step, message):
     with pytest.raises((TypeError, ValueError), match=message):
         step(sales)
+
+
+def test_a_union_does_not_turn_money_into_text(sales):
+    with pytest.raises(ValueError, match="net"):
+        sales.merge(sales.with_columns(net=NET.cast(str)))

@@ -386,11 +386,13 @@ def _in_format_of(earlier: Node, node: Node) -> Node:
 def _with_common_types(nodes: list[Node]) -> list[Node]:
     """Cast the columns whose types differ only in their details, or that are text in one stream."""
     schemas = [{field.name: field.type for field in node.step.shape.schema} for node in nodes]
+    # Tables get no such text, which would rank 8.00 above 12.00.
+    as_text = {"text"} if nodes[0].step.shape.is_table else {"text", "decimal", "date", "time"}
     common = {}
     for name in schemas[0]:
         types = {schema[name] for schema in schemas if name in schema}
         kinds = {one.kind for one in types}
-        if len(types) > 1 and "text" in kinds and kinds <= {"text", "decimal", "date", "time"}:
+        if len(types) > 1 and "text" in kinds and kinds <= as_text:
             common[name] = Type("text")
         elif len(types) > 1 and kinds in ({"integer"}, {"real"}, {"decimal"}):
             common[name] = Type(kinds.pop())

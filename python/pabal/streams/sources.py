@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
@@ -54,7 +55,7 @@ class Reading:
     key_deserializer: Deserializer | None
     registry: str | RegistryClient | None
     # For a source without a class, what the topic declares and what its records show.
-    found: TopicTypes = TopicTypes()
+    found: TopicTypes = dataclasses.field(default_factory=TopicTypes)
     inferred: Inferred | None = None
 
     @classmethod
