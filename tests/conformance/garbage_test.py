@@ -711,12 +711,12 @@ def test_connections_reset_right_after_a_request_do_no_harm(server: Server) -> N
 def test_pipelined_requests_get_responses_in_order(server: Server) -> None:
     chance = random.Random(5)
     frames = [frame_of(chance.choice(["metadata", "fetch", "api_versions"]), 4) for _ in range(200)]
-    with server.socket() as connection:
+    with server.socket() as connection, connection.makefile("rb") as responses:
         for number, content in enumerate(frames):
             connection.sendall(framed(content[:4] + struct.pack(">i", number) + content[8:]))
         for number in range(len(frames)):
-            (length,) = struct.unpack(">i", connection.recv(4, socket.MSG_WAITALL))
-            answer = connection.recv(length, socket.MSG_WAITALL)
+            (length,) = struct.unpack(">i", responses.read(4))
+            answer = responses.read(length)
             assert struct.unpack(">i", answer[:4])[0] == number
     server.check()
 
