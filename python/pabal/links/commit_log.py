@@ -46,7 +46,9 @@ SUFFIX = "-program"
 # What a program commits with its offsets. Earlier versions of pabal wrote only the last two.
 CHECKPOINT = re.compile(r"^pabal\.streams;|^[0-9a-f]{8}:-?\d+:\d+;| changelog:")
 
-_KEY = re.compile(rb"(store|topic|instance|output|claim|read|written)/|topics$|version$")
+_KEY = re.compile(
+    rb"(store|topic|instance|output|claim|rows|read|written)/|(topics|version|joins)$"
+)
 # In committed metadata, the ends of changelogs follow this. A fail-over may have cut them.
 _CHANGELOG_ENDS = " changelog:"
 

@@ -3,8 +3,8 @@
 A key is ``store/NAME``, ``topic/NAME`` or ``instance/HOST:FOLDER``, and a value is a JSON object.
 Stores and topics of earlier versions stay listed, so that a reset finds them. The keys ``version``,
 ``output/TOPIC`` and ``claim/ID`` serve `recomputing`, and ``rows/TOPIC`` has the columns that were
-inferred for a source. All this is in the first partition; the second one is the program's
-`commit_log`.
+inferred for a source. ``joins`` serves `earlier_joins`. All this is in the first partition; the
+second one is the program's `commit_log`, whose `is_program_key` has to know each of these keys.
 """
 
 from __future__ import annotations
