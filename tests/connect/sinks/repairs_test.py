@@ -45,7 +45,10 @@ def test_sinks_that_are_behind_follow_changes_of_keys(
         worker.create(kind, {**target.config, "table": "{table}", "topics_pattern": r"shop\..*"})
     worker.wait_until_caught_up(retries=0)
     for kind, target in targets.items():
-        assert worker.status(kind).tasks[0].details == {}
+        details = dict(worker.status(kind).tasks[0].details)
+        if kind in ("duckdb", "mysql"):  # They have no decimals without a fixed scale.
+            assert details.pop("warning").startswith("table scaled: column id holds decimals")
+        assert details == {}
         worker.delete(kind)
         for table in CHANGES:
             numbers = sorted(row["n"] for row in target.read(table))
