@@ -11,7 +11,7 @@ from pabal._base.arguments import text
 from pabal._base.duration import Duration
 from pabal._base.plurals import counted
 from pabal.streams.key_match import KeyMatch
-from pabal.streams.lineage import origin_of
+from pabal.streams.lineage import columns_in, origin_of
 from pabal.streams.matching import Side, by_left_key, by_lists
 from pabal.streams.node import Columns, Exprs, Node, key_of, late_topic
 from pabal.streams.steps import EarlierJoin
@@ -107,6 +107,8 @@ class Join:
         """
         copies = set()
         for name, part in () if on is None or self.how == "full" else _key(on):
+            if name not in self.right.names or not columns_in(part) <= {*self.right.names}:
+                continue
             origin = origin_of(self.right.step, part)
             if (inferred := origin.step.options.get("inferred")) and origin.name in inferred.key:
                 copies |= {name + self.suffix} - {*self.left.names, *self.right.names}
