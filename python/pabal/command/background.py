@@ -474,4 +474,10 @@ def _free_port(wanted: int) -> Iterator[int]:
                 f"port {wanted} is taken ({error.strerror}): choose another one with --port, "
                 "or any free one with --port 0"
             ) from error
+        if wanted == 0:
+            # In TIME_WAIT, the port goes to no other program before the broker has started.
+            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, True)
+            probe.listen()
+            with socket.create_connection(probe.getsockname()):
+                probe.accept()[0].close()
         yield probe.getsockname()[1]
