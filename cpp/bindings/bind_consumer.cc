@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <ctime>
 #include <memory>
 #include <string>
 #include <vector>
@@ -91,6 +92,17 @@ client::Consumer::Options consumer_options(const std::string& bootstrap, const p
     return out;
 }
 
+// The steady clock as of its last tick, a few milliseconds ago at most, which is cheaper to read.
+Instant coarse_now() {
+#ifdef __linux__
+    timespec now = {};
+    clock_gettime(CLOCK_MONOTONIC_COARSE, &now);
+    return Instant() + Duration::seconds(now.tv_sec) + Duration::nanoseconds(now.tv_nsec);
+#else
+    return embedded::Producer::now();
+#endif
+}
+
 // Wakes an event loop at the next change of the records. Guarded by their lock.
 struct LoopAlarm {
     std::optional<embedded::Notice> notice;
@@ -172,7 +184,7 @@ public:
     // needs attention, so that the loop has to make a full step.
     py::object quick_step(Holder holder) {
         if (fork_count_ != fork_count() || stopped_) return py::none();
-        const Instant now = embedded::Producer::now();
+        const Instant now = coarse_now();
         auto lock = records_->lock();
         records_->unfinished(lock).finish(holder);
         if (now >= quick_until_) return py::none();

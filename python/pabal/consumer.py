@@ -358,7 +358,7 @@ class Consumer(Connected):
         quick_step = self._core.quick_step_function(holder.number)
         while record := self._take(self._poller.next_record(holder, ThreadWorker.current())):
             yield record
-            while holder.is_noted and not topic_changes and (record := quick_step()):
+            while holder.is_noted and not topic_changes and (record := quick_step()) is not None:
                 yield record
 
     def seek(self, partition: Partition, offset: Position) -> None:
