@@ -49,6 +49,7 @@ private:
     bool standing_is(std::size_t index) const;
     IoResult<bool> end_without_scan();
     IoStatus scan();
+    bool may_end_in_gap(const Segment& segment) const;
     // Sets `expected_` to the offset after the last valid batch. Returns false if the log was cut.
     IoResult<bool> scan_segment(std::size_t index, std::int64_t position);
     IoStatus note_legacy_gap(BatchScanner& scanner);
@@ -137,6 +138,12 @@ IoStatus Recovery::run() {
     // A disk that has lost both the list and the end is not believed about gaps either.
     if (!inventory_.list && log_.tail.state == LogTail::State::lost) {
         for (std::size_t i = 0; i + 1 < log_.segments.size(); ++i) log_.segments[i]->mark_cut();
+    }
+    // Nor is an empty segment believed beside a list that no loss of power has spoilt.
+    if (has_list_ && !inventory_.list && checkpoint_.writes_survived && !checkpoint_.is_foreign &&
+        log_.copies == Copies::several) {
+        for (std::size_t i = 0; i + 1 < log_.segments.size(); ++i)
+            if (log_.segments[i]->size() == 0) log_.segments[i]->mark_cut();
     }
     if (is_copy_of_open_log()) log_.mark_stale_from(Offset(0));
     PABAL_TRY(check_suspects());
@@ -501,12 +508,7 @@ IoStatus Recovery::scan() {
         Segment& segment = *log_.segments[index];
         if (index > first) {
             position = 0;
-            // Compaction leaves gaps. In a log of pabal they occur only below the recovery point
-            // and in batches copied from a leader. Above the recovery point, a loss of power may
-            // also have removed the end of a segment.
-            const bool may_be_gap = gaps_ && (expected_ < checkpoint_.recovery_point ||
-                                              checkpoint_.writes_survived || !checkpoint_.standing);
-            if (segment.base() != expected_ && !may_be_gap) {
+            if (segment.base() != expected_ && !may_end_in_gap(*log_.segments[index - 1])) {
                 PABAL_TRY_ASSIGN(const bool goes_on, damaged_between(index));
                 if (!goes_on) break;
             }
@@ -529,6 +531,21 @@ IoStatus Recovery::scan() {
                                     std::to_string(checkpoint_.recovery_point.value())};
     }
     return {};
+}
+
+// Compaction leaves gaps, but that of pabal only below the recovery point. Above it, a loss of
+// power may have removed the end of a segment.
+bool Recovery::may_end_in_gap(const Segment& segment) const {
+    if (!gaps_) return false;
+    if (expected_ < checkpoint_.recovery_point || checkpoint_.writes_survived) return true;
+    if (checkpoint_.standing) return false;
+    if (!has_list_ || checkpoint_.is_foreign) return true;
+    // The checkpoint may have been lost, so the size that the segment was closed with decides.
+    if (!inventory_.list) return checkpoint_.recovery_point == Offset(0);
+    const std::vector<ListedSegment>& listed = inventory_.list->segments;
+    return std::any_of(listed.begin(), listed.end() - 1, [&](const ListedSegment& closed) {
+        return closed.base == segment.base() && closed.size == segment.size();
+    });
 }
 
 IoResult<bool> Recovery::scan_segment(std::size_t index, std::int64_t position) {
@@ -596,6 +613,10 @@ IoResult<bool> Recovery::has_wrong_label(const BatchScanner& scanner) const {
         return true;
     if (epoch < before) return true;
     PABAL_TRY_ASSIGN(const auto next, scanner.following());
+    // Nothing confirms the offset of the log's last batch, which could win an election.
+    if (leaves_gap && !next && expected_ >= std::max(synced, log_.active().base()) && has_list_ &&
+        log_.copies == Copies::several && !log_.config.linked)
+        return true;
     // If two batches agree, it is the metadata that is old.
     if (epoch > checkpoint_.leader_epoch && (!next || next->epoch != epoch)) return true;
     return next &&

@@ -245,7 +245,7 @@ def test_the_files_of_a_partition_are_healed(kind, ending, scope, tmp_path):
         wrong = load.wrong_partitions()
         assert not wrong, f"readers get other records:\n{listed(wrong, cells)}"
         with cluster.admin() as admin:
-            assert findings(admin).keys() - {"beyond-end"} == {"repaired"}
+            assert findings(admin).keys() - {"beyond-end", "set-aside"} == {"repaired"}
 
 
 SHARED_FILES = (

@@ -44,7 +44,7 @@ pabal_sim_scenario(tombstones 10)
 pabal_sim_scenario(transactions_older 5)
 
 foreach(scenario kill power_loss leader_change members_move cut eligible transactions_move
-        transactions_older damage)
+        transactions_older damage tombstones)
     pabal_sim(${scenario}_regressions "" --scenario ${scenario} --regressions)
 endforeach()
 
