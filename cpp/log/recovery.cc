@@ -403,7 +403,10 @@ IoStatus Recovery::learn_epochs() {
         while (true) {
             PABAL_TRY_ASSIGN(const bool found, scanner.next());
             if (!found) break;
-            if (scanner.batch().base_offset() >= scanned_from) return {};
+            const Offset base = scanner.batch().base_offset();
+            const bool is_misplaced = log_.segment_of(base) != i || !segment->can_hold(base);
+            if (is_misplaced) continue;  // It is damaged, which a check will find.
+            if (base >= scanned_from) return {};
             note_epoch(scanner.batch());
         }
     }
