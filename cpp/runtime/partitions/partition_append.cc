@@ -325,6 +325,9 @@ AppendOutcome Partition::conclude(const record::ValidatedBatch& batch,
         outcome.error = appended.error().code;
         outcome.message = appended.error().message;
         outcome.log_start_offset = log_->log_start_offset();
+        // With a full disk, it may not have learnt that a successor has the batches in between.
+        if (outcome.error == ErrorCode::out_of_order_sequence_number && withdraws())
+            outcome.error = ErrorCode::not_leader_or_follower;
         if (outcome.error == ErrorCode::kafka_storage_error) {
             if (const auto refused = RefusedBatch::of(batch.bytes, outcome.error))
                 refused_.add(*refused, log_.get());
