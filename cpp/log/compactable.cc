@@ -66,8 +66,8 @@ IoResult<std::unique_ptr<Compaction>> PartitionLog::prepare_compaction(const Cle
         const Offset end = log.end_of_segment(i);
         if (end > range.end) break;
         PABAL_TRY_ASSIGN(auto file, segment.file());
-        plan.sources.push_back(
-            {segment.base(), end, segment.size(), segment.index_bytes(), std::move(file)});
+        plan.sources.push_back({segment.base(), end, segment.size(), segment.index_bytes(),
+                                std::move(file), segment.checksums()});
     }
     // The abort marker of a transaction may come long after its records.
     for (const auto& segment : log.segments) {
@@ -131,6 +131,7 @@ IoResult<bool> PartitionLog::replace_segments(const Compaction& compaction, Wall
     REACHED("segments-are-replaced");
     auto segment = log.make_segment(cleaned.base, cleaned.files, now);
     segment->set_max_timestamp(cleaned.max_timestamp);
+    segment->checksums() = cleaned.checksums;
     if (segment->has_transactions()) (void)segment->transactions().read_all();  // For its digest.
     log.segments[first] = std::move(segment);
     log.segments.erase(log.segments.begin() + static_cast<std::ptrdiff_t>(first + 1),

@@ -97,7 +97,8 @@ struct Compaction::Output {
           offsets(disk, paths[1], base, 0),
           times(disk, paths[2], base, 0),
           transactions(disk, paths[3], 0),
-          largest{-1, base} {}
+          largest{-1, base},
+          end(base) {}
 
     static std::string path(const std::string& directory, Offset base, std::string_view suffix) {
         return file_path(directory, base, suffix) + std::string(cleaned_suffix);
@@ -105,6 +106,9 @@ struct Compaction::Output {
 
     IoStatus add(ByteView batch, Offset last_offset, std::int64_t max_timestamp,
                  std::int32_t index_interval_bytes) {
+        const Offset base(load_big_endian<std::int64_t>(batch.data()));
+        checksums.add(base, size(), std::ssize(batch), base > end);
+        end = last_offset + 1;
         if (max_timestamp > largest.timestamp) largest = {max_timestamp, last_offset};
         if (bytes_since_entry > index_interval_bytes) {
             offsets.append(last_offset, size());
@@ -132,6 +136,8 @@ struct Compaction::Output {
     TransactionIndex transactions;
     std::int64_t transaction_bytes = 0;
     TimestampOffset largest;
+    Offset end;
+    OffsetChecksums checksums;
     std::vector<std::uint8_t> pending;
     std::int64_t written = 0;
     std::int64_t bytes_since_entry = 0;
@@ -183,8 +189,8 @@ IoError Compaction::damaged(const CompactionSource& source, const std::string& w
 }
 
 IoResult<bool> Compaction::next_batch(const CompactionSource& source) {
-    if (!batches_)
-        batches_.emplace(*source.file, Extent{source.base, source.end, 0, source.size}, nullptr);
+    const Extent whole{source.base, source.end, 0, source.size};
+    if (!batches_) batches_.emplace(*source.file, whole, source.checksums, nullptr);
     PABAL_TRY_ASSIGN(const bool found, batches_->next());
     if (!found) {
         if (!batches_->fault().empty()) return damaged(source, batches_->fault());
@@ -415,6 +421,8 @@ IoStatus Compaction::close_group() {
         static_cast<std::int64_t>(output.times.count() * TimeIndex::entry_size);
     cleaned_.files.transaction_index = output.transaction_bytes;
     cleaned_.max_timestamp = output.largest;
+    if (output.end < plan_.sources[groups_[group_].back()].end) output.checksums.add_gap();
+    cleaned_.checksums = output.checksums;
     return {};
 }
 

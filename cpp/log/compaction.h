@@ -48,6 +48,7 @@ struct CompactionSource {
     std::int64_t size = 0;
     std::int64_t index_bytes = 0;  // Size of the larger of its two indexes.
     std::shared_ptr<io::File> file;
+    OffsetChecksums checksums;
 };
 
 // Everything that a cleaning needs to know about its log, collected on the shard.
@@ -73,6 +74,7 @@ struct CleanedSegment {
     std::vector<Offset> replaces;
     SegmentFiles files;
     TimestampOffset max_timestamp;
+    OffsetChecksums checksums;
 };
 
 class Compaction {

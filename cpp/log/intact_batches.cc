@@ -8,16 +8,40 @@
 #include "log/leader_epoch_history.h"
 
 namespace pabal::log {
+namespace {
+
+constexpr std::size_t header_window_bytes = 32 << 10;
+
+}  // namespace
 
 IntactBatches::IntactBatches(const io::File& file, const Extent& extent,
-                             const LeaderEpochHistory* epochs, std::size_t window)
+                             const OffsetChecksums& checksums, const LeaderEpochHistory* epochs,
+                             std::size_t window)
     : file_(file),
+      checksums_(checksums),
       epochs_(epochs),
       window_(window),
       rest_(extent),
       scanner_(std::in_place, file, extent.position, extent.end_position, window) {}
 
-IoResult<std::string> IntactBatches::judge_next(BatchScanner& scanner) const {
+IoResult<bool> IntactBatches::is_in_changed_run(std::int64_t position) {
+    const BatchRun* listed = checksums_.find(position);
+    if (!listed) return false;
+    if (*listed == checked_run_) return has_run_changed_;
+    BatchRun found{listed->position, listed->position};
+    BatchScanner headers(file_, listed->position, listed->end_position, header_window_bytes);
+    while (true) {
+        PABAL_TRY_ASSIGN(const bool has_next, headers.next());
+        if (!has_next) break;
+        found.add(headers.batch().base_offset(), headers.next_position() - headers.position());
+    }
+    checked_run_ = *listed;
+    // A header that cannot be read is damage of its own.
+    has_run_changed_ = found.end_position == listed->end_position && found != *listed;
+    return has_run_changed_;
+}
+
+IoResult<std::string> IntactBatches::judge_next(BatchScanner& scanner) {
     PABAL_TRY_ASSIGN(const bool found, scanner.next());
     if (!found) return scanner.reason();
     const auto checksum_is_right = scanner.crc_is_right();
@@ -37,6 +61,8 @@ IoResult<std::string> IntactBatches::judge_next(BatchScanner& scanner) const {
         fits = !following || following->base_offset > batch.last_offset();
     }
     if (!fits) return "a batch has the wrong base offset " + std::to_string(base.value());
+    PABAL_TRY_ASSIGN(const bool has_moved, is_in_changed_run(scanner.position()));
+    if (has_moved) return std::string("a batch near a gap has a wrong base offset");
 
     const LeaderEpoch epoch = batch.leader_epoch();
     if (epochs_ && !epochs_->allows(base, epoch))
@@ -83,7 +109,10 @@ IoResult<bool> IntactBatches::resume_at(std::int64_t position) {
 
 IoResult<bool> IntactBatches::search() {
     std::vector<std::uint8_t> bytes;
-    for (std::int64_t position = rest_.position + 1; position < rest_.end_position;) {
+    std::int64_t position = rest_.position + 1;
+    if (has_run_changed_ && checked_run_.position < position)
+        position = std::max(position, checked_run_.end_position);
+    while (position < rest_.end_position) {
         bytes.resize(std::min(static_cast<std::size_t>(rest_.end_position - position),
                               BatchScanner::recovery_window));
         PABAL_TRY_ASSIGN(const std::size_t read, file_.read(static_cast<std::uint64_t>(position),

@@ -1,6 +1,7 @@
 // Walks the batches of a segment, and is the one judge of whether a stored batch is intact. The
 // checksum covers neither the base offset nor the leader epoch, so these are compared with the
-// neighbouring batches and with the log's epochs. Used as a local variable, on any thread.
+// neighbouring batches, the segment's OffsetChecksums and the log's epochs. Used as a local
+// variable, on any thread.
 #pragma once
 
 #include <optional>
@@ -8,6 +9,7 @@
 
 #include "log/batch_scanner.h"
 #include "log/damage.h"
+#include "log/offset_checksums.h"
 
 namespace pabal::log {
 
@@ -16,7 +18,8 @@ class LeaderEpochHistory;
 class IntactBatches {
 public:
     // All batches in the bytes of `extent` have to lie within its offsets. `epochs` may be null.
-    IntactBatches(const io::File& file, const Extent& extent, const LeaderEpochHistory* epochs,
+    IntactBatches(const io::File& file, const Extent& extent, const OffsetChecksums& checksums,
+                  const LeaderEpochHistory* epochs,
                   std::size_t window = BatchScanner::recovery_window);
 
     // Moves to the next batch. Returns false at the end, and at damage, which `fault` describes.
@@ -33,17 +36,21 @@ public:
 
 private:
     // Moves `scanner` to its next batch, and returns what is wrong with that; empty if nothing is.
-    IoResult<std::string> judge_next(BatchScanner& scanner) const;
+    IoResult<std::string> judge_next(BatchScanner& scanner);
+    IoResult<bool> is_in_changed_run(std::int64_t position);
     // Continues at `position` if an intact batch begins there.
     IoResult<bool> resume_at(std::int64_t position);
     IoResult<bool> search();
 
     const io::File& file_;
+    const OffsetChecksums& checksums_;
     const LeaderEpochHistory* epochs_;
     std::size_t window_;
     Extent rest_;
     std::optional<BatchScanner> scanner_;
     std::string fault_;
+    BatchRun checked_run_;  // The last one.
+    bool has_run_changed_ = false;
 };
 
 }  // namespace pabal::log

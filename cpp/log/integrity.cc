@@ -27,6 +27,7 @@ IoStatus PartitionLog::State::write_list(std::size_t first) {
         listed.size = segment->size();
         listed.is_damaged = !segment->damage().empty();
         listed.is_cut = segment->is_cut();
+        listed.runs = segment->checksums().runs();
         if (segment->has_transactions()) listed.transactions = segment->transactions().digest();
     }
     // On a full disk, no list is better than an outdated one.
@@ -156,6 +157,7 @@ IoResult<CheckPlan> PartitionLog::State::plan_check(std::size_t index) {
                    .directory = directory,
                    .extent = {segment.base(), end_of_segment(index), 0, segment.size()},
                    .is_cut = segment.is_cut(),
+                   .checksums = segment.checksums(),
                    .epochs = epochs,
                    .index_interval_bytes = config.index_interval_bytes,
                    .files = segment.written_indexes(),
@@ -186,7 +188,12 @@ IoStatus PartitionLog::State::conclude(const SegmentCheck& check, WallTime now) 
     if (is_damaged && &segment == &active() && log_end > segment.base()) PABAL_TRY(roll(now));
     segment.set_damage(check.damage());
     had_damage |= is_damaged;
-    if (has_changed) PABAL_TRY(write_list());
+    // Kafka and older versions leave no checksums, and a list can be lost.
+    const bool lacks_checksums = !is_damaged &&
+                                 segment.size() == check.plan().extent.end_position &&
+                                 segment.checksums().runs() != check.checksums().runs();
+    if (lacks_checksums) segment.checksums() = check.checksums();
+    if (has_changed || lacks_checksums) PABAL_TRY(write_list());
 
     const bool lacks_indexes =
         check.plan().files.offset_index == 0 && !check.indexes().offsets.empty();
@@ -236,6 +243,7 @@ IoStatus PartitionLog::replace_segment(const SegmentRewrite& rewrite) {
     ++log.healings;
     Segment& segment = *log.segments[log.segment_of(plan.extent.first)];
     PABAL_TRY(segment.replace_file(rewrite.path(), plan.extent.end_position));
+    segment.checksums() = rewrite.check().checksums();
     PABAL_TRY(segment.replace_indexes(rewrite.check().indexes(), segment.size()));
     PABAL_TRY(log.write_list());
     return rebuild_if_healed();
@@ -314,7 +322,8 @@ IoStatus PartitionLog::State::replay(Offset from, const BatchVisitor& visit) {
                 PABAL_TRY_ASSIGN(rest.position, segment.indexed_position_below(from));
             }
             PABAL_TRY_ASSIGN(const auto file, segment.file());
-            IntactBatches batches(*file, rest, nullptr, BatchScanner::lookup_window * 16);
+            IntactBatches batches(*file, rest, segment.checksums(), nullptr,
+                                  BatchScanner::lookup_window * 16);
             while (batches.rest().position < segment.size()) {
                 PABAL_TRY_ASSIGN(const bool is_intact, batches.next());
                 if (is_intact) {

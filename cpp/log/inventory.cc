@@ -129,6 +129,9 @@ IoResult<Inventory> take_inventory(PartitionLog::State& log, const LogCheckpoint
             if (is_last) inventory.has_lost_end = true;
             if (!is_last) segment->mark_cut();
         }
+        // Only the active segment can have grown; any other may have been rewritten.
+        if (segment->size() == listed.size || (!differs && segment == &log.active()))
+            segment->checksums() = OffsetChecksums(listed.runs);
         if (!transactions_match(*segment, listed.transactions, is_synced)) {
             PABAL_TRY(segment->remove_transactions());
             log.mark_stale_from(listed.base);
@@ -163,6 +166,16 @@ IoStatus check_joins(PartitionLog::State& log, Offset end) {
     }
     for (Segment* segment : short_segments) segment->mark_cut();
     return {};
+}
+
+void distrust_gaps(PartitionLog::State& log, const LogCheckpoint& checkpoint, bool has_list) {
+    const bool has_lost_end = log.tail.state == LogTail::State::lost;
+    // No loss of power explains this.
+    const bool has_damaged_list = has_list && checkpoint.writes_survived &&
+                                  !checkpoint.is_foreign && log.copies == Copies::several;
+    for (const auto& segment : std::span(log.segments).first(log.segments.size() - 1)) {
+        if (has_lost_end || (has_damaged_list && segment->size() == 0)) segment->mark_cut();
+    }
 }
 
 }  // namespace pabal::log

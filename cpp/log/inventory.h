@@ -24,5 +24,8 @@ IoResult<Inventory> take_inventory(PartitionLog::State& log, const LogCheckpoint
 // For a log without a list: marks the segments below `end` that do not reach their successor,
 // unless the log shows traces of compaction.
 IoStatus check_joins(PartitionLog::State& log, Offset end);
+// For a log without a usable list: marks the segments whose gaps need not stem from compaction,
+// because the disk has lost more than the list.
+void distrust_gaps(PartitionLog::State& log, const LogCheckpoint& checkpoint, bool has_list);
 
 }  // namespace pabal::log

@@ -145,6 +145,9 @@ IoStatus PartitionLog::State::roll(WallTime now) {
 
 IoStatus PartitionLog::State::account(const BatchPlace& place, LeaderEpoch epoch,
                                       const ProducerBatch& producer) {
+    const bool follows_gap = place.base_offset > std::max(log_end, active().base());
+    active().checksums().add(place.base_offset, place.position, place.size, follows_gap);
+    if (follows_gap) list_state = ListState::outdated;
     log_end = place.last_offset + (SABOTAGED("offset-is-repeated") ? 0 : 1);
     if (epoch >= LeaderEpoch(0) && epochs.assign(epoch, place.base_offset)) epochs_dirty = true;
     if (producer.resets) reset_producers();

@@ -134,16 +134,9 @@ IoStatus Recovery::run() {
     PABAL_TRY(sync_transaction_indexes());
     if (!notes_damage()) return {};
 
-    if (!inventory_.list && !gaps_) PABAL_TRY(check_joins(log_, scan_start_));
-    // A disk that has lost both the list and the end is not believed about gaps either.
-    if (!inventory_.list && log_.tail.state == LogTail::State::lost) {
-        for (std::size_t i = 0; i + 1 < log_.segments.size(); ++i) log_.segments[i]->mark_cut();
-    }
-    // Nor is an empty segment believed beside a list that no loss of power has spoilt.
-    if (has_list_ && !inventory_.list && checkpoint_.writes_survived && !checkpoint_.is_foreign &&
-        log_.copies == Copies::several) {
-        for (std::size_t i = 0; i + 1 < log_.segments.size(); ++i)
-            if (log_.segments[i]->size() == 0) log_.segments[i]->mark_cut();
+    if (!inventory_.list) {
+        if (!gaps_) PABAL_TRY(check_joins(log_, scan_start_));
+        distrust_gaps(log_, checkpoint_, has_list_);
     }
     if (is_copy_of_open_log()) log_.mark_stale_from(Offset(0));
     PABAL_TRY(check_suspects());
@@ -590,6 +583,9 @@ IoResult<bool> Recovery::scan_segment(std::size_t index, std::int64_t position) 
         note_epoch(scanner.batch());
         if (batch.is_legacy() && !gaps_) PABAL_TRY(note_legacy_gap(scanner));
         if (scanner.batch().has_producer_id()) saw_producers_ = true;
+        segment.checksums().add(batch.base_offset(), scanner.position(),
+                                scanner.next_position() - scanner.position(),
+                                batch.base_offset() > expected_);
         expected_ = scanner.batch().next_offset();
         segment.appended({scanner.batch().base_offset(), scanner.batch().last_offset(),
                           scanner.batch().max_timestamp().milliseconds, scanner.position(),
@@ -645,7 +641,8 @@ IoResult<bool> Recovery::damaged(std::size_t index, std::int64_t position, std::
     if (is_synced || checkpoint_.writes_survived) {
         PABAL_TRY_ASSIGN(const auto file, segment.file());
         const Offset end = is_last ? segment.base() + INT32_MAX : log_.end_of_segment(index);
-        IntactBatches batches(*file, {expected_, end, position, file_size}, nullptr);
+        IntactBatches batches(*file, {expected_, end, position, file_size}, segment.checksums(),
+                              nullptr);
         PABAL_TRY_ASSIGN(const Extent skipped, batches.skip_damage());
         const bool batches_follow = skipped.end_position < file_size;
         if (!notes_damage() && (is_synced || batches_follow || !is_last)) {

@@ -345,6 +345,7 @@ IoResult<std::int64_t> Segment::position_before_timestamp(std::int64_t timestamp
 IoStatus Segment::truncate(std::int64_t position, Offset offset) {
     PABAL_TRY(forget_indexes_from(position, offset));
     cut_ = false;
+    checksums_.truncate(position);
     if (file_exists_) {
         PABAL_TRY_ASSIGN(const auto log, file());
         if (auto cut = log->truncate(static_cast<std::uint64_t>(position)); !cut.ok()) {

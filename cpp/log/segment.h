@@ -15,6 +15,7 @@
 #include "base/result.h"
 #include "base/time.h"
 #include "log/damage.h"
+#include "log/offset_checksums.h"
 #include "log/offset_index.h"
 #include "log/time_index.h"
 #include "log/transaction_index.h"
@@ -156,6 +157,8 @@ public:
     // The file had more bytes, so offsets after its last batch are lost, not compacted.
     void mark_cut();
     bool is_cut() const { return cut_; }
+    OffsetChecksums& checksums() { return checksums_; }
+    const OffsetChecksums& checksums() const { return checksums_; }
     // Returns the error for bytes that should be a batch, and suspects the segment.
     IoError no_batch(std::int64_t position, const std::string& reason) const;
     // Returns the part between two known damages that has `offset`. `end` is that of the segment.
@@ -209,6 +212,7 @@ private:
     std::vector<BatchPlace> recent_;  // The newest batches, contiguous up to the end.
     const std::function<void()>& suspicion_;
     std::vector<Damage> damage_;  // In ascending order.
+    OffsetChecksums checksums_;
     mutable bool suspected_ = false;
     bool cut_ = false;
     std::int64_t appended_from_;  // These three are positions; see `is_recent`.

@@ -19,7 +19,7 @@ IoResult<std::int64_t> SegmentCheck::step(std::int64_t bytes) {
     }
     if (!batches_) {
         indexes_right_ = read_stored_indexes().ok();
-        batches_.emplace(*plan_.file, plan_.extent, &plan_.epochs);
+        batches_.emplace(*plan_.file, plan_.extent, plan_.checksums, &plan_.epochs);
     }
     const Extent& rest = batches_->rest();
     const std::int64_t begin = rest.position;
@@ -55,9 +55,10 @@ IoStatus SegmentCheck::read_stored_indexes() {
 
 IoStatus SegmentCheck::read_up_to(std::int64_t position) {
     while (batches_->rest().position < position) {
+        const Offset expected = batches_->rest().first;
         PABAL_TRY_ASSIGN(const bool is_intact, batches_->next());
         if (is_intact) {
-            index(batches_->scanner());
+            index(batches_->scanner(), expected);
             test_stored_entries(batches_->scanner());
             continue;
         }
@@ -68,7 +69,10 @@ IoStatus SegmentCheck::read_up_to(std::int64_t position) {
     return {};
 }
 
-void SegmentCheck::index(const BatchScanner& scanner) {
+void SegmentCheck::index(const BatchScanner& scanner, Offset expected) {
+    const Offset base = scanner.batch().base_offset();
+    checksums_.add(base, scanner.position(), scanner.next_position() - scanner.position(),
+                   base > expected);
     const Offset last = scanner.batch().last_offset();
     const std::int64_t timestamp = scanner.batch().max_timestamp().milliseconds;
     if (timestamp > derived_.largest.timestamp) derived_.largest = {timestamp, last};
@@ -98,6 +102,7 @@ void SegmentCheck::test_stored_entries(const BatchScanner& scanner) {
 
 void SegmentCheck::finish(const Extent& rest, const std::string& failure) {
     finished_ = true;
+    if (rest.first < rest.end) checksums_.add_gap();
     indexes_right_ &= stored_.offsets.empty() && stored_.times.empty();
     if (!failure.empty()) {
         damage_.push_back({rest, plan_.extent.first, failure});

@@ -20,6 +20,7 @@ struct CheckPlan {
     std::shared_ptr<io::File> file;  // Null if it is empty or cannot be opened.
     Extent extent;                   // The whole segment.
     bool is_cut = false;
+    OffsetChecksums checksums;
     LeaderEpochHistory epochs;
     std::int32_t index_interval_bytes = 0;
     SegmentFiles files;  // How much of the index files is tested.
@@ -40,14 +41,15 @@ public:
 
     const CheckPlan& plan() const { return plan_; }
     const std::vector<Damage>& damage() const { return damage_; }
-    // The indexes of the intact batches.
+    // The indexes and checksums of the intact batches.
     const SegmentIndexes& indexes() const { return derived_; }
+    const OffsetChecksums& checksums() const { return checksums_; }
     bool stored_indexes_are_right() const { return indexes_right_; }
 
 private:
     IoStatus read_stored_indexes();
     IoStatus read_up_to(std::int64_t position);
-    void index(const BatchScanner& scanner);
+    void index(const BatchScanner& scanner, Offset expected);
     void test_stored_entries(const BatchScanner& scanner);
     void finish(const Extent& rest, const std::string& failure);
 
@@ -55,6 +57,7 @@ private:
     std::optional<IntactBatches> batches_;
     std::vector<Damage> damage_;
     SegmentIndexes derived_;
+    OffsetChecksums checksums_;
     SegmentIndexes stored_;  // The entries that are not tested yet; the next one is last.
     bool indexes_right_ = true;
     bool finished_ = false;

@@ -70,7 +70,7 @@ IoStatus Segment::verify(const Extent& extent, std::int64_t until,
     if (extent.position >= until) return {};
     PABAL_TRY_ASSIGN(const auto log, file());
     const auto wanted_bytes = until - extent.position + std::int64_t{record::header_size};
-    IntactBatches batches(*log, extent, &epochs,
+    IntactBatches batches(*log, extent, checksums_, &epochs,
                           static_cast<std::size_t>(std::min(wanted_bytes, verify_window_bytes)));
     while (batches.rest().position < until) {
         PABAL_TRY_ASSIGN(const bool is_intact, batches.next());

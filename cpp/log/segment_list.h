@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "log/offset_checksums.h"
 #include "log/transaction_index.h"
 
 namespace pabal::log {
@@ -23,6 +24,7 @@ struct ListedSegment {
     TransactionIndex::Digest transactions;
     bool is_damaged = false;
     bool is_cut = false;  // See Segment::is_cut.
+    std::vector<BatchRun> runs;
 };
 
 struct SegmentList {

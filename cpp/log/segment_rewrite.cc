@@ -34,6 +34,7 @@ SegmentRewrite::SegmentRewrite(CheckPlan plan, Offset log_start,
     plan_.file = nullptr;
     plan_.extent.end_position = 0;
     plan_.files = {};
+    plan_.checksums = {};
     plan_.is_cut = false;
 }
 

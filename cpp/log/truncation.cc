@@ -29,7 +29,8 @@ IoResult<Extent> part_below(const PartitionLog::State& log, const Segment& segme
     if (found->position > 0) {
         PABAL_TRY_ASSIGN(const auto previous, segment.boundary_at_or_below(found->position - 1));
         PABAL_TRY_ASSIGN(const auto file, segment.file());
-        IntactBatches batches(*file, {kept.first, kept.end, previous, found->position}, nullptr);
+        IntactBatches batches(*file, {kept.first, kept.end, previous, found->position},
+                              segment.checksums(), nullptr);
         PABAL_TRY_ASSIGN(const bool is_intact, batches.next());
         if (!is_intact) return segment.no_batch(previous, batches.fault());
         filled = batches.rest().first;

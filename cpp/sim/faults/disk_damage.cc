@@ -44,20 +44,23 @@ void replace_tree(io::Disk& disk, const std::string& path, const Files& files) {
     ASSERT(is_done && disk.sync_file_system("/").ok(), "a disk without faults can be changed");
 }
 
-// No checksum covers a batch's base offset and leader epoch. Nothing tells an offset from another
-// one in the same gap of a compacted log, or, after a crash, an epoch from a neighbouring one.
-bool may_change_unnoticed(const std::string& path, const std::string& content,
-                          std::size_t position) {
+// No checksum covers a batch's base offset and leader epoch. Until a flush, nothing tells an epoch
+// from a neighbouring one, or an offset from another one in a gap that a follower has copied.
+bool may_change_unnoticed(const Files& files, const std::string& path, std::size_t position) {
     if (!path.ends_with(".log")) return false;
-    record::BatchWalker walker(as_bytes(content));
+    record::BatchWalker walker(as_bytes(files.at(path)));
     while (walker.position() + record::magic_position <= position) {
         const auto batch = walker.next();
         if (!batch.ok() || !*batch) return false;
     }
     const bool is_compacted = path.find("/__consumer_offsets") != std::string::npos ||
                               path.find("/__transaction_state") != std::string::npos;
+    const bool is_active =
+        std::none_of(files.upper_bound(path), files.end(), [&](const auto& file) {
+            return file.first.ends_with(".log") && folder_of(file.first) == folder_of(path);
+        });
     return position + 1 == walker.position() + record::magic_position ||
-           (position + 1 == walker.position() + sizeof(Offset) && is_compacted);
+           (position + 1 == walker.position() + sizeof(Offset) && is_compacted && is_active);
 }
 
 class DamageFault : public Fault {
@@ -189,7 +192,7 @@ class DiskDamage final : public DamageFault {
         // The first bytes of a batch are those that its checksum does not cover.
         std::size_t position = random.below(
             random.chance(1, 3) ? std::min<std::size_t>(17, content.size()) : content.size());
-        if (may_change_unnoticed(path, content, position)) --position;
+        if (may_change_unnoticed(*files, path, position)) --position;
         const std::string where = path + " at byte " + std::to_string(position);
         switch (random.below(4)) {
             case 0: files->erase(path); return "loses " + path;
@@ -228,7 +231,7 @@ class RotEverywhere final : public DamageFault {
             stretch += 2;
             const auto bit = static_cast<std::uint8_t>(stage->random.below(8));
             for (const auto& [path, content] : files) {
-                if (may_change_unnoticed(path, content, position)) --position;
+                if (may_change_unnoticed(files, path, position)) --position;
                 if (broker->machine().disk().rot(path, position, bit).ok()) {
                     remark(stage, broker,
                            "flips a bit of " + path + " at byte " + std::to_string(position));
