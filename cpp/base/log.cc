@@ -9,9 +9,17 @@
 namespace pabal {
 namespace {
 
+// Returns the length of a control character at the start of `text`, or 0. Some readers end a line
+// at those of Unicode, and terminals obey them.
+std::size_t control_bytes(std::string_view text) {
+    if (static_cast<unsigned char>(text[0]) < ' ' || text[0] == 0x7F) return 1;
+    if (text >= "\xc2\x80" && text < "\xc2\xa0") return 2;
+    return text.starts_with("\u2028") || text.starts_with("\u2029") ? 3 : 0;
+}
+
 bool needs_quotes(std::string_view text) {
-    return text.empty() || std::any_of(text.begin(), text.end(), [](char c) {
-               return c <= ' ' || c == '"' || c == '=' || c == '\\' || c == 0x7F;
+    return text.empty() || std::any_of(text.begin(), text.end(), [](unsigned char c) {
+               return c <= ' ' || c == '"' || c == '=' || c == '\\' || c >= 0x7F;
            });
 }
 
@@ -21,13 +29,15 @@ void append_text(std::string& line, std::string_view text) {
         return;
     }
     line += '"';
-    for (const char c : text) {
+    for (std::size_t at = 0, control_end = 0; at < text.size(); ++at) {
+        const char c = text[at];
+        control_end = std::max(control_end, at + control_bytes(text.substr(at)));
         if (c == '"' || c == '\\') {
             line += '\\';
             line += c;
         } else if (c == '\n') {
             line += "\\n";
-        } else if (static_cast<unsigned char>(c) < ' ' || c == 0x7F) {
+        } else if (at < control_end) {
             fmt::format_to(std::back_inserter(line), "\\x{:02x}", static_cast<unsigned char>(c));
         } else {
             line += c;

@@ -37,6 +37,7 @@ io::Task<Response> ask_controller(Context* context, RequestContext* request, Req
     if (request->peer->role == ListenerRole::controller || !context->link) {
         call.principal = request->peer->principal;
         call.client_id = request->client_id;
+        call.host = request->peer->host;
         auto response =
             co_await context->controller->answer(std::move(message), request->version, call);
         co_return response;

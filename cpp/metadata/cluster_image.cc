@@ -4,6 +4,7 @@
 
 #include "metadata/cluster_delta.h"
 #include "metadata/record.h"
+#include "metadata/security_records.h"
 #include "metadata/unshare.h"
 
 namespace pabal::metadata {
@@ -63,7 +64,7 @@ struct Replay {
         topic->name = record.name;
         image.topic_ids_.insert_or_assign(record.name, record.topic_id);
         image.topics_.insert_or_assign(record.topic_id, std::move(topic));
-        if (delta) delta->topics[record.topic_id];
+        if (delta) delta->topics[record.topic_id].deleted = false;  // It may be undeleted.
         return {};
     }
 
@@ -308,10 +309,7 @@ struct Replay {
     }
 
     Status operator()(const wire::AccessControlEntryRecord& record) {
-        image.acls_.add(record.id,
-                        {AclResource{record.resource_type}, record.resource_name,
-                         AclPattern{record.pattern_type}, record.principal, record.host,
-                         AclOperation{record.operation}, AclPermission{record.permission_type}});
+        image.acls_.add(record.id, acl_of(record));
         return security_changed();
     }
 

@@ -2,6 +2,12 @@
 
 namespace pabal::metadata {
 
+Acl acl_of(const wire::AccessControlEntryRecord& record) {
+    return {AclResource{record.resource_type}, record.resource_name,
+            AclPattern{record.pattern_type}, record.principal, record.host,
+            AclOperation{record.operation}, AclPermission{record.permission_type}};
+}
+
 Record acl_record(const Uuid& id, const Acl& acl) {
     wire::AccessControlEntryRecord record;
     record.id = id;

@@ -19,6 +19,7 @@ void write_acl(const Acl& acl, Target& target) {
     target.permission_type = static_cast<std::int8_t>(acl.permission_type);
 }
 
+Acl acl_of(const wire::AccessControlEntryRecord& record);
 Record acl_record(const Uuid& id, const Acl& acl);
 Record credential_record(const std::string& user, security::ScramMechanism mechanism,
                          const security::ScramCredential& credential);

@@ -2,6 +2,7 @@
 // watermark. The response is sent when the new log start offset is durable on all live replicas.
 // With pabal's own field, any replica gives up its damaged ranges instead, in the background.
 #include "broker/access.h"
+#include "broker/audit.h"
 #include "broker/dispatch.h"
 #include "runtime/partitions/split.h"
 #include "wire/delete_records.h"
@@ -16,10 +17,18 @@ struct Deletion {
 using Deletions = runtime::Split<Deletion>;
 
 io::Task<void> delete_on_shard(Context* context, std::span<Deletions::Part> parts,
-                               Duration timeout) {
+                               Duration timeout, const Logger* audit) {
     std::vector<Deletions::Part*> awaited;
     for (auto& part : parts) {
+        const auto* log = part.partition->log();
+        const Offset first = log ? log->log_start_offset() : Offset(0);
         const auto start = part.partition->delete_records(part.item.offset);
+        if (start.ok() && *start > first) {
+            audit->info("deleted records", {{"topic", part.partition->topic_name()},
+                                            {"partition", part.partition->id().partition},
+                                            {"first_offset", first},
+                                            {"end_offset", *start}});
+        }
         if (start.ok()) {
             part.item.offset = *start;
             awaited.push_back(&part);
@@ -40,10 +49,13 @@ io::Task<void> delete_on_shard(Context* context, std::span<Deletions::Part> part
     }
 }
 
-io::Task<void> give_up_on_shard(std::span<Deletions::Part> parts) {
+io::Task<void> give_up_on_shard(std::span<Deletions::Part> parts, const Logger* audit) {
     for (auto& part : parts) {
         part.item.result->error_code = part.partition->unavailable();
-        if (part.partition->log()) part.partition->give_up_damage();
+        if (!part.partition->log()) continue;
+        audit->info("gave up damaged records", {{"topic", part.partition->topic_name()},
+                                                {"partition", part.partition->id().partition}});
+        part.partition->give_up_damage();
     }
     co_return;
 }
@@ -73,9 +85,10 @@ io::Task<wire::DeleteRecordsResponse> handle_delete_records(Context* context,
         }
     }
     const Duration timeout = Duration::milliseconds(std::max(message.timeout_ms, 0));
-    const Deletions::Work work = [&message, context, timeout](io::ShardId shard, auto parts) {
-        if (message.gives_up_damage) return give_up_on_shard(parts);
-        return delete_on_shard(context->siblings[shard], parts, timeout);
+    const Logger audit = audit_log(*context, *request);
+    const Deletions::Work work = [&, context, timeout](io::ShardId shard, auto parts) {
+        if (message.gives_up_damage) return give_up_on_shard(parts, &audit);
+        return delete_on_shard(context->siblings[shard], parts, timeout, &audit);
     };
     co_await split.run(work);
     for (const auto& topic : response.topics) {

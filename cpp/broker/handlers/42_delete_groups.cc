@@ -2,6 +2,7 @@
 //
 // 3     an error message for each group
 #include "broker/access.h"
+#include "broker/audit.h"
 #include "broker/dispatch.h"
 #include "broker/refusals.h"
 #include "broker/routing.h"
@@ -48,6 +49,8 @@ io::Task<wire::DeleteGroupsResponse> handle_delete_groups(Context* context, Requ
             continue;
         }
         const ErrorCode error = co_await delete_one_group(context, group);
+        if (error == ErrorCode::none)
+            audit_log(*context, *request).info("deleted a group", {{"group", group}});
         auto& result = response.results.emplace_back();
         result.group_id = std::move(group);
         result.error_code = error;

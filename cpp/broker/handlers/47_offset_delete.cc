@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "broker/access.h"
+#include "broker/audit.h"
 #include "broker/dispatch.h"
 #include "metadata/cluster_image.h"
 #include "runtime/coordinators/group_coordinator.h"
@@ -38,6 +39,7 @@ io::Task<wire::OffsetDeleteResponse> handle_offset_delete(Context* context, Requ
     std::erase_if(message.topics,
                   [](const auto& requested) { return requested.partitions.empty(); });
     image.reset();
+    const Logger audit = audit_log(*context, *request).with({{"group", message.group_id}});
     response = co_await context->groups.delete_offsets(std::move(message));
     if (response.error_code == ErrorCode::none) {
         for (auto& topic : refused.topics) {
@@ -54,7 +56,11 @@ io::Task<wire::OffsetDeleteResponse> handle_offset_delete(Context* context, Requ
         }
     }
     for (const auto& topic : response.topics) {
-        for (const auto& partition : topic.partitions) request->failed(partition.error_code);
+        for (const auto& [partition, error] : topic.partitions) {
+            request->failed(error);
+            if (error == ErrorCode::none && response.error_code == ErrorCode::none)
+                audit.info("deleted offsets", {{"topic", topic.name}, {"partition", partition}});
+        }
     }
     co_return response;
 }

@@ -3,6 +3,7 @@
 #include <set>
 
 #include "broker/access.h"
+#include "broker/audit.h"
 #include "broker/dispatch.h"
 #include "broker/refusals.h"
 #include "broker/share_groups.h"
@@ -36,6 +37,7 @@ io::Task<wire::DeleteShareGroupOffsetsResponse> handle_delete_share_group_offset
     }
     auto removed = co_await context->shares->offsets.remove(message.group_id, std::move(topics));
     if (!removed.ok()) co_return refuse<Response>(message, request->version, removed.error());
+    const Logger audit = audit_log(*context, *request).with({{"group", message.group_id}});
     for (auto& entry : response.responses) {
         if (entry.error_code == ErrorCode::none && !removed->contains(entry.topic_id)) {
             entry.topic_id = TopicId();
@@ -43,6 +45,8 @@ io::Task<wire::DeleteShareGroupOffsetsResponse> handle_delete_share_group_offset
                                "The group has no offsets in " + entry.topic_name + "."});
         }
         request->failed(entry.error_code);
+        if (entry.error_code == ErrorCode::none)
+            audit.info("deleted offsets", {{"topic", entry.topic_name}});
     }
     co_return response;
 }

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "controller/acls.h"
 #include "controller/alter_partition.h"
+#include "controller/audit.h"
 #include "controller/brokers.h"
 #include "controller/configs.h"
 #include "controller/directories.h"
@@ -112,7 +113,7 @@ bool same_directories(const wire::BrokerRegistrationRequest& request, const Brok
 // applied on this node. A request without records still waits for those that its decision relied
 // on.
 template <class Response, class Plan>
-io::Task<Response> Controller::carry_out(Plan plan, Instant deadline) {
+io::Task<Response> Controller::carry_out(Plan plan, const CallContext* context) {
     if (state_->stopping || !active_) {
         // The response of the state machine has the items that get the error.
         auto planned = plan(state_->head);
@@ -120,15 +121,29 @@ io::Task<Response> Controller::carry_out(Plan plan, Instant deadline) {
         co_return std::move(planned.response);
     }
     auto outcome = plan(state_->head);
-    auto submitted = submit(outcome.records);
+    auto submitted = submit_for(*context, outcome.records);
     if (!submitted.ok()) {
         refuse(outcome.response, submitted.error(), false);
         co_return std::move(outcome.response);
     }
     elect_after_change_of_settings(outcome.records);
-    auto done = co_await wait_until_published(deadline);
+    auto done = co_await wait_until_published(context->deadline);
     if (!done.ok()) refuse(outcome.response, done.error(), false);
     co_return std::move(outcome.response);
+}
+
+// The lines precede the commit, so that a crash cannot leave a change without one.
+Status Controller::submit_for(const CallContext& context, const std::vector<Record>& records) {
+    const ClusterImage before = state_->head;
+    PABAL_TRY(submit(records));
+    if (!options_.log || !options_.log->writes(LogLevel::info)) return {};
+    const Logger log = context.host.empty()
+                           ? *options_.log
+                           : options_.log->with({{"principal", context.principal.text},
+                                                 {"address", context.host},
+                                                 {"client_id", context.client_id}});
+    controller::log_changes(log, records, before);
+    return {};
 }
 
 Error Controller::not_active() const {
@@ -187,7 +202,7 @@ io::Task<wire::CreateTopicsResponse> Controller::answer(wire::CreateTopicsReques
     auto plan = [&](const ClusterImage& image) {
         return state_->topics.create(request, image, mutation_quota(context, version >= 6));
     };
-    auto response = co_await carry_out<wire::CreateTopicsResponse>(plan, context.deadline);
+    auto response = co_await carry_out<wire::CreateTopicsResponse>(plan, &context);
     co_return response;
 }
 
@@ -197,7 +212,7 @@ io::Task<wire::DeleteTopicsResponse> Controller::answer(wire::DeleteTopicsReques
         return state_->topics.remove(request, version, image,
                                      mutation_quota(context, version >= 5));
     };
-    auto response = co_await carry_out<wire::DeleteTopicsResponse>(plan, context.deadline);
+    auto response = co_await carry_out<wire::DeleteTopicsResponse>(plan, &context);
     co_return response;
 }
 
@@ -206,7 +221,7 @@ io::Task<wire::CreatePartitionsResponse> Controller::answer(wire::CreatePartitio
     auto plan = [&](const ClusterImage& image) {
         return state_->topics.add_partitions(request, image, mutation_quota(context, version >= 3));
     };
-    auto response = co_await carry_out<wire::CreatePartitionsResponse>(plan, context.deadline);
+    auto response = co_await carry_out<wire::CreatePartitionsResponse>(plan, &context);
     co_return response;
 }
 
@@ -215,7 +230,7 @@ io::Task<wire::AlterConfigsResponse> Controller::answer(wire::AlterConfigsReques
     auto plan = [&](const ClusterImage& image) {
         return controller::alter_configs(request, config_, image);
     };
-    auto response = co_await carry_out<wire::AlterConfigsResponse>(plan, context.deadline);
+    auto response = co_await carry_out<wire::AlterConfigsResponse>(plan, &context);
     co_return response;
 }
 
@@ -225,7 +240,7 @@ io::Task<wire::IncrementalAlterConfigsResponse> Controller::answer(
         return controller::alter_configs(request, config_, image);
     };
     auto response =
-        co_await carry_out<wire::IncrementalAlterConfigsResponse>(plan, context.deadline);
+        co_await carry_out<wire::IncrementalAlterConfigsResponse>(plan, &context);
     co_return response;
 }
 
@@ -234,7 +249,7 @@ io::Task<wire::CreateAclsResponse> Controller::answer(wire::CreateAclsRequest re
     auto plan = [&](const ClusterImage& image) {
         return controller::create_acls(request, config_, image, state_->random);
     };
-    auto response = co_await carry_out<wire::CreateAclsResponse>(plan, context.deadline);
+    auto response = co_await carry_out<wire::CreateAclsResponse>(plan, &context);
     co_return response;
 }
 
@@ -243,7 +258,7 @@ io::Task<wire::DeleteAclsResponse> Controller::answer(wire::DeleteAclsRequest re
     auto plan = [&](const ClusterImage& image) {
         return controller::delete_acls(request, config_, image);
     };
-    auto response = co_await carry_out<wire::DeleteAclsResponse>(plan, context.deadline);
+    auto response = co_await carry_out<wire::DeleteAclsResponse>(plan, &context);
     co_return response;
 }
 
@@ -252,7 +267,7 @@ io::Task<wire::CreateDelegationTokenResponse> Controller::answer(
     auto plan = [&](const ClusterImage& image) {
         return state_->tokens.create(request, context.principal, image, ports_.clock.wall_now());
     };
-    auto response = co_await carry_out<wire::CreateDelegationTokenResponse>(plan, context.deadline);
+    auto response = co_await carry_out<wire::CreateDelegationTokenResponse>(plan, &context);
     co_return response;
 }
 
@@ -261,7 +276,7 @@ io::Task<wire::RenewDelegationTokenResponse> Controller::answer(
     auto plan = [&](const ClusterImage& image) {
         return state_->tokens.renew(request, context.principal, image, ports_.clock.wall_now());
     };
-    auto response = co_await carry_out<wire::RenewDelegationTokenResponse>(plan, context.deadline);
+    auto response = co_await carry_out<wire::RenewDelegationTokenResponse>(plan, &context);
     co_return response;
 }
 
@@ -270,14 +285,14 @@ io::Task<wire::ExpireDelegationTokenResponse> Controller::answer(
     auto plan = [&](const ClusterImage& image) {
         return state_->tokens.expire(request, context.principal, image, ports_.clock.wall_now());
     };
-    auto response = co_await carry_out<wire::ExpireDelegationTokenResponse>(plan, context.deadline);
+    auto response = co_await carry_out<wire::ExpireDelegationTokenResponse>(plan, &context);
     co_return response;
 }
 
 io::Task<wire::AlterClientQuotasResponse> Controller::answer(wire::AlterClientQuotasRequest request,
                                                              int, CallContext context) {
     auto plan = [&](const ClusterImage& image) { return controller::alter_quotas(request, image); };
-    auto response = co_await carry_out<wire::AlterClientQuotasResponse>(plan, context.deadline);
+    auto response = co_await carry_out<wire::AlterClientQuotasResponse>(plan, &context);
     co_return response;
 }
 
@@ -285,7 +300,7 @@ io::Task<wire::AlterUserScramCredentialsResponse> Controller::answer(
     wire::AlterUserScramCredentialsRequest request, int, CallContext context) {
     auto plan = [&](const ClusterImage& image) { return controller::alter_users(request, image); };
     auto response =
-        co_await carry_out<wire::AlterUserScramCredentialsResponse>(plan, context.deadline);
+        co_await carry_out<wire::AlterUserScramCredentialsResponse>(plan, &context);
     co_return response;
 }
 
@@ -294,7 +309,7 @@ io::Task<wire::ElectLeadersResponse> Controller::answer(wire::ElectLeadersReques
     auto plan = [&](const ClusterImage& image) {
         return controller::elect_leaders(request, config_, image, state_->logs);
     };
-    auto response = co_await carry_out<wire::ElectLeadersResponse>(plan, context.deadline);
+    auto response = co_await carry_out<wire::ElectLeadersResponse>(plan, &context);
     co_return response;
 }
 
@@ -304,7 +319,7 @@ io::Task<wire::AlterPartitionReassignmentsResponse> Controller::answer(
         return controller::reassign(request, config_, image, state_->random);
     };
     auto response =
-        co_await carry_out<wire::AlterPartitionReassignmentsResponse>(plan, context.deadline);
+        co_await carry_out<wire::AlterPartitionReassignmentsResponse>(plan, &context);
     co_return response;
 }
 
@@ -316,7 +331,7 @@ io::Task<wire::ListPartitionReassignmentsResponse> Controller::answer(
         return outcome;
     };
     auto response =
-        co_await carry_out<wire::ListPartitionReassignmentsResponse>(plan, context.deadline);
+        co_await carry_out<wire::ListPartitionReassignmentsResponse>(plan, &context);
     co_return response;
 }
 
@@ -340,7 +355,7 @@ io::Task<wire::UpdateFeaturesResponse> Controller::answer(wire::UpdateFeaturesRe
         refuse(outcome.response, raised.error(), true);
         return outcome;
     };
-    auto response = co_await carry_out<wire::UpdateFeaturesResponse>(plan, context.deadline);
+    auto response = co_await carry_out<wire::UpdateFeaturesResponse>(plan, &context);
     co_return response;
 }
 
@@ -349,7 +364,7 @@ io::Task<wire::UnregisterBrokerResponse> Controller::answer(wire::UnregisterBrok
     auto plan = [&](const ClusterImage& image) {
         return controller::unregister_broker(request, config_, image);
     };
-    auto response = co_await carry_out<wire::UnregisterBrokerResponse>(plan, context.deadline);
+    auto response = co_await carry_out<wire::UnregisterBrokerResponse>(plan, &context);
     co_return response;
 }
 
@@ -358,7 +373,7 @@ io::Task<wire::UnregisterControllerResponse> Controller::answer(
     auto plan = [&](const ClusterImage& image) {
         return controller::unregister_controller(request, config_, image);
     };
-    auto response = co_await carry_out<wire::UnregisterControllerResponse>(plan, context.deadline);
+    auto response = co_await carry_out<wire::UnregisterControllerResponse>(plan, &context);
     co_return response;
 }
 
@@ -367,7 +382,7 @@ io::Task<wire::AllocateProducerIdsResponse> Controller::answer(
     auto plan = [&](const ClusterImage& image) {
         return controller::allocate_producer_ids(request, image);
     };
-    auto response = co_await carry_out<wire::AllocateProducerIdsResponse>(plan, context.deadline);
+    auto response = co_await carry_out<wire::AllocateProducerIdsResponse>(plan, &context);
     co_return response;
 }
 
@@ -376,7 +391,7 @@ io::Task<wire::AlterPartitionResponse> Controller::answer(wire::AlterPartitionRe
     auto plan = [&](const ClusterImage& image) {
         return controller::alter_partition(request, version, config_, image);
     };
-    auto response = co_await carry_out<wire::AlterPartitionResponse>(plan, context.deadline);
+    auto response = co_await carry_out<wire::AlterPartitionResponse>(plan, &context);
     co_return response;
 }
 
@@ -385,7 +400,7 @@ io::Task<wire::AssignReplicasToDirsResponse> Controller::answer(
     auto plan = [&](const ClusterImage& image) {
         return controller::assign_directories(request, config_, image);
     };
-    auto response = co_await carry_out<wire::AssignReplicasToDirsResponse>(plan, context.deadline);
+    auto response = co_await carry_out<wire::AssignReplicasToDirsResponse>(plan, &context);
     co_return response;
 }
 
@@ -395,7 +410,7 @@ io::Task<wire::ControllerRegistrationResponse> Controller::answer(
         return controller::register_controller(request, image);
     };
     auto response =
-        co_await carry_out<wire::ControllerRegistrationResponse>(plan, context.deadline);
+        co_await carry_out<wire::ControllerRegistrationResponse>(plan, &context);
     co_return response;
 }
 
@@ -424,7 +439,7 @@ io::Task<wire::BrokerRegistrationResponse> Controller::answer(
         return controller::register_broker(request, predecessor, options_.cluster_id,
                                            quorum_->log_end_offset(), config_, image);
     };
-    auto response = co_await carry_out<wire::BrokerRegistrationResponse>(plan, context.deadline);
+    auto response = co_await carry_out<wire::BrokerRegistrationResponse>(plan, &context);
     if (response.error_code == ErrorCode::none && active_) {
         state_->sessions.spoke(id, response.broker_epoch, Offset(-1), ports_.clock.now());
         arm_tick();
@@ -455,7 +470,7 @@ io::Task<wire::BrokerHeartbeatResponse> Controller::answer(wire::BrokerHeartbeat
         if (!state_->stopping && outcome.records.empty() && published && *published == *known)
             co_return std::move(outcome.response);
     }
-    auto response = co_await carry_out<wire::BrokerHeartbeatResponse>(plan, context.deadline);
+    auto response = co_await carry_out<wire::BrokerHeartbeatResponse>(plan, &context);
     elect_by_logs(id);  // The broker may have been unfenced.
     // The records just committed may have begun the broker's controlled shutdown.
     const BrokerImage* now = active_ ? state_->head.broker(id) : nullptr;

@@ -82,6 +82,7 @@ class NodeTime;
 struct CallContext {
     security::Principal principal;
     std::string client_id;
+    std::string host;  // Empty for a request of this node itself.
     Instant deadline = Instant::never();  // Then the response is REQUEST_TIMED_OUT.
 };
 
@@ -178,7 +179,9 @@ private:
     // Waits until everything submitted so far is published.
     io::Task<Status> wait_until_published(Instant deadline);
     template <class Response, class Plan>
-    io::Task<Response> carry_out(Plan plan, Instant deadline);
+    io::Task<Response> carry_out(Plan plan, const CallContext* context);
+    // Submits the records of a request, and logs who has asked for them.
+    Status submit_for(const CallContext& context, const std::vector<metadata::Record>& records);
     Error not_active() const;
     controller::MutationQuota mutation_quota(const CallContext& context, bool strict);
     void elect_after_change_of_settings(const std::vector<metadata::Record>& records);

@@ -98,6 +98,7 @@ public:
                 CallContext context;
                 context.principal = client.principal;
                 context.client_id = client.id;
+                context.host = client.host;
                 context.deadline = deadline;
                 Request copy = request;
                 auto response =

@@ -60,6 +60,7 @@ void Partition::apply_retention() {
     if (!log_) return;
     refused_.forget_written(*log_);
     const auto segments = log_->segment_count();
+    const Offset first = log_->log_start_offset();
     const WallTime now = storage_->ports->clock.wall_now();
     const auto moved = log_->apply_retention(high_watermark(), now, context_->allows_expiry());
     if (!moved.ok()) {
@@ -67,6 +68,8 @@ void Partition::apply_retention() {
         return;
     }
     if (*moved) {
+        logger().info("deleted records by retention",
+                      {{"first_offset", first}, {"end_offset", log_->log_start_offset()}});
         leader_->log_start_moved(log_->log_start_offset());
         save_checkpoint();
         changed();
