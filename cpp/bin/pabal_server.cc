@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
+#include <cctype>
 #include <cerrno>
 #include <chrono>
 #include <cstdio>
@@ -102,6 +103,27 @@ int refuse(const std::string& why) {
     return exit_usage;
 }
 
+int recover(const Properties& properties, const pabal::embedded::BrokerOptions& options,
+            const pabal::Logger& log, bool has_agreed) {
+    const auto agrees = [has_agreed](const std::string& losses) {
+        std::fputs(losses.c_str(), stdout);
+        if (has_agreed || !isatty(STDIN_FILENO)) return has_agreed;
+        std::fputs("Make this node the only voter? [y/N] ", stdout);
+        std::fflush(stdout);
+        return std::tolower(std::getchar()) == 'y';
+    };
+    const auto recovered = pabal::embedded::recover_quorum(properties, options, log, agrees);
+    if (!recovered.ok()) return refuse(recovered.error().message);
+    if (!*recovered) {
+        std::puts("The voters are unchanged. To go on, repeat the command with --yes.");
+        return exit_failure;
+    }
+    std::puts("This node is now the only voter. Start it first, and then the others.\n"
+              "Never start the lost disks again: together, they would form a second cluster.\n"
+              "Unless controllers join by themselves, add each with pabal quorum add.");
+    return 0;
+}
+
 }  // namespace
 
 int main(int argument_count, char** arguments) try {
@@ -145,6 +167,13 @@ int main(int argument_count, char** arguments) try {
     bool only_format = false;
     app.add_flag("--format", only_format, "Format the empty log directories, and exit")
         ->excludes(users);
+    bool recovers = false;
+    bool has_agreed = false;
+    auto* recovery = app.add_flag("--recover-quorum", recovers,
+                                  "After the loss of a majority: say what may be lost, make this "
+                                  "stopped controller the only voter, and exit");
+    recovery->excludes("--format")->excludes(users);
+    app.add_flag("--yes", has_agreed, "Do not ask before --recover-quorum")->needs(recovery);
     std::optional<std::string> faults_path;
     app.add_option("--faults", faults_path,
                    "For tests only: accept faults, and log requests, through this file; pabal "
@@ -188,6 +217,10 @@ int main(int argument_count, char** arguments) try {
     options.scram_users = scram_users;
     options.no_initial_controllers = no_initial_controllers;
     options.initial_controllers = initial_controllers;
+    if (recovers) {
+        pthread_sigmask(SIG_UNBLOCK, &endings, nullptr);  // Ctrl-C is an answer too.
+        return recover(*properties, options, log, has_agreed);
+    }
     if (only_format) {
         const auto formatted = pabal::embedded::format_log_directories(*properties, options);
         return formatted.ok() ? 0 : refuse(formatted.error().message);

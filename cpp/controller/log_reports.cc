@@ -13,14 +13,6 @@ using Answer = LogReports::Answer;
 using metadata::ClusterImage;
 using metadata::PartitionImage;
 
-// Whether the replica had every committed record, whatever its disk has lost since.
-bool was_complete(const PartitionImage& partition, BrokerId replica) {
-    return contains(partition.isr, replica) ||
-           contains(partition.eligible_leader_replicas, replica) ||
-           contains(partition.formerly_eligible, replica) ||
-           contains(partition.last_known_elr, replica);
-}
-
 bool is_still_complete(const PartitionImage& partition, const Answer& answer) {
     return was_complete(partition, answer.replica) && !answer.log.is_incomplete &&
            !answer.log.is_doubtful;

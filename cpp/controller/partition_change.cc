@@ -59,6 +59,13 @@ Replicas without(const Replicas& replicas, const Replicas& others) {
     return rest;
 }
 
+bool was_complete(const PartitionImage& partition, BrokerId replica) {
+    return contains(partition.isr, replica) ||
+           contains(partition.eligible_leader_replicas, replica) ||
+           contains(partition.formerly_eligible, replica) ||
+           contains(partition.last_known_elr, replica);
+}
+
 bool is_reassigned(const PartitionImage& partition) {
     return !partition.removing.empty() || !partition.adding.empty();
 }

@@ -111,6 +111,8 @@ bool keeps_eligible_leaders(const metadata::ClusterImage& image);
 bool contains(const Replicas& replicas, BrokerId broker);
 Replicas without(const Replicas& replicas, BrokerId broker);
 Replicas without(const Replicas& replicas, const Replicas& others);
+// Returns whether the replica had every committed record, whatever its disk has lost since.
+bool was_complete(const metadata::PartitionImage& partition, BrokerId replica);
 // Returns whether the partition is being reassigned (KIP-455).
 bool is_reassigned(const metadata::PartitionImage& partition);
 

@@ -11,6 +11,7 @@
 #include "kv/rocks_store.h"
 #include "metadata/broker_config.h"
 #include "node/log_directories.h"
+#include "node/quorum_recovery.h"
 #include "os/cores.h"
 #include "os/descriptor_limit.h"
 #include "os/host_name.h"
@@ -157,6 +158,18 @@ Status format_log_directories(const std::map<std::string, std::string>& properti
         if (!claimed.ok()) status = claimed.error();
     });
     return status;
+}
+
+Result<bool> recover_quorum(const std::map<std::string, std::string>& properties,
+                            const BrokerOptions& options, const Logger& log,
+                            const std::function<bool(const std::string&)>& agrees) {
+    PABAL_TRY_ASSIGN(const auto config, metadata::BrokerConfig::parse(properties, nullptr));
+    os::NodePorts ports("pabal-recover", std::make_shared<os::PolicyTime>(), kv::open_store);
+    Result<bool> result = false;
+    ports.shard().run([&] {
+        result = node::recover_quorum(ports.ports(), config, node_options_of(options), log, agrees);
+    });
+    return result;
 }
 
 Broker::Broker(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}

@@ -58,6 +58,12 @@ PABAL_EXPORTED std::optional<std::string> unknown_setting(std::string_view name)
 PABAL_EXPORTED Status format_log_directories(const std::map<std::string, std::string>& properties,
                                              const BrokerOptions& options);
 
+// Makes a stopped controller the only voter, if the operator `agrees` to a text on what may be
+// lost. Returns that answer.
+PABAL_EXPORTED Result<bool> recover_quorum(const std::map<std::string, std::string>& properties,
+                                           const BrokerOptions& options, const Logger& log,
+                                           const std::function<bool(const std::string&)>& agrees);
+
 class PABAL_EXPORTED Broker {
 public:
     // Validates `properties` (Kafka's names) and creates the node without starting it. Logs

@@ -1,4 +1,4 @@
 pabal_folder(node NO_EXCEPTIONS
     LINKS links broker runtime rpc controller log io raft metadata security base
     COLD
-        broker_shard.cc health.cc log_directories.cc node.cc reserve.cc)
+        broker_shard.cc health.cc log_directories.cc node.cc quorum_recovery.cc reserve.cc)

@@ -192,18 +192,7 @@ Result<std::optional<raft::Voters>> first_voters(const metadata::BrokerConfig& c
             return Error{ErrorCode::invalid_config,
                          "a node that is not a controller cannot be the only voter; add controller "
                          "to process.roles"};
-        raft::Voter& self = voters->emplace_back();
-        self.id = config.node_id();
-        self.highest_level = raft::dynamic_voters;
-        for (const metadata::ListenerConfig& each : config.listeners()) {
-            if (!each.controller) continue;
-            const bool advertised = each.advertised.port != 0;
-            std::string host = each.advertised.host;
-            if (host.empty()) host = each.bind.host;
-            if (host.empty()) host = options.host_name;
-            self.endpoints.push_back(
-                {each.bind.name, host, advertised ? each.advertised.port : each.bind.port});
-        }
+        voters->push_back(own_voter(config, options));
         return voters;
     }
     std::size_t begin = 0;
@@ -253,17 +242,39 @@ IoStatus write_first_voters(io::Disk& disk, const std::string& path,
     const std::string log = path + "/" + std::string(metadata_log);
     PABAL_TRY(disk.make_directories(log));
     PABAL_TRY(disk.sync_directory(path));
-    const metadata::QuorumRecords records{
-        {record::ControlRecordType::kraft_version,
-         raft::kraft_version_record(raft::dynamic_voters)},
-        {record::ControlRecordType::kraft_voters, raft::voters_record(**voters)}};
-    std::string content;
-    for (const Bytes& batch : metadata::snapshot_batches({}, LeaderEpoch(0), now, now, records))
-        content.append(batch.text());
-    return io::replace_file(disk, log + "/" + metadata::SnapshotId{}.file_name(), content);
+    return write_snapshot_with_voters(disk, log, {}, {}, **voters, now);
 }
 
 }  // namespace
+
+raft::Voter own_voter(const metadata::BrokerConfig& config, const NodeOptions& options) {
+    raft::Voter self;
+    self.id = config.node_id();
+    self.highest_level = raft::dynamic_voters;
+    for (const metadata::ListenerConfig& each : config.listeners()) {
+        if (!each.controller) continue;
+        const bool advertised = each.advertised.port != 0;
+        std::string host = each.advertised.host;
+        if (host.empty()) host = each.bind.host;
+        if (host.empty()) host = options.host_name;
+        self.endpoints.push_back(
+            {each.bind.name, host, advertised ? each.advertised.port : each.bind.port});
+    }
+    return self;
+}
+
+IoStatus write_snapshot_with_voters(io::Disk& disk, const std::string& folder,
+                                    metadata::SnapshotId id, const std::vector<Bytes>& records,
+                                    const raft::Voters& voters, WallTime now) {
+    const metadata::QuorumRecords quorum{
+        {record::ControlRecordType::kraft_version,
+         raft::kraft_version_record(raft::dynamic_voters)},
+        {record::ControlRecordType::kraft_voters, raft::voters_record(voters)}};
+    std::string content;
+    for (const Bytes& batch : metadata::snapshot_batches(records, id.epoch, now, now, quorum))
+        content.append(batch.text());
+    return io::replace_file(disk, folder + "/" + id.file_name(), content);
+}
 
 Result<LogDirectories> claim_log_directories(io::Disk& disk, const metadata::BrokerConfig& config,
                                              const NodeOptions& options, Prng random,

@@ -12,6 +12,8 @@
 #include "base/time.h"
 #include "io/disk.h"
 #include "metadata/broker_config.h"
+#include "metadata/snapshot.h"
+#include "raft/voters.h"
 #include "runtime/partitions/partitions.h"
 
 namespace pabal::node {
@@ -31,5 +33,12 @@ struct LogDirectories {
 // Errors name the directory, the problem and the solution.
 Result<LogDirectories> claim_log_directories(io::Disk& disk, const metadata::BrokerConfig& config,
                                              const NodeOptions& options, Prng random, WallTime now);
+
+// Returns this controller as a voter, without its directory.
+raft::Voter own_voter(const metadata::BrokerConfig& config, const NodeOptions& options);
+// Writes a snapshot that names the voters into the folder of the metadata log, durably.
+IoStatus write_snapshot_with_voters(io::Disk& disk, const std::string& folder,
+                                    metadata::SnapshotId id, const std::vector<Bytes>& records,
+                                    const raft::Voters& voters, WallTime now);
 
 }  // namespace pabal::node

@@ -22,7 +22,9 @@ using metadata::ClusterDelta;
 using metadata::ClusterImage;
 using metadata::ImageLoader;
 
-Status replay(ImageLoader* loader, const MetadataEntry& entry) {
+}  // namespace
+
+Status replay_entry(ImageLoader* loader, const MetadataEntry& entry) {
     if (entry.control) {
         loader->skip(entry.offset, entry.epoch, entry.timestamp);
         return {};
@@ -30,8 +32,6 @@ Status replay(ImageLoader* loader, const MetadataEntry& entry) {
     PABAL_TRY_ASSIGN(const metadata::Record record, metadata::decode(entry.value));
     return loader->replay(record, entry.offset, entry.epoch, entry.timestamp);
 }
-
-}  // namespace
 
 std::int16_t level_of(const ClusterImage& image) {
     return image.metadata_version() > 0 ? image.metadata_version()
@@ -114,7 +114,7 @@ io::Task<Status> MetadataPublisher::open_with(StoreAccess store) {
 
 Status MetadataPublisher::load_snapshot() {
     auto read = quorum_->read_snapshot(
-        [this](const MetadataEntry& entry) { return replay(&state_->loader, entry); });
+        [this](const MetadataEntry& entry) { return replay_entry(&state_->loader, entry); });
     if (!read.ok()) return Error{ErrorCode::kafka_storage_error, read.error().message};
     if (const auto snapshot = quorum_->latest_snapshot()) state_->next = snapshot->end_offset;
     static_cast<void>(state_->loader.take_delta());
@@ -140,7 +140,7 @@ Status MetadataPublisher::open_quorum() {
 // the image. The first image begins with the stored one.
 IoStatus MetadataPublisher::follow(ImageLoader* loader, Offset* next, Offset end,
                                    ClusterDelta* delta) const {
-    auto visit = [&](const MetadataEntry& entry) { return replay(loader, entry); };
+    auto visit = [&](const MetadataEntry& entry) { return replay_entry(loader, entry); };
     // `delta` does not matter for the first image, which is published as a whole.
     if (state_->first_image && state_->store) {
         if (const ImagePointer stored = state_->store->image_below(end)) {

@@ -30,6 +30,7 @@ namespace pabal::runtime {
 
 class Quorum;
 struct MetadataEntry;
+struct MetadataEntry;
 
 using ImagePointer = std::shared_ptr<const metadata::ClusterImage>;
 // Called with each new image, in order. The next call follows once the task has ended; then image()
@@ -39,6 +40,8 @@ using ImageSubscriber =
 
 // The metadata.version in which records are written: the newest for a cluster without one.
 std::int16_t level_of(const metadata::ClusterImage& image);
+
+Status replay_entry(metadata::ImageLoader* loader, const MetadataEntry& entry);
 
 class MetadataPublisher {
 public:

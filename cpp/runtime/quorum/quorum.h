@@ -129,6 +129,8 @@ public:
     // records.
     bool fresh() const { return fresh_; }
     std::optional<metadata::SnapshotId> latest_snapshot() const { return latest_snapshot_; }
+    // The voters that open() found in the files, until start(). Null if they are static.
+    const raft::Voters* found_voters() const { return found_voters_.voters(); }
     // What open() truncated because it was damaged; never synced records. Null if the log was
     // undamaged.
     const log::LogRepair* repair() const;
