@@ -10,6 +10,7 @@
 #include "controller/placement.h"
 #include "controller/similar_topics.h"
 #include "controller/topic_name.h"
+#include "controller/undeletion.h"
 #include "metadata/image_records.h"
 #include "metadata/links.h"
 #include "security/text.h"
@@ -98,10 +99,16 @@ Result<Topics::Planned> Topics::plan(const wire::CreateTopicsRequest::CreatableT
         settings[config.name] = *config.value;
     }
     PABAL_TRY(view.validate_topic(settings));
-    PABAL_TRY_ASSIGN(const auto source_id, id_of_new_copy(topic.name, settings, image));
+    PABAL_TRY_ASSIGN(auto known_id, id_of_new_copy(topic.name, settings, image));
 
     std::vector<Replicas> placed;
-    if (!topic.assignments.empty()) {
+    std::vector<wire::PartitionRecord> undeleted;
+    if (!topic.undeleted.empty()) {
+        if (known_id) return invalid_request("The copy of a link cannot be undeleted.");
+        PABAL_TRY_ASSIGN(undeleted, undeleted_partitions(topic, image, random_));
+        for (const auto& partition : undeleted) placed.push_back(partition.replicas);
+        known_id = topic.undeleted_id;
+    } else if (!topic.assignments.empty()) {
         if (topic.replication_factor != -1)
             return Error{ErrorCode::invalid_request,
                          "With replicas assigned by hand the replication factor must be -1."};
@@ -151,7 +158,7 @@ Result<Topics::Planned> Topics::plan(const wire::CreateTopicsRequest::CreatableT
     }
 
     Planned planned;
-    const TopicId id = source_id ? *source_id : TopicId(Uuid::random(random_));
+    const TopicId id = known_id ? *known_id : TopicId(Uuid::random(random_));
     wire::TopicRecord created;
     created.name = topic.name;
     created.topic_id = id;
@@ -165,7 +172,8 @@ Result<Topics::Planned> Topics::plan(const wire::CreateTopicsRequest::CreatableT
     result.num_partitions = static_cast<std::int32_t>(placed.size());
     result.replication_factor = static_cast<std::int16_t>(placed.front().size());
     const LeaderEpoch epoch = first_leader_epoch(settings);
-    for (std::size_t i = 0; i < placed.size(); ++i)
+    planned.records.insert(planned.records.end(), undeleted.begin(), undeleted.end());
+    for (std::size_t i = undeleted.size(); i < placed.size(); ++i)
         planned.records.push_back(new_partition(image, id, i, placed[i], epoch, random_));
     result.configs.emplace();
     for (metadata::EffectiveConfig& effective : view.describe_topic_with(settings)) {
@@ -188,7 +196,7 @@ Outcome<wire::CreateTopicsResponse> Topics::create(const wire::CreateTopicsReque
     std::map<std::string, std::string> taken;
     // The same by their lower case, if the file system ignores case.
     std::map<std::string, std::string> folders;
-    std::set<TopicId> ids;  // A link chooses them.
+    std::set<TopicId> ids;  // Links and undeletions choose them.
     bool too_many = false;
     for (const auto& topic : request.topics) {
         if (!answered.insert(topic.name).second) continue;

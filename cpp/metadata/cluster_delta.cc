@@ -15,6 +15,7 @@ void ClusterDelta::merge(ClusterDelta later) {
             earlier.deleted = true;
             earlier.partitions.clear();
         } else {
+            earlier.deleted = false;
             earlier.partitions.merge(change.partitions);
         }
     }

@@ -11,5 +11,5 @@ pabal_folder(runtime NO_EXCEPTIONS
         quorum/stored_image.cc quorum/synced_mark.cc quorum/voters.cc quorum/healing.cc
         quorum/quorum_files.cc
         partitions/condition_reports.cc partitions/scrubber.cc replicas/healer.cc
-        replicas/repair_fetch.cc storage/set_aside.cc
+        replicas/repair_fetch.cc storage/set_aside.cc partitions/deleted_replicas.cc
         shares/end_offsets.cc shares/share_offsets.cc)

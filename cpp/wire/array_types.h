@@ -18,6 +18,7 @@
     apply(std::string)                   \
     apply(BrokerId)                      \
     apply(PartitionIndex)                \
+    apply(Offset)                        \
     apply(ProducerId)                    \
     apply(TopicId)                       \
     apply(DirectoryId)

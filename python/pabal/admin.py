@@ -9,6 +9,7 @@
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 from types import TracebackType
@@ -54,6 +55,7 @@ from pabal.descriptions import (
     ConfigEntry,
     DamagedRange,
     DelegationToken,
+    DeletedTopic,
     FeatureDescription,
     GroupDescription,
     GroupListing,
@@ -90,6 +92,7 @@ __all__ = [
     "ConfigEntry",
     "DamagedRange",
     "DelegationToken",
+    "DeletedTopic",
     "FeatureDescription",
     "GroupDescription",
     "GroupListing",
@@ -243,6 +246,62 @@ class Admin:
         >>> admin.delete_topic("orders")
         """
         _requests.topics.delete(self._within(timeout), text(name, "name"))
+
+    def list_deleted_topics(self, *, timeout: Duration | None = None) -> list[DeletedTopic]:
+        """Return the deleted topics that running brokers still keep, the oldest first.
+
+        Examples
+        --------
+        >>> admin.list_deleted_topics()
+        []
+        """
+        return _requests.deleted_topics.listed(self._within(timeout))
+
+    def undelete_topic(
+        self,
+        name: str,
+        *,
+        new_name: str | None = None,
+        topic_id: str | None = None,
+        force: bool = False,
+        timeout: Duration | None = None,
+    ) -> None:
+        """Bring a deleted topic back with its records and settings, but without groups' offsets.
+
+        Servers keep a deleted topic for ``pabal.deleted.topics.retention.ms``.
+
+        Parameters
+        ----------
+        new_name : str, optional
+            Another name, in case the old one is in use again.
+        topic_id : str, optional
+            Chooses among several deleted topics of this name.
+        force : bool
+            Do so even if no running broker has kept an in-sync replica of some partition.
+
+        Warns
+        -----
+        RuntimeWarning
+            For each partition that lacks records, and each transaction that was open.
+
+        Examples
+        --------
+        >>> admin.alter_configs("broker", "", {"pabal.deleted.topics.retention.ms": 60_000})
+        >>> admin.create_topic("orders")
+        >>> admin.delete_topic("orders")
+        >>> admin.undelete_topic("orders")
+        >>> admin.list_topics()
+        ['orders']
+        """
+        undeleted = _requests.deleted_topics.undelete(
+            self._within(timeout),
+            text(name, "name"),
+            new_name=None if new_name is None else text(new_name, "new_name"),
+            topic_id=None if topic_id is None else text(topic_id, "topic_id"),
+            force=flag(force, "force"),
+        )
+        for loss in undeleted.losses:
+            warnings.warn(loss, RuntimeWarning, stacklevel=2)
 
     def list_topics(self, *, internal: bool = False, timeout: Duration | None = None) -> list[str]:
         """Return the names of all topics; with ``internal``, also of the cluster's own.

@@ -20,6 +20,7 @@ __all__ = [
     "ConfigEntry",
     "DamagedRange",
     "DelegationToken",
+    "DeletedTopic",
     "FeatureDescription",
     "GroupDescription",
     "GroupListing",
@@ -498,6 +499,27 @@ def _offsets_text(first: int, end: int) -> str:
 
 
 @dataclass(frozen=True)
+class DeletedTopic:
+    """A deleted topic whose files brokers still keep, so that it can be undeleted.
+
+    Attributes
+    ----------
+    name, id : str
+        What the topic was called, and its id.
+    deleted_at : datetime
+        When the brokers learned of the deletion.
+    partition_count, size_bytes : int
+        How many partitions it had, and what the kept replicas take together.
+    """
+
+    name: str
+    id: str
+    deleted_at: datetime
+    partition_count: int
+    size_bytes: int
+
+
+@dataclass(frozen=True)
 class LogDir:
     """A log directory of a broker.
 
@@ -515,6 +537,10 @@ class LogDir:
         What each of them holds. Apache Kafka does not report this.
     set_aside : tuple of str
         The folders with committed records that were removed after an unclean election or given up.
+    deleted : tuple of DeletedTopic
+        The deleted topics of which the directory keeps replicas.
+    strays : dict of str to int
+        The bytes in each folder of a partition that the cluster does not assign to this broker.
     """
 
     path: str
@@ -524,6 +550,8 @@ class LogDir:
     replicas: dict[TopicPartition, ReplicaSize]
     logs: dict[TopicPartition, ReplicaLog] = field(default_factory=dict)
     set_aside: tuple[str, ...] = ()
+    deleted: tuple[DeletedTopic, ...] = ()
+    strays: dict[str, int] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)

@@ -78,6 +78,22 @@ def test_a_topic_that_filled_the_disk_is_deleted_after_a_restart(volume, ending,
         assert server.metric("pabal_log_storage_errors_total") > 0
 
 
+def test_deleted_topics_make_room_the_oldest_first(volume):
+    with Servers(volume) as world:
+        (server,) = world.cluster("broker,controller")
+        start(server)
+        admin = world.enter_context(pabal.Admin(server.address))
+        for name in ("older", "newer"):
+            admin.create_topic(name)
+            assert all(is_accepted(server, name, 500_000) for _ in range(4))
+            admin.delete_topic(name)
+        assert len(admin.list_deleted_topics()) == 2
+        (volume / "ballast").write_bytes(bytes(shutil.disk_usage(volume).free - (3 << 20)))
+        eventually(lambda: not list(volume.glob("0/older-*")))
+        admin.undelete_topic("newer")
+        assert len(stored_values(volume / "0" / "newer-0")) == 4
+
+
 def test_a_leader_with_a_full_disk_hands_over_and_returns(volume, tmp_path_factory):
     with Servers(tmp_path_factory.mktemp("roomy")) as world:
         servers = world.cluster(*["broker,controller"] * 3, settings={"min.insync.replicas": "2"})

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import doctest
 import re
 import shlex
 import shutil
-import time
+from contextlib import suppress
 
 import confluent_kafka
 import pytest
@@ -14,10 +13,12 @@ import pytest
 import pabal
 from pabal.command.cli import main
 from support import damage
-from support.ledger import PATIENCE, Ledger
-from support.manual import blocks, read_page
+from support.clients_world import eventually
+from support.ledger import Ledger
+from support.manual import blocks, matches, read_page
 
 SECTIONS = dict(re.findall(r"^## (.*)\n((?:(?!## ).*\n)*)", read_page("guides/recovery"), re.M))
+del SECTIONS["Two of three disks are lost"]  # lost_majority_test.py follows it.
 # The disk of the machine that runs the tests may be full.
 FULL_DISK = re.compile(r".*free in .*\n.*\n")
 
@@ -30,17 +31,13 @@ class Operator:
 
     def follow(self):
         """Types the next block. The check is repeated until it prints what the page shows."""
-        flags = doctest.ELLIPSIS | doctest.NORMALIZE_WHITESPACE
-        deadline = time.monotonic() + PATIENCE
         for step in self.unread.pop(0).split("$ pabal ")[1:]:
             command, _, shown = step.partition("\n")
-            while True:
-                printed = self.run(command)
-                if doctest.OutputChecker().check_output(shown or "...", printed, flags):
-                    break
-                assert command == "cluster check", printed
-                assert time.monotonic() < deadline, printed
-                time.sleep(0.1)
+            if command == "cluster check":
+                with suppress(AssertionError):
+                    eventually(lambda shown=shown: matches(shown, self.run("cluster check")))
+            printed = self.run(command)
+            assert matches(shown, printed), printed
 
     def run(self, command):
         status = main([*shlex.split(command), "-b", self._cluster.bootstrap_servers])
@@ -148,6 +145,13 @@ def no_intact_copy(cluster, operator):
     assert_on_disks(cluster, ledger)
 
 
+def deleted_topic(cluster, operator):
+    ledger = orders_on(cluster, [0])
+    operator.run("topic delete orders")
+    operator.follow()
+    assert_on_disks(cluster, ledger)
+
+
 # With the number of controllers. Only brokers that are none can be down two at a time.
 INCIDENTS = {
     "A file or folder is damaged or missing": (3, missing_file),
@@ -155,13 +159,19 @@ INCIDENTS = {
     "A partition has no leader": (1, no_leader),
     "Replicas have different records": (1, different_records),
     "No replica has a record intact": (1, no_intact_copy),
+    "A topic was deleted": (1, deleted_topic),
 }
 
 
 @pytest.mark.parametrize("title", SECTIONS)
 def test_the_page_leads_out_of_each_loss(title, capsys):
     controllers, incident = INCIDENTS[title]
-    config = {**damage.SMALL_SEGMENTS, "offsets.topic.num.partitions": 1}
+    config = {
+        **damage.SMALL_SEGMENTS,
+        "offsets.topic.num.partitions": 1,
+        "auto.create.topics.enable": False,
+        "pabal.deleted.topics.retention.ms": 3_600_000,
+    }
     with pabal.Cluster(controllers, isolation="process", config=config) as cluster:
         operator = Operator(cluster, SECTIONS[title], capsys)
         incident(cluster, operator)

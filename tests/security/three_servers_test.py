@@ -14,6 +14,7 @@ from security.hosts import PATIENCE, Host, may_make_hosts, network
 
 PAGE = (Path(__file__).parents[2] / "docs/guides/three-servers.md").read_text(encoding="utf-8")
 NODES = ("node1", "node2", "node3")
+RECOVER = "pabal-server server.properties --recover-quorum --yes"
 DISK_MIB = 48
 
 
@@ -88,8 +89,15 @@ def test_the_page_leads_to_a_cluster_that_survives_its_incidents(operator: Opera
     assert len(operator.await_three_voters(other_than=founders) & founders) == 2
     operator.assert_orders_on_all_disks(20_002)
 
-    brokers = "--entity-type brokers --entity-default"
-    own.run(f"pabal kafka-configs --alter {brokers} --add-config log.segment.delete.delay.ms=0")
+    for name, node in operator.nodes.items():
+        node.run("kill -KILL $(cat server.pid); tail -s 0.1 --pid=$(cat server.pid) -f /dev/null")
+        node.run(RECOVER if name == "node2" else "find data -mindepth 1 -delete")
+    for step in ("start", "wait"):
+        for name in ("node2", "node1", "node3"):
+            operator.nodes[name].run(f"sh {step}.sh")
+    assert len(operator.await_three_voters() & founders) == 1
+    operator.assert_orders_on_all_disks(20_002)
+
     own.run("pabal topic create clicks")
     flood = f"-n {DISK_MIB * 1100} -s 1000 --acks 1 -X retries=0"
     assert "space" in own.run(f"! pabal perf produce clicks {flood}")

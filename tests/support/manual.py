@@ -125,3 +125,9 @@ def _output(command: list[str], folder: Path, variables: dict[str, str]) -> str:
     )
     assert done.returncode == 0, f"{command[-1]} failed:\n{done.stdout}{done.stderr}"
     return done.stdout
+
+
+def matches(shown, printed):
+    """Whether a command has printed what a page shows, in which `...` stands for any text."""
+    flags = doctest.ELLIPSIS | doctest.NORMALIZE_WHITESPACE
+    return doctest.OutputChecker().check_output(shown or "...", printed, flags)

@@ -15,6 +15,16 @@ io::Task<wire::CreateTopicsResponse> handle_create_topics(Context* context, Requ
     const Access access(context, request);
     wire::CreateTopicsResponse response, refused;
     refuse_topics(access, &message.topics, &refused.topics);
+    // An undeletion can give the records of any topic another name.
+    std::erase_if(message.topics, [&](const auto& topic) {
+        if (topic.undeleted.empty()) return false;
+        const Status allowed =
+            access.check(AclOperation::alter, AclResource::cluster, cluster_resource_name);
+        if (allowed.ok()) return false;
+        refused.topics.emplace_back().name = topic.name;
+        set_error(&refused.topics.back(), allowed.error());
+        return true;
+    });
     if (!message.topics.empty() || refused.topics.empty()) {
         const std::int32_t timeout_ms = message.timeout_ms;
         response = co_await ask_controller<wire::CreateTopicsResponse>(

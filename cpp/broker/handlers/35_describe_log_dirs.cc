@@ -10,6 +10,7 @@
 #include "broker/dispatch.h"
 #include "io/ports.h"
 #include "metadata/cordon.h"
+#include "runtime/partitions/deleted_replicas.h"
 #include "runtime/partitions/directory_moves.h"
 #include "runtime/partitions/partitions.h"
 #include "runtime/storage/set_aside.h"
@@ -86,36 +87,57 @@ void add_partitions(Context* context, const RequestedPartitions* requested, bool
     }
 }
 
+using DescribedDirectory = wire::DescribeLogDirsResponse::DescribeLogDirsResult;
+using DeletionNotes = std::map<std::string, runtime::DeletionNote>;  // By folder.
+
+// Adds the folders that belong to no partition. Blocks.
+void add_leftovers(io::Disk& disk, const DeletionNotes& notes, DescribedDirectory* described) {
+    const auto entries = disk.list(described->log_dir);
+    if (!entries.ok()) return;
+    for (const io::DirectoryEntry& entry : *entries) {
+        if (!runtime::is_stray_directory_name(entry.name)) continue;
+        const std::string path = described->log_dir + '/' + entry.name;
+        if (runtime::set_aside_time(entry.name)) {
+            described->set_aside.push_back(path);
+        } else if (notes.contains(path)) {
+            described->deleted.push_back(notes.at(path));
+        } else if (const auto files = disk.list(path); files.ok()) {
+            described->strays.push_back({path, 0});
+            for (const io::DirectoryEntry& file : *files)
+                described->strays.back().size_bytes += static_cast<std::int64_t>(file.size);
+        }
+    }
+}
+
 }  // namespace
 
 io::Task<wire::DescribeLogDirsResponse> handle_describe_log_dirs(
     Context* context, RequestContext* request, wire::DescribeLogDirsRequest message) {
-    struct Space {
-        std::string path;
-        std::int64_t total = -1;
-        std::int64_t usable = -1;
-        std::vector<std::string> set_aside;
-    };
-    std::vector<Space> spaces;
+    wire::DescribeLogDirsResponse response;
     for (const auto& directory : context->partitions.log_directories())
-        spaces.push_back({directory->path, -1, -1});
+        response.results.emplace_back().log_dir = directory->path;
+    DeletionNotes notes;
+    if (message.is_extended) {
+        // A deletion that is under way comes first.
+        io::Turnstile::Pass settled(context->partitions.changes(), &context->clock);
+        co_await settled.admitted();
+        for (const auto& replica : context->partitions.deleted_replicas().all())
+            notes.emplace(replica.path, replica.note);
+    }
     io::Disk* disk = &context->partitions.ports().disk;
-    std::function<void()> measure = [disk, &spaces, &message] {
-        for (auto& space : spaces) {
-            const auto total = disk->total_bytes(space.path);
-            const auto usable = disk->free_bytes(space.path);
-            if (total.ok()) space.total = static_cast<std::int64_t>(*total);
-            if (usable.ok()) space.usable = static_cast<std::int64_t>(*usable);
-            if (!message.is_extended) continue;
-            auto folders = runtime::set_aside_before(*disk, space.path, WallTime{INT64_MAX});
-            if (folders.ok()) space.set_aside = std::move(*folders);
+    std::function<void()> measure = [disk, &response, &notes, &message] {
+        for (DescribedDirectory& result : response.results) {
+            const auto total = disk->total_bytes(result.log_dir);
+            const auto usable = disk->free_bytes(result.log_dir);
+            if (total.ok()) result.total_bytes = static_cast<std::int64_t>(*total);
+            if (usable.ok()) result.usable_bytes = static_cast<std::int64_t>(*usable);
+            if (message.is_extended) add_leftovers(*disk, notes, &result);
         }
     };
     co_await disk->run(measure);
 
-    wire::DescribeLogDirsResponse response;
     const RequestedPartitions requested(message);
-    std::vector<DescribedPartitions> described(spaces.size());
+    std::vector<DescribedPartitions> described(response.results.size());
     io::Turnstile::Pass no_moves(context->partitions.changes(), &context->clock);
     co_await no_moves.admitted();
     const auto add = [&](Context* sibling) {
@@ -124,19 +146,14 @@ io::Task<wire::DescribeLogDirsResponse> handle_describe_log_dirs(
     for (io::ShardId shard = 0; shard < context->siblings.count(); ++shard)
         co_await context->siblings.call(shard, add);
     for (const auto& directory : context->partitions.log_directories()) {
-        const auto& space = spaces[directory->index];
-        auto& result = response.results.emplace_back();
-        result.log_dir = directory->path;
+        DescribedDirectory& result = response.results[directory->index];
         if (!directory->online()) {
-            result.error_code = ErrorCode::kafka_storage_error;
+            result = {ErrorCode::kafka_storage_error, directory->path};
             request->failed(result.error_code);
             continue;
         }
         result.is_cordoned =
             metadata::is_cordoned(context->config, *context->image(), directory->path);
-        result.total_bytes = space.total;
-        result.usable_bytes = space.usable;
-        result.set_aside = space.set_aside;
         for (const auto& [name, partitions] : described[directory->index]) {
             auto& topic = result.topics.emplace_back();
             topic.name = name;

@@ -345,6 +345,8 @@ public:
     // Changes when the log is opened again. Tasks that work on the old log must end then.
     std::uint32_t log_generation() const { return log_generation_; }
     log::PartitionLog* writable_log() { return log_.get(); }
+    // On the leader: writes an abort marker for each open transaction. Returns false if it cannot.
+    bool abort_transactions(const std::string& cause, std::int32_t least_coordinator_epoch);
     // The offset below which the log is compacted; nothing if it never was.
     std::optional<Offset> compacted_end() const { return compacted_end_; }
     void set_compacted_end(std::optional<Offset> end) { compacted_end_ = end; }

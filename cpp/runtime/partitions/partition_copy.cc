@@ -145,24 +145,29 @@ void Partition::complete_fail_over() {
     awaits_reset_ = log_ && leads() && lacks_reset();
     if (!awaits_reset_) return;
     REACHED("copy-fails-over");
+    if (!SABOTAGED("fail-over-aborts-nothing") &&
+        !abort_transactions("a fail-over", fail_over_coordinator_epoch))
+        return;
     const WallTime now = storage_->ports->clock.wall_now();
-    const auto write = [&](const Bytes& batch) {
-        return append_validated(record::trusted(batch), log::AppendOrigin::coordinator, now)
-                   .error == ErrorCode::none;
-    };
+    const auto reset = record::trusted(record::producer_reset_batch(now));
+    awaits_reset_ =
+        append_validated(reset, log::AppendOrigin::coordinator, now).error != ErrorCode::none;
+}
+
+bool Partition::abort_transactions(const std::string& cause, std::int32_t least_coordinator_epoch) {
+    const WallTime now = storage_->ports->clock.wall_now();
     for (const log::ActiveProducer& producer : log_->active_producers()) {
-        if (!producer.transaction_start || SABOTAGED("fail-over-aborts-nothing")) continue;
-        storage_->log->info("a fail-over aborts a transaction",
-                            {{"topic", topic_name()},
-                             {"partition", id_.partition},
-                             {"producer", producer.producer},
-                             {"first_offset", *producer.transaction_start}});
-        if (!write(record::end_transaction_marker(record::ControlRecordType::abort,
-                                                  producer.producer, producer.epoch,
-                                                  fail_over_coordinator_epoch, now)))
-            return;
+        if (!producer.transaction_start) continue;
+        logger().info(
+            cause + " aborts a transaction",
+            {{"producer", producer.producer}, {"first_offset", *producer.transaction_start}});
+        const auto marker = record::trusted(record::end_transaction_marker(
+            record::ControlRecordType::abort, producer.producer, producer.epoch,
+            std::max(least_coordinator_epoch, producer.coordinator_epoch), now));
+        if (append_validated(marker, log::AppendOrigin::coordinator, now).error != ErrorCode::none)
+            return false;
     }
-    awaits_reset_ = !write(record::producer_reset_batch(now));
+    return true;
 }
 
 }  // namespace pabal::runtime

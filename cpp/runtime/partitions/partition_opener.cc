@@ -13,13 +13,15 @@ namespace {
 constexpr Duration write_warning_interval = Duration::seconds(10);
 constexpr Duration reopen_interval = Duration::seconds(1);
 
-// Topic ids are random, so one that is mostly equal to another is a damaged copy of it.
-bool resembles(const TopicId& stored, const TopicId& expected) {
-    const auto& bytes = expected.value().bytes;
-    std::size_t equal_count = 0;
-    for (std::size_t i = 0; i < bytes.size(); ++i)
-        equal_count += bytes[i] != 0 && bytes[i] == stored.value().bytes[i];
-    return stored == expected || equal_count > bytes.size() / 2;
+// Gives the kept folder of a deleted topic the partition's name and id, durably.
+IoStatus put_back(io::Disk& disk, const PartitionOpening& opening) {
+    const Partition& partition = *opening.partition;
+    PABAL_TRY_ASSIGN(const bool exists, disk.exists(opening.kept_folder));
+    if (!exists) return {};  // The log finds out that it has lost its records.
+    PABAL_TRY(disk.rename(opening.kept_folder, opening.path));
+    PABAL_TRY(disk.remove(opening.path + deletion_note_file));
+    PABAL_TRY(write_partition_metadata(disk, opening.path, partition.id().topic));
+    return sync_partition_names(disk, partition.directory()->path, opening.path);
 }
 
 }  // namespace
@@ -40,6 +42,7 @@ void PartitionOpener::open_log(PartitionOpening* opening) const {
     const auto& id = opening->partition->id();
     const auto attempt = [&]() -> IoResult<std::unique_ptr<log::PartitionLog>> {
         bool marked = false;
+        if (!opening->kept_folder.empty()) PABAL_TRY(put_back(disk, *opening));
         if (opening->on_disk) {
             PABAL_TRY_ASSIGN(const auto topic, read_partition_metadata(disk, opening->path));
             marked = topic == id.topic;
@@ -106,6 +109,11 @@ void PartitionOpener::finish(PartitionOpening* opening) {
                 "the disk with the only replica is gone; its records are lost");
         }
         partition.opened(std::move(log), checkpoint.high_watermark);
+        if (!opening->kept_folder.empty()) {
+            partition.save_checkpoint();
+            // Their coordinators have written no markers for a topic that did not exist.
+            if (partition.leads()) partition.abort_transactions("an undeletion", 0);
+        }
         // Other records will take these offsets.
         if (std::max(checkpoint.high_watermark, checkpoint.recovery_point) > end)
             partition.save_checkpoint();
@@ -120,7 +128,7 @@ void PartitionOpener::finish(PartitionOpening* opening) {
                           {"directory", opening->path},
                           {"why", error.message}});
     if (storage_->background.stopping()) return;
-    if (io::may_pass(error)) {
+    if (io::may_pass(error) && opening->kept_folder.empty()) {
         reopen_soon(partition, opening->checkpoint);
     } else if (io::is_disk_failure(error)) {
         storage_->directories.fail_soon(partition.directory(), error.message);

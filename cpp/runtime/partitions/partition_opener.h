@@ -29,6 +29,7 @@ struct PartitionOpening {
     std::shared_ptr<const TopicConfig> config;
     std::string path;
     bool on_disk = false;  // The last run left this directory.
+    std::string kept_folder;  // Of a topic that is undeleted.
     log::LogCheckpoint checkpoint;
     Uuid unique;  // Part of the directory's new name, if it belongs to another topic.
     // Filled in by the disk pool.

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "metadata/broker_config.h"
+#include "runtime/partitions/deleted_replicas.h"
 #include "runtime/partitions/directory_moves.h"
 
 namespace pabal::runtime {
@@ -21,7 +22,8 @@ Partitions::Partitions(io::Ports* ports, const metadata::BrokerConfig* config, B
               [this](const TopicPartition& id) { assign_directory(id, lost_directory()); }),
       housekeeping_(&context_, config, &topics_),
       reports_(&context_, {std::bind_front(&Partitions::assign_directory, this),
-                           std::bind_front(&Partitions::report_log, this)}) {
+                           std::bind_front(&Partitions::report_log, this)}),
+      deleted_replicas_(std::make_unique<DeletedReplicas>(&context_, config)) {
     storage_.directories.on_failure([this](LogDirectory* directory, const std::string& why) {
         siblings_.notify_each([index = directory->index, why](Partitions* each) {
             each->directory_failed(index, why);
@@ -119,7 +121,11 @@ void Partitions::directory_failed(std::size_t index, const std::string& why) {
 io::Task<Status> Partitions::start() {
     auto loaded = co_await last_run_.load();
     if (!loaded.ok()) co_return loaded;
-    std::function<void()> load = [this] { housekeeping_.cleaner().load(); };
+    std::function<void()> load = [this] {
+        housekeeping_.cleaner().load();
+        for (const auto& [path, directory] : last_run_.kept_folders())
+            deleted_replicas_->load(directory, path);
+    };
     co_await storage_.ports->disk.run(load);
     std::vector<std::string> failures;
     for (const auto& directory : log_directories()) failures.push_back(directory->failure);
@@ -143,6 +149,7 @@ io::Task<void> Partitions::finish_first_delta() {
         return route(id) != nullptr;
     };
     co_await last_run_.set_strays_aside(exists);
+    deleted_replicas_->keep({});
     const bool imports = last_run_.left_checkpoint_files();
     for (io::ShardId shard = 0; shard < siblings_.count(); ++shard) {
         const auto opened = co_await siblings_.call(shard, &Partitions::begin_work, imports);

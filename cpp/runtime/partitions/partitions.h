@@ -33,6 +33,7 @@
 
 namespace pabal::runtime {
 
+class DeletedReplicas;
 class DirectoryMoves;
 
 class Partitions {
@@ -82,6 +83,8 @@ public:
     // the directory for a replica that may come later. Errors as in AlterReplicaLogDirs.
     io::Task<ErrorCode> move_to_directory(NamedPartition name, std::size_t directory);
     const DirectoryMoves& directory_moves() const { return *directory_moves_; }
+    // On the first shard.
+    const DeletedReplicas& deleted_replicas() const { return *deleted_replicas_; }
     // Clean shutdown: all waits end with NOT_LEADER_OR_FOLLOWER, everything is flushed, Kafka's
     // checkpoint files and the marker are written.
     io::Task<void> stop(BrokerEpoch broker_epoch);
@@ -186,7 +189,7 @@ private:
                       std::vector<Leaving>* leaving);
     void add(Topic* topic, PartitionIndex index, const Placement& placement);
     void drop(Topic* topic, std::size_t index, bool moved_away, std::vector<Leaving>* leaving);
-    io::Task<void> remove(std::vector<Leaving> partitions);
+    io::Task<void> remove(std::vector<Leaving> partitions, const metadata::ClusterImage* before);
 
     // --- partitions_directories.cc
     void make_directory_moves();
@@ -218,6 +221,7 @@ private:
     ConditionReports reports_;
     std::function<void(Partition&)> damaged_;
     std::unique_ptr<DirectoryMoves> directory_moves_;
+    std::unique_ptr<DeletedReplicas> deleted_replicas_;
 
     io::Turnstile changes_;  // Metadata, moves and the shutdown come one at a time.
     // Between `follow` and `open_added`.

@@ -8,6 +8,7 @@
 #include "controller/similar_topics.h"
 #include "metadata/broker_config.h"
 #include "metadata/cordon.h"
+#include "runtime/partitions/deleted_replicas.h"
 #include "runtime/partitions/directory_moves.h"
 #include "runtime/partitions/partitions.h"
 #include "runtime/storage/partition_directory.h"
@@ -85,6 +86,8 @@ void Partitions::place(Update* update) {
             last_run_.set_other_case_aside(name);
             const LogDirectory* found = last_run_.claim(name);
             if (!found) found = adopt_future(id, name, *image);
+            const auto kept = found ? std::nullopt : deleted_replicas_->claim(id, *update->image);
+            if (kept) found = log_directories()[kept->directory].get();
             Placement& placement = update->placements[id] = placer_.place(
                 name, *image, found, siblings_.count(), left_counts[image->replicas.front()]--);
             const LogDirectory& directory = *log_directories()[placement.directory];
@@ -96,6 +99,7 @@ void Partitions::place(Update* update) {
             placement.checkpoint = checkpoint_of(id, name, *image, found);
             placement.checkpoint.writes_survived = directory.machine_stayed_up;
             placement.checkpoint.was_compacted = placement.compacted_end.has_value();
+            if (kept) kept->restore(&placement);
         }
     }
 }
@@ -133,7 +137,7 @@ io::Task<void> Partitions::follow(const Update* update) {
     // An append ends in the leader epoch in which its write began.
     co_await context_.between_writes();
     const metadata::ClusterImage& image = *update->image;
-    context_.image = update->image;
+    const auto before = std::exchange(context_.image, update->image);
     check_registration(image);
     reconfigure(*update->delta, image);
 
@@ -156,7 +160,7 @@ io::Task<void> Partitions::follow(const Update* update) {
         topic->image = std::move(topic_image);
         update_topic(topic, changed.partitions, *update, &leaving);
     }
-    if (!leaving.empty()) co_await remove(std::move(leaving));
+    if (!leaving.empty()) co_await remove(std::move(leaving), before.get());
 }
 
 io::Task<void> Partitions::open_added(const Update* update) {
@@ -272,6 +276,7 @@ void Partitions::add(Topic* topic, PartitionIndex index, const Placement& placem
     opening.path =
         partition->directory()->path + '/' + partition_directory_name(topic->name(), index);
     opening.on_disk = placement.on_disk;
+    opening.kept_folder = placement.kept_folder;
     opening.checkpoint = placement.checkpoint;
     if (!opening.on_disk) return;
     opening.unique = Uuid::random(storage_.ports->random);
@@ -285,16 +290,20 @@ void Partitions::drop(Topic* topic, std::size_t index, bool moved_away,
         leaving->push_back({std::move(partition), moved_away});
 }
 
-io::Task<void> Partitions::remove(std::vector<Leaving> partitions) {
+io::Task<void> Partitions::remove(std::vector<Leaving> partitions,
+                                  const metadata::ClusterImage* before) {
     struct Renaming {
         std::string from;
         std::string to;
+        std::optional<DeletedReplica> kept;
         IoStatus status;
     };
     std::vector<Renaming> renamings;
     std::vector<JournalWriter*> journals;
     Duration delay;
+    const WallTime now = clock().wall_now();
     for (const auto& [partition, moved_away] : partitions) {
+        auto note = moved_away ? std::nullopt : deletion_note(*partition, {*config_, *before}, now);
         if (auto* journal = partition->leave(moved_away)) journals.push_back(journal);
         directory_moves_->cancel(partition->id());
         auto* directory = partition->directory();
@@ -302,9 +311,13 @@ io::Task<void> Partitions::remove(std::vector<Leaving> partitions) {
         delay = partition->config()->log.file_delete_delay;
         const auto name =
             partition_directory_name(partition->topic_name(), partition->id().partition);
-        const auto aside = set_aside_name(name, Uuid::random(storage_.ports->random), "delete");
-        if (directory->online())
-            renamings.push_back({directory->path + '/' + name, directory->path + '/' + aside, {}});
+        const Uuid unique = Uuid::random(storage_.ports->random);
+        if (!directory->online()) continue;
+        const std::string parent = directory->path + '/';
+        renamings.push_back({parent + name, parent + set_aside_name(name, unique, "delete")});
+        if (!note) continue;
+        const std::string kept = parent + set_aside_name(name, unique, kept_suffix);
+        renamings.back().kept = DeletedReplica{directory->index, kept, std::move(*note)};
     }
     for (auto* journal : journals) {
         const bool written = co_await journal->written();
@@ -317,6 +330,7 @@ io::Task<void> Partitions::remove(std::vector<Leaving> partitions) {
                                                                             std::size_t last) {
         for (std::size_t i = first; i < last; ++i) {
             auto& each = renamings[i];
+            if (each.kept && !each.kept->take_folder(*disk, each.from).ok()) each.kept.reset();
             const auto exists = disk->exists(each.from);
             if (exists.ok() && *exists) each.status = disk->rename(each.from, each.to);
         }
@@ -324,14 +338,21 @@ io::Task<void> Partitions::remove(std::vector<Leaving> partitions) {
     const std::size_t count = renamings.size();
     co_await run_in_chunks(storage_.ports, count, work);
     std::vector<std::string> removable;
+    std::vector<DeletedReplica> kept;
     for (auto& each : renamings) {
         if (!each.status.ok()) {
             storage_.log->error("cannot rename a deleted partition; the next start sets it aside",
                                 {{"directory", each.from}, {"why", each.status.error().message}});
             continue;
         }
-        removable.push_back(std::move(each.to));
+        if (each.kept) {
+            kept.push_back(std::move(*each.kept));
+        } else {
+            removable.push_back(std::move(each.to));
+        }
     }
+    const auto keep = [&kept](Partitions* first) { first->deleted_replicas_->keep(kept); };
+    if (!kept.empty()) co_await siblings_.call(io::first_shard, keep);
     if (!removable.empty() && !storage_.background.stopping())
         io::detach(remove_directories(&storage_, std::move(removable), delay));
 }

@@ -30,6 +30,7 @@ struct Placement {
     std::size_t directory = 0;
     bool misplaced = false;  // The metadata names another directory.
     bool on_disk = false;
+    std::string kept_folder;  // Of a topic that is undeleted.
     log::LogCheckpoint checkpoint;
     std::optional<Offset> compacted_end;
     std::optional<FutureFolder> future;  // Of a move to another directory that is to be resumed.

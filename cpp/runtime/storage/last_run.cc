@@ -106,6 +106,8 @@ Status LastRun::collect(LogDirectory* directory, Contents* contents) {
     for (const auto& entry : contents->entries) {
         if (log::is_journal_file(entry.name)) contents->journals.push_back(entry.name);
         if (!entry.is_directory) continue;
+        if (entry.name.ends_with(kept_suffix))
+            kept_folders_[directory->path + '/' + entry.name] = directory->index;
         if (is_deleted_directory_name(entry.name)) {
             deleted_.push_back(directory->path + '/' + entry.name);
             continue;

@@ -33,6 +33,8 @@ public:
 
     // -1 unless the run ended with a clean shutdown of every log directory.
     BrokerEpoch broker_epoch() const { return broker_epoch_; }
+    // The folders of deleted topics that were kept, with the indexes of their log directories.
+    const std::map<std::string, std::size_t>& kept_folders() const { return kept_folders_; }
     // Where the file system ignores case, renames the folder that a deleted topic has left under
     // the partition's name to `-stray`. Blocks, which is harmless before partitions are served.
     void set_other_case_aside(const NamedPartition& name);
@@ -78,6 +80,7 @@ private:
     std::multimap<NamedPartition, FutureFolder> futures_;  // Not claimed yet.
     std::map<TopicPartition, log::LogCheckpoint> in_store_;
     CheckpointsByName in_files_;
+    std::map<std::string, std::size_t> kept_folders_;
     std::vector<std::string> deleted_;  // Directories whose removal was pending.
     bool clean_shutdown_ = true;        // Of every directory that holds partitions.
     BrokerEpoch broker_epoch_{-1};

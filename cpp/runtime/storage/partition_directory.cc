@@ -42,6 +42,10 @@ bool is_deleted_directory_name(std::string_view name) {
     return name.ends_with("-delete");
 }
 
+bool is_stray_directory_name(std::string_view name) {
+    return name.ends_with("-stray") && !name.ends_with(hidden_future_suffix);
+}
+
 std::string set_aside_name(std::string_view directory_name, const Uuid& unique,
                            std::string_view suffix) {
     std::string end = ".";
@@ -54,6 +58,14 @@ std::string set_aside_name(std::string_view directory_name, const Uuid& unique,
     end += suffix;
     const auto kept = std::min(directory_name.size(), longest_file_name - end.size());
     return std::string(directory_name.substr(0, kept)) + end;
+}
+
+bool resembles(const TopicId& stored, const TopicId& expected) {
+    const auto& bytes = expected.value().bytes;
+    std::size_t equal_count = 0;
+    for (std::size_t i = 0; i < bytes.size(); ++i)
+        equal_count += bytes[i] != 0 && bytes[i] == stored.value().bytes[i];
+    return stored == expected || equal_count > bytes.size() / 2;
 }
 
 IoResult<std::optional<TopicId>> read_partition_metadata(io::Disk& disk,

@@ -26,6 +26,9 @@ struct FutureFolder {
 
 // The suffix of a future folder that Kafka has to ignore.
 inline constexpr std::string_view hidden_future_suffix = "future-stray";
+// The suffix of a deleted topic's folder that is kept, and the file that describes it.
+inline constexpr std::string_view kept_suffix = "deleted-stray";
+inline constexpr const char* deletion_note_file = "/pabal-deleted";
 
 std::string partition_directory_name(std::string_view topic, PartitionIndex index);
 // Nothing unless `name` is that of a partition in use.
@@ -36,10 +39,15 @@ std::optional<NamedPartition> parse_future_directory_name(std::string_view name)
 bool has_future_name(const NamedPartition& partition);
 // Whether the directory waits to be removed.
 bool is_deleted_directory_name(std::string_view name);
+// Whether the directory belongs to no partition, and no removal is pending.
+bool is_stray_directory_name(std::string_view name);
 // `suffix` is one of the above. The name is cut to the longest valid file name.
 std::string set_aside_name(std::string_view directory_name, const Uuid& unique,
                            std::string_view suffix);
 
+// Topic ids are random, so two that are mostly equal stand for the same records: one of them is
+// damaged, or belongs to a topic that was undeleted under another name.
+bool resembles(const TopicId& stored, const TopicId& expected);
 // The topic id in partition.metadata; nothing if the file is missing or incomplete after a crash.
 IoResult<std::optional<TopicId>> read_partition_metadata(io::Disk& disk,
                                                          const std::string& directory);

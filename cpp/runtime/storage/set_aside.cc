@@ -48,17 +48,21 @@ IoResult<std::string> set_aside(io::Disk& disk, const std::string& directory,
     return copied.error();
 }
 
+std::optional<WallTime> set_aside_time(std::string_view name) {
+    if (!name.ends_with(removed_suffix)) return std::nullopt;
+    name.remove_suffix(removed_suffix.size());
+    const auto made = log::number_of(name.substr(name.rfind('.') + 1));
+    return made ? std::optional(WallTime{*made}) : std::nullopt;
+}
+
 IoResult<std::vector<std::string>> set_aside_before(io::Disk& disk,
                                                     const std::string& log_directory,
                                                     WallTime time) {
     PABAL_TRY_ASSIGN(const auto entries, disk.list(log_directory));
     std::vector<std::string> folders;
     for (const io::DirectoryEntry& entry : entries) {
-        std::string_view name = entry.name;
-        if (!name.ends_with(removed_suffix)) continue;
-        name.remove_suffix(removed_suffix.size());
-        const auto made = log::number_of(name.substr(name.rfind('.') + 1));
-        if (made && *made < time.milliseconds) folders.push_back(log_directory + '/' + entry.name);
+        const auto made = set_aside_time(entry.name);
+        if (made && *made < time) folders.push_back(log_directory + '/' + entry.name);
     }
     return folders;
 }

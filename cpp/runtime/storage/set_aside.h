@@ -3,7 +3,9 @@
 // like any segment. All functions block.
 #pragma once
 
+#include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/result.h"
@@ -15,6 +17,8 @@ namespace pabal::runtime {
 // Copies what can be read of `parts` of the log in `directory`, durably. Returns the new folder.
 IoResult<std::string> set_aside(io::Disk& disk, const std::string& directory,
                                 const std::vector<log::SegmentBytes>& parts, WallTime now);
+// Returns when such a folder was made; nothing for other names.
+std::optional<WallTime> set_aside_time(std::string_view name);
 // Returns the paths of the folders that were made before `time`.
 IoResult<std::vector<std::string>> set_aside_before(io::Disk& disk,
                                                     const std::string& log_directory,

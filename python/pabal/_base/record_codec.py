@@ -272,7 +272,7 @@ def _null(field: Field, version: int) -> None:
 def encode(layout: Layout, version: int, message: Mapping[str, Any]) -> bytes:
     """The bytes of a message of numbers, strings, bytes and arrays.
 
-    Of the tagged fields, only flags and numbers that differ from their defaults are written.
+    Tagged fields are written only if they differ from their defaults.
 
     Raises
     ------
@@ -304,33 +304,41 @@ def _encode(
             parts.append(form.pack(*map(message.get, names, defaults)))
             continue
         for field in run:
+            _encode_field(field, version, flexible, message.get(field.name, field.default), parts)
+    if not flexible:
+        return
+    tagged: list[tuple[int, bytes]] = []
+    for field in fields:
+        if field.tag and _tagged(field, version):
             value = message.get(field.name, field.default)
-            if field.array:
-                parts.append(_length(-1 if value is None else len(value), ">i", flexible))
-            elif field.type == "struct" and _nullable(field, version):
-                parts.append(b"\xff" if value is None else b"\1")
-                if value is None:
-                    continue
-            items: Any = (value or ()) if field.array else (value,)
-            inner = _runs(field.fields, version) if field.array else ()
-            if len(inner) == 1 and (row := inner[0]).form:
-                pack, end = row.form.pack, b"\0" * flexible  # Each item ends with no tags.
-                parts += [pack(*map(item.get, row.names, row.defaults)) + end for item in items]
-                continue
-            for item in items:
-                if field.type == "struct":
-                    _encode(field.fields, version, flexible, item, parts)
-                else:
-                    parts.append(_encoded_scalar(field.type, flexible, item))
-    if flexible:
-        tagged = [
-            (one.tag[0], _encoded_scalar(one.type, flexible, message[one.name]))
-            for one in fields
-            if one.tag and one.type in _FIXED and not one.array and _tagged(one, version)
-            if message.get(one.name, one.default) != one.default
-        ]
-        parts.append(_unsigned(len(tagged)))
-        parts += [_unsigned(tag) + _unsigned(len(data)) + data for tag, data in sorted(tagged)]
+            if value != field.default:
+                pieces: list[bytes] = []
+                _encode_field(field, version, flexible, value, pieces)
+                tagged.append((field.tag[0], b"".join(pieces)))
+    parts.append(_unsigned(len(tagged)))
+    parts += [_unsigned(tag) + _unsigned(len(data)) + data for tag, data in sorted(tagged)]
+
+
+def _encode_field(
+    field: Field, version: int, flexible: bool, value: Any, parts: list[bytes]
+) -> None:
+    if field.array:
+        parts.append(_length(-1 if value is None else len(value), ">i", flexible))
+    elif field.type == "struct" and _nullable(field, version):
+        parts.append(b"\xff" if value is None else b"\1")
+        if value is None:
+            return
+    items: Any = (value or ()) if field.array else (value,)
+    inner = _runs(field.fields, version) if field.array else ()
+    if len(inner) == 1 and (row := inner[0]).form:
+        pack, end = row.form.pack, b"\0" * flexible  # Each item ends with no tags.
+        parts += [pack(*map(item.get, row.names, row.defaults)) + end for item in items]
+        return
+    for item in items:
+        if field.type == "struct":
+            _encode(field.fields, version, flexible, item, parts)
+        else:
+            parts.append(_encoded_scalar(field.type, flexible, item))
 
 
 def _encoded_scalar(kind: str, flexible: bool, value: Any) -> bytes:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from datetime import datetime, timezone
 
 from pabal import errors
 from pabal._requests import cluster
@@ -12,6 +13,7 @@ from pabal._requests.routes import BROKER, by_topic, of_broker
 from pabal._requests.sending import Api, ask, send
 from pabal.descriptions import (
     DamagedRange,
+    DeletedTopic,
     LogDir,
     Reassignment,
     ReplicaLog,
@@ -22,6 +24,8 @@ from pabal.errors import KafkaError
 
 __all__ = [
     "Replica",
+    "ask_log_dirs",
+    "deleted_topics",
     "elect_leaders",
     "log_dirs",
     "log_dirs_of_each",
@@ -133,6 +137,14 @@ def log_dirs_of_each(
     client: Client, brokers: Iterable[int], *, with_logs: bool = False
 ) -> Results[int, tuple[LogDir, ...]]:
     """Return the log directories of each broker, with the sizes of their replicas."""
+    results = ask_log_dirs(client, brokers, with_logs=with_logs)
+    return results.map(lambda response: tuple(map(_directory, response["results"])))
+
+
+def ask_log_dirs(
+    client: Client, brokers: Iterable[int], *, with_logs: bool
+) -> Results[int, Message]:
+    """Return the response of each broker."""
 
     def parts(response: Message, own: list[int]) -> list[tuple[int, Message]]:
         is_refused = not response["results"] and "errorCode" not in response  # Before Kafka 3.2.
@@ -140,8 +152,24 @@ def log_dirs_of_each(
         return [(own[0], refusal if is_refused else response)]
 
     request = {"topics": None, "isExtended": with_logs}
-    results = ask(client, _LOG_DIRS, brokers, lambda _: request, parts)
-    return results.map(lambda response: tuple(map(_directory, response["results"])))
+    return ask(client, _LOG_DIRS, brokers, lambda _: request, parts)
+
+
+def deleted_topics(notes: Iterable[Message]) -> list[DeletedTopic]:
+    """Add up the notes on kept replicas by topic, the oldest first."""
+    by_id: dict[str, list[Message]] = {}
+    for note in sorted(notes, key=lambda note: note["deletedAt"]):
+        by_id.setdefault(note["topicId"], []).append(note)
+    return [
+        DeletedTopic(
+            own[-1]["topic"],
+            topic_id,
+            datetime.fromtimestamp(own[-1]["deletedAt"] / 1000, timezone.utc),
+            max(note["partitionCount"] for note in own),
+            sum(note["sizeBytes"] for note in own),
+        )
+        for topic_id, own in by_id.items()
+    ]
 
 
 def require_logs(directories: Mapping[int, tuple[LogDir, ...]], feature: str) -> None:
@@ -216,6 +244,8 @@ def _directory(result: Message) -> LogDir:
         replicas,
         logs,
         tuple(result.get("setAside", ())),
+        tuple(deleted_topics(result.get("deleted", ()))),
+        {stray["path"]: stray["sizeBytes"] for stray in result.get("strays", ())},
     )
 
 

@@ -21,6 +21,7 @@ __all__ = [
     "NO_ID",
     "EligibleLeaders",
     "add_partitions",
+    "await_creation",
     "create",
     "delete",
     "describe",
@@ -158,11 +159,16 @@ def create(
     if not validate_only:
         # The right to create a topic does not include the right to describe it.
         with suppress(errors.TopicAuthorizationFailedError):
-            created = _with_leaders(client, name, 1)
-            if audience := Audience.of(client.servers, name):
-                audience.tell(Grown(name, created.id, range(len(created.partitions))))
-            return created.id
+            return await_creation(client, name)
     return str(response["topics"][0].get("topicId", NO_ID))
+
+
+def await_creation(client: Client, name: str) -> str:
+    """Wait for the leaders of a new topic, tell the clients of this process, and return its id."""
+    created = _with_leaders(client, name, 1)
+    if audience := Audience.of(client.servers, name):
+        audience.tell(Grown(name, created.id, range(len(created.partitions))))
+    return created.id
 
 
 def add_partitions(

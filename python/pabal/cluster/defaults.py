@@ -12,8 +12,8 @@ def default_properties(
 ) -> dict[str, str]:
     """The defaults for a cluster of this many brokers, where they differ from a server's.
 
-    Only an ``embedded`` cluster, a `pabal.Cluster`, removes killed group members early. A cluster
-    that is ``like_kafka`` has Kafka's defaults instead of any of pabal's.
+    Only an ``embedded`` cluster, a `pabal.Cluster`, removes killed group members early, and keeps
+    no deleted topics. A cluster that is ``like_kafka`` has Kafka's defaults instead of pabal's.
 
     Examples
     --------
@@ -25,6 +25,8 @@ def default_properties(
     properties: dict[str, str] = {}
     if embedded or brokers >= 2:
         properties["pabal.shards"] = "1"  # The brokers share the cores of one machine.
+    if embedded:
+        properties["pabal.deleted.topics.retention.ms"] = "0"
     if like_kafka:
         return properties | _kafkas_defaults()
     if embedded:

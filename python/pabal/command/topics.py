@@ -11,6 +11,7 @@ from pabal._base.properties import property_texts
 from pabal._requests import Client
 from pabal.command.configs import with_nearest_setting
 from pabal.command.connection import connected, nearest_topic
+from pabal.command.deleted_topics import add_undelete_command, list_deleted
 from pabal.command.parser import CommandParser, partition_count, replication_factor, settings_in
 from pabal.command.terminal import (
     coloured,
@@ -56,7 +57,8 @@ def add_options(parser: CommandParser) -> None:
         "--if-not-exists", action="store_true", help="do nothing if the topic exists"
     )
 
-    parser.add_request("list", "print the names of all topics", _list)
+    listing = parser.add_request("list", "print the names of all topics", _list)
+    listing.add_argument("--deleted", action="store_true", help="those that can be undeleted")
 
     describe = parser.add_request(
         "describe", "print the partitions of topics, and the settings made on them", _describe
@@ -76,6 +78,7 @@ def add_options(parser: CommandParser) -> None:
 
     delete = parser.add_request("delete", "delete topics and their records", _delete)
     delete.add_argument("names", nargs="+", metavar="TOPIC")
+    add_undelete_command(parser)
 
 
 def _create(options: Namespace) -> int:
@@ -99,6 +102,8 @@ def _create(options: Namespace) -> int:
 
 
 def _list(options: Namespace) -> int:
+    if options.deleted:
+        return list_deleted(options)
     with connected(options) as admin:
         topics = admin.topic_ids().items()
     if options.json:

@@ -18,6 +18,7 @@ from pabal.health.finding import SEVERITIES, Finding, named, partitions_text, su
 from pabal.health.groups import read_groups
 from pabal.health.lag import Groups
 from pabal.health.layout import Layout, read_layout
+from pabal.health.leftovers import of_leftovers
 from pabal.health.reader_findings import of_groups, of_transactions
 from pabal.health.replica_findings import of_leaderless, of_replicas
 from pabal.health.settings import Settings, read_settings
@@ -76,6 +77,7 @@ def findings_of(
     found += _of_partitions(layout, settings, disks)
     if disks:
         found += of_replicas(layout, disks)
+        found += of_leftovers(disks)
         found += _of_disks(layout, disks)
     if settings:
         found += _of_settings(layout, settings)

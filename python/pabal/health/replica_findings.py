@@ -99,17 +99,6 @@ def of_replicas(layout: Layout, disks: Disks) -> Iterator[Finding]:
     for broker, directories in disks.directories.items():
         own = {key: log for directory in directories for key, log in directory.logs.items()}
         yield from _of_broker(broker, own, layout)
-        if folders := [folder for directory in directories for folder in directory.set_aside]:
-            yield Finding(
-                "warning",
-                "set-aside",
-                f"Broker {broker} has removed committed records, and keeps them in "
-                f"{named(folders)}.",
-                "Read what you need with pabal dump; the broker deletes these folders after "
-                "pabal.set.aside.retention.ms.",
-                "broker",
-                str(broker),
-            )
 
 
 def _damaged(partition: TopicPartition, layout: Layout, logs: Logs) -> Finding:

@@ -1,0 +1,196 @@
+#include "runtime/partitions/deleted_replicas.h"
+
+#include <algorithm>
+
+#include "base/crc32c.h"
+#include "controller/partition_change.h"
+#include "runtime/partitions/partition.h"
+#include "runtime/partitions/partition_context.h"
+#include "runtime/partitions/placer.h"
+#include "runtime/storage/last_run.h"
+#include "runtime/storage/partition_directory.h"
+#include "wire/reader.h"
+#include "wire/writer.h"
+
+namespace pabal::runtime {
+namespace {
+
+constexpr std::string_view deleted_retention = "pabal.deleted.topics.retention.ms";
+constexpr Duration deleted_check_interval = Duration::seconds(1);
+constexpr std::uint64_t ample_room_bytes = std::uint64_t{10} << 30;
+constexpr std::uint64_t most_note_bytes = 16 << 20;
+// The file has a checksum, and then a response of DescribeLogDirs with only this note.
+constexpr int note_version = 2;
+
+bool is_short_of_room(io::Disk& disk, const std::string& path) {
+    const auto total = disk.total_bytes(path);
+    const auto free = disk.free_bytes(path);
+    return total.ok() && free.ok() && *free < std::min(ample_room_bytes, *total / 4);
+}
+
+}  // namespace
+
+IoStatus DeletedReplica::take_folder(io::Disk& disk, const std::string& folder) const {
+    wire::DescribeLogDirsResponse message;
+    message.results.emplace_back().deleted.push_back(note);
+    wire::Writer writer;
+    encode(writer, message, note_version);
+    const Bytes body = writer.take_bytes();
+    writer.uint32(crc32c(body));
+    PABAL_TRY(
+        io::replace_file_unsynced(disk, folder + deletion_note_file,
+                                  std::string(writer.take_bytes().text()).append(body.text())));
+    return disk.rename(folder, path);
+}
+
+// Whatever the folder lacks by now counts as damage, even after a loss of power.
+void DeletedReplica::restore(Placement* placement) const {
+    placement->kept_folder = path;
+    placement->compacted_end =
+        note.was_compacted ? std::optional(note.log_start_offset) : std::nullopt;
+    placement->checkpoint = {.log_start_offset = note.log_start_offset,
+                             .recovery_point = note.recovery_point,
+                             .high_watermark = note.high_watermark,
+                             .writes_survived = true,
+                             .was_compacted = note.was_compacted,
+                             .copies = placement->checkpoint.copies};
+}
+
+std::optional<DeletionNote> deletion_note(const Partition& partition,
+                                          const metadata::ConfigView& before, WallTime now) {
+    const auto topic = before.image().topic(partition.id().topic);
+    const log::PartitionLog* log = partition.log();
+    // A link copies its topics again.
+    if (!topic || !log || partition.config()->link.is_copy() ||
+        before.broker_integer(deleted_retention) == 0)
+        return std::nullopt;
+    const metadata::PartitionImage& image = *topic->partition(partition.id().partition);
+    DeletionNote note;
+    note.topic = topic->name;
+    note.topic_id = topic->id;
+    note.deleted_at = now.milliseconds;
+    note.partition_count = static_cast<std::int32_t>(topic->partitions.size());
+    for (const auto& [name, value] :
+         before.image().config(metadata::ResourceType::topic, note.topic)) {
+        if (!metadata::is_link_setting(name)) note.configs.push_back({name, value});
+    }
+    note.partition_index = partition.id().partition;
+    note.replicas = controller::without(image.replicas, image.adding);
+    note.in_sync = image.isr.empty() ? image.eligible_leader_replicas : image.isr;
+    note.leader_epoch = image.leader_epoch;
+    note.partition_epoch = image.partition_epoch;
+    note.unclean_epoch = image.unclean_epoch;
+    note.size_bytes = log->size_bytes();
+    note.log_start_offset = log->log_start_offset();
+    note.recovery_point = log->recovery_point();
+    note.high_watermark = partition.high_watermark();
+    note.log_end_offset = log->log_end_offset();
+    note.was_compacted = log->checkpoint().was_compacted;
+    for (const log::ActiveProducer& producer : log->active_producers()) {
+        if (producer.transaction_start)
+            note.open_transactions.push_back(*producer.transaction_start);
+    }
+    return note;
+}
+
+void DeletedReplicas::load(std::size_t directory, const std::string& path) {
+    const auto content =
+        io::read_file(context_->storage->ports->disk, path + deletion_note_file, most_note_bytes);
+    if (!content.ok()) return;
+    wire::Reader reader(Bytes::copy_of(*content));
+    const std::uint32_t checksum = reader.uint32("checksum");
+    wire::DescribeLogDirsResponse message;
+    if (!reader.ok() || checksum != crc32c(as_bytes(*content).subspan(sizeof checksum)) ||
+        !decode(reader, message, note_version).ok() || message.results.empty())
+        return;
+    for (DeletionNote& note : message.results.front().deleted)
+        replicas_.push_back({directory, path, std::move(note)});
+}
+
+void DeletedReplicas::keep(std::vector<DeletedReplica> replicas) {
+    std::ranges::move(replicas, std::back_inserter(replicas_));
+    if (!replicas_.empty() && !context_->storage->background.stopping() &&
+        !std::exchange(is_watching_, true))
+        io::detach(watch());
+}
+
+// Only an undeletion counts on a replica that the broker does not have yet, in a later leader
+// epoch.
+std::optional<DeletedReplica> DeletedReplicas::claim(const TopicPartition& id,
+                                                     const metadata::ClusterImage& image) {
+    const metadata::PartitionImage& partition = *image.partition(id);
+    if (partition.leader_epoch == LeaderEpoch(0) ||
+        !controller::was_complete(partition, context_->broker_id))
+        return std::nullopt;
+    auto latest = replicas_.end();
+    for (auto replica = replicas_.begin(); replica != replicas_.end(); ++replica) {
+        const DeletionNote& note = replica->note;
+        if (note.partition_index == id.partition && resembles(note.topic_id, id.topic) &&
+            note.leader_epoch < partition.leader_epoch &&
+            (latest == replicas_.end() || note.deleted_at > latest->note.deleted_at))
+            latest = replica;
+    }
+    // A link or a restore brings the same id, but its own records.
+    if (latest == replicas_.end() ||
+        metadata::TopicLink::of(image, image.topic(id.topic)->name).state !=
+            metadata::LinkState::none)
+        return std::nullopt;
+    std::swap(*latest, replicas_.back());
+    DeletedReplica claimed = std::move(replicas_.back());
+    replicas_.pop_back();
+    return claimed;
+}
+
+io::Task<void> DeletedReplicas::watch() {
+    Storage* storage = context_->storage;
+    const BackgroundWork::Running task(&storage->background);
+    while (!replicas_.empty() && !storage->background.stopping()) {
+        bool has_removed = false;
+        for (std::size_t directory = 0; directory < storage->directories.all().size();
+             ++directory) {
+            const bool is_removed = co_await remove_oldest(directory);
+            has_removed |= is_removed;
+        }
+        if (!has_removed) co_await storage->background.sleep(deleted_check_interval);
+    }
+    is_watching_ = false;
+}
+
+io::Task<bool> DeletedReplicas::remove_oldest(std::size_t directory) {
+    Storage* storage = context_->storage;
+    const DeletionNote* oldest = nullptr;
+    for (const DeletedReplica& replica : replicas_) {
+        if (replica.directory == directory &&
+            (!oldest || replica.note.deleted_at < oldest->deleted_at))
+            oldest = &replica.note;
+    }
+    if (!oldest) co_return false;
+    const std::string& path = storage->directories.all()[directory]->path;
+    const std::int64_t age = storage->ports->clock.wall_now().milliseconds - oldest->deleted_at;
+    const bool has_expired =
+        context_->allows_expiry() &&
+        age >= metadata::ConfigView(*config_, *context_->image).broker_integer(deleted_retention);
+    if (!has_expired && !is_short_of_room(storage->ports->disk, path)) co_return false;
+    storage->log->info("removing the files of a deleted topic",
+                       {{"topic", oldest->topic},
+                        {"directory", path},
+                        {"why", has_expired ? deleted_retention : "the disk is nearly full"}});
+    std::vector<std::string> folders;
+    std::erase_if(replicas_, [&, topic = oldest->topic_id](const DeletedReplica& replica) {
+        const bool goes = replica.directory == directory && replica.note.topic_id == topic;
+        if (goes) folders.push_back(replica.path);
+        return goes;
+    });
+    // Under their new names, the next start finishes an interrupted removal.
+    const std::function<void()> rename = [&] {
+        for (std::string& folder : folders) {
+            std::string doomed = folder.substr(0, folder.size() - kept_suffix.size()) + "delete";
+            if (storage->ports->disk.rename(folder, doomed).ok()) folder = std::move(doomed);
+        }
+    };
+    co_await storage->ports->disk.run(rename);
+    co_await remove_directories(storage, std::move(folders), Duration());
+    co_return true;
+}
+
+}  // namespace pabal::runtime
