@@ -44,8 +44,9 @@ std::string recovery_warning(const metadata::ClusterImage& image, BrokerId self,
     const std::int64_t minutes = (now.milliseconds - image.timestamp().milliseconds) / 60'000;
     return fmt::format(
         "Node {} has the metadata up to epoch {}, offset {}. Its last change was {} ago.\n"
-        "If the cluster ran on without this node, later topics, settings, users and records are "
-        "lost.\n"
+        "If the cluster ran on without this node, later settings, users and records are lost.\n"
+        "Partitions that were created or moved since then are lost too, or stay as -stray "
+        "folders.\n"
         "If several controllers survive, recover only the one with the highest epoch, then "
         "offset.\n{}",
         self.value(), image.epoch().value(), image.offset().value(), counted(minutes, "minute"),

@@ -245,7 +245,9 @@ def test_the_files_of_a_partition_are_healed(kind, ending, scope, tmp_path):
         wrong = load.wrong_partitions()
         assert not wrong, f"readers get other records:\n{listed(wrong, cells)}"
         with cluster.admin() as admin:
-            assert findings(admin).keys() - {"beyond-end", "set-aside"} == {"repaired"}
+            # Only a compacted follower copies its log anew, and sets the old one aside.
+            excused = {"beyond-end", "set-aside"} if isinstance(load, Compacted) else {"beyond-end"}
+            assert findings(admin).keys() - excused == {"repaired"}
 
 
 SHARED_FILES = (

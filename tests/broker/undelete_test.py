@@ -148,8 +148,42 @@ def test_a_name_that_is_in_use_again_keeps_both_topics(cluster, admin):
     assert (admin.list_deleted_topics(), findings(admin)) == ([], {})
 
 
-def test_an_open_transaction_is_aborted_and_named(cluster, admin):
-    cluster.create_topic("orders")
+def test_a_folder_that_missed_an_undeletion_is_not_taken_for_the_topic(cluster, admin):
+    absent = cluster.add_broker()
+    admin.create_topic("orders", replicas=[[0, absent.id]])
+    cluster.topic("orders").write([b"tea"])
+    delete(admin)
+    absent.stop()
+    admin.undelete_topic("orders")
+    absent.start()
+    absent.stop()
+    cluster.topic("orders").write([b"coffee"])
+    delete(admin)
+    absent.start()
+    loses_its_folders(cluster.broker(0), "between")
+    with pytest.raises(errors.ReplicaNotAvailableError, match="lagged"):
+        admin.undelete_topic("orders")
+
+
+def test_two_topics_from_one_deleted_topic_stay_apart(cluster, admin):
+    absent = cluster.add_broker()
+    admin.create_topic("orders", replicas=[[0, absent.id]])
+    delete(admin)
+    absent.stop()
+    admin.undelete_topic("orders", new_name="peek")
+    absent.start()
+    admin.undelete_topic("orders")
+    cluster.wait_until_in_sync()
+    for name in ("orders", "peek"):
+        cluster.topic(name).write([name])
+        delete(admin, name)
+    admin.undelete_topic("orders", new_name="third")
+    assert values(cluster, "third") == ["orders"]
+
+
+@pytest.mark.parametrize("hands_over", [False, True])
+def test_an_open_transaction_is_aborted_and_named(cluster, admin, hands_over):
+    admin.create_topic("orders", replicas=[[0, cluster.add_broker().id]])
     ledger = Ledger(cluster.bootstrap_servers, "orders")
     producer = confluent_kafka.Producer(ledger.client | {"transactional.id": "till"})
     producer.init_transactions(PATIENCE)
@@ -159,9 +193,11 @@ def test_an_open_transaction_is_aborted_and_named(cluster, admin):
     ledger.write()
     delete(admin)
     producer.abort_transaction(PATIENCE)
+    if hands_over:
+        loses_segments(cluster.broker(0), "between")
     with pytest.warns(RuntimeWarning, match="transaction from offset 0 of orders-0"):
         admin.undelete_topic("orders")
-    assert ledger.read() == ledger.expected
+    eventually(lambda: ledger.read() == ledger.expected)
 
 
 def test_partitions_without_a_complete_replica_need_force(cluster, admin):

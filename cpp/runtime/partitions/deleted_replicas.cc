@@ -1,6 +1,7 @@
 #include "runtime/partitions/deleted_replicas.h"
 
 #include <algorithm>
+#include <span>
 
 #include "base/crc32c.h"
 #include "controller/partition_change.h"
@@ -28,18 +29,27 @@ bool is_short_of_room(io::Disk& disk, const std::string& path) {
     return total.ok() && free.ok() && *free < std::min(ample_room_bytes, *total / 4);
 }
 
-}  // namespace
+// A topic that is undeleted under another name has the first half of its old id as its second.
+bool continues(const TopicId& topic, const TopicId& deleted) {
+    return topic == deleted || std::ranges::equal(std::span(topic.value().bytes).last<8>(),
+                                                  std::span(deleted.value().bytes).first<8>());
+}
 
-IoStatus DeletedReplica::take_folder(io::Disk& disk, const std::string& folder) const {
+IoStatus write_note(io::Disk& disk, const std::string& folder, const DeletionNote& note) {
     wire::DescribeLogDirsResponse message;
     message.results.emplace_back().deleted.push_back(note);
     wire::Writer writer;
     encode(writer, message, note_version);
     const Bytes body = writer.take_bytes();
     writer.uint32(crc32c(body));
-    PABAL_TRY(
-        io::replace_file_unsynced(disk, folder + deletion_note_file,
-                                  std::string(writer.take_bytes().text()).append(body.text())));
+    return io::replace_file_unsynced(disk, folder + deletion_note_file,
+                                     std::string(writer.take_bytes().text()).append(body.text()));
+}
+
+}  // namespace
+
+IoStatus DeletedReplica::take_folder(io::Disk& disk, const std::string& folder) const {
+    PABAL_TRY(write_note(disk, folder, note));
     return disk.rename(folder, path);
 }
 
@@ -53,17 +63,17 @@ void DeletedReplica::restore(Placement* placement) const {
                              .high_watermark = note.high_watermark,
                              .writes_survived = true,
                              .was_compacted = note.was_compacted,
-                             .copies = placement->checkpoint.copies};
+                             .copies = placement->checkpoint.copies,
+                             .leader_epoch = note.leader_epoch};
 }
 
 std::optional<DeletionNote> deletion_note(const Partition& partition,
                                           const metadata::ConfigView& before, WallTime now) {
     const auto topic = before.image().topic(partition.id().topic);
     const log::PartitionLog* log = partition.log();
-    // A link copies its topics again.
-    if (!topic || !log || partition.config()->link.is_copy() ||
-        before.broker_integer(deleted_retention) == 0)
-        return std::nullopt;
+    if (!topic || !log || before.broker_integer(deleted_retention) == 0) return std::nullopt;
+    const auto link = metadata::TopicLink::of(before.image(), topic->name);
+    if (link.is_copy()) return std::nullopt;  // Its source has the records.
     const metadata::PartitionImage& image = *topic->partition(partition.id().partition);
     DeletionNote note;
     note.topic = topic->name;
@@ -85,7 +95,7 @@ std::optional<DeletionNote> deletion_note(const Partition& partition,
     note.recovery_point = log->recovery_point();
     note.high_watermark = partition.high_watermark();
     note.log_end_offset = log->log_end_offset();
-    note.was_compacted = log->checkpoint().was_compacted;
+    note.was_compacted = log->checkpoint().was_compacted || !link.name.empty();
     for (const log::ActiveProducer& producer : log->active_producers()) {
         if (producer.transaction_start)
             note.open_transactions.push_back(*producer.transaction_start);
@@ -114,31 +124,36 @@ void DeletedReplicas::keep(std::vector<DeletedReplica> replicas) {
         io::detach(watch());
 }
 
-// Only an undeletion counts on a replica that the broker does not have yet, in a later leader
-// epoch.
 std::optional<DeletedReplica> DeletedReplicas::claim(const TopicPartition& id,
                                                      const metadata::ClusterImage& image) {
     const metadata::PartitionImage& partition = *image.partition(id);
-    if (partition.leader_epoch == LeaderEpoch(0) ||
-        !controller::was_complete(partition, context_->broker_id))
-        return std::nullopt;
-    auto latest = replicas_.end();
-    for (auto replica = replicas_.begin(); replica != replicas_.end(); ++replica) {
-        const DeletionNote& note = replica->note;
-        if (note.partition_index == id.partition && resembles(note.topic_id, id.topic) &&
-            note.leader_epoch < partition.leader_epoch &&
-            (latest == replicas_.end() || note.deleted_at > latest->note.deleted_at))
-            latest = replica;
+    if (partition.leader_epoch == LeaderEpoch(0)) return std::nullopt;
+    DeletedReplica* latest = nullptr;
+    for (DeletedReplica& replica : replicas_) {
+        const DeletionNote& note = replica.note;
+        if (note.partition_index == id.partition && continues(id.topic, note.topic_id) &&
+            (!latest || note.deleted_at > latest->note.deleted_at))
+            latest = &replica;
     }
-    // A link or a restore brings the same id, but its own records.
-    if (latest == replicas_.end() ||
-        metadata::TopicLink::of(image, image.topic(id.topic)->name).state !=
-            metadata::LinkState::none)
-        return std::nullopt;
-    std::swap(*latest, replicas_.back());
-    DeletedReplica claimed = std::move(replicas_.back());
-    replicas_.pop_back();
-    return claimed;
+    if (!latest) return std::nullopt;
+    // Only an undeletion counts on a new replica in a later leader epoch. A link or a restore
+    // brings the same id, but its own records.
+    if (controller::was_complete(partition, context_->broker_id) &&
+        latest->note.leader_epoch < partition.leader_epoch &&
+        !metadata::TopicLink::of(image, image.topic(id.topic)->name).is_copy()) {
+        std::swap(*latest, replicas_.back());
+        DeletedReplica claimed = std::move(replicas_.back());
+        replicas_.pop_back();
+        return claimed;
+    }
+    if (latest->note.topic_id == id.topic) {
+        // The topic goes on without this folder, which must not pass for complete any more.
+        io::Disk& disk = context_->storage->ports->disk;
+        latest->note.in_sync.clear();
+        if (!write_note(disk, latest->path, latest->note).ok())
+            (void)disk.remove(latest->path + deletion_note_file);
+    }
+    return std::nullopt;
 }
 
 io::Task<void> DeletedReplicas::watch() {

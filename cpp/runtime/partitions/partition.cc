@@ -364,6 +364,7 @@ void Partition::lead(const replication::Leadership& leadership) {
     const bool is_new_epoch = leader_->lead(accepted_leadership(), bounds(), committable_end(),
                                             storage_->ports->clock.now());
     if (!leads()) copy_.reset();
+    if (deleted_epoch_ && leads()) abort_transactions("an undeletion", *deleted_epoch_, 0);
     if (is_new_epoch) complete_fail_over();
     if (!log_) return;
     if (led && !leads()) ++reign_;

@@ -345,8 +345,9 @@ public:
     // Changes when the log is opened again. Tasks that work on the old log must end then.
     std::uint32_t log_generation() const { return log_generation_; }
     log::PartitionLog* writable_log() { return log_.get(); }
-    // On the leader: writes an abort marker for each open transaction. Returns false if it cannot.
-    bool abort_transactions(const std::string& cause, std::int32_t least_coordinator_epoch);
+    // The topic was deleted in this leader epoch, and is undeleted. Coordinators have written no
+    // markers meanwhile, so whichever replica leads aborts the transactions that were open.
+    void set_deleted_epoch(LeaderEpoch epoch) { deleted_epoch_ = epoch; }
     // The offset below which the log is compacted; nothing if it never was.
     std::optional<Offset> compacted_end() const { return compacted_end_; }
     void set_compacted_end(std::optional<Offset> end) { compacted_end_ = end; }
@@ -429,6 +430,9 @@ private:
     io::Task<void> set_tail_aside(Offset first);
     bool lacks_reset() const;
     void complete_fail_over();
+    // Aborts the open transactions that began up to `last_epoch`. Returns false if it cannot write.
+    bool abort_transactions(const std::string& cause, LeaderEpoch last_epoch,
+                            std::int32_t least_coordinator_epoch);
 
     // --- what survives a loss of power (partition_durability.cc)
     // The high watermark may not pass this offset. With flush.messages=1 it is the end of the
@@ -488,6 +492,7 @@ private:
     RefusedBatches refused_;
     replication::Tombstones tombstones_;
     std::unique_ptr<replication::PartitionCopy> copy_;  // Null unless it leads a copy.
+    std::optional<LeaderEpoch> deleted_epoch_;
     bool awaits_reset_ = false;
     bool flushing_ = false;
     bool flush_wanted_ = false;

@@ -146,7 +146,7 @@ void Partition::complete_fail_over() {
     if (!awaits_reset_) return;
     REACHED("copy-fails-over");
     if (!SABOTAGED("fail-over-aborts-nothing") &&
-        !abort_transactions("a fail-over", fail_over_coordinator_epoch))
+        !abort_transactions("a fail-over", LeaderEpoch(INT32_MAX), fail_over_coordinator_epoch))
         return;
     const WallTime now = storage_->ports->clock.wall_now();
     const auto reset = record::trusted(record::producer_reset_batch(now));
@@ -154,10 +154,13 @@ void Partition::complete_fail_over() {
         append_validated(reset, log::AppendOrigin::coordinator, now).error != ErrorCode::none;
 }
 
-bool Partition::abort_transactions(const std::string& cause, std::int32_t least_coordinator_epoch) {
+bool Partition::abort_transactions(const std::string& cause, LeaderEpoch last_epoch,
+                                   std::int32_t least_coordinator_epoch) {
     const WallTime now = storage_->ports->clock.wall_now();
     for (const log::ActiveProducer& producer : log_->active_producers()) {
         if (!producer.transaction_start) continue;
+        const Offset first = std::max(*producer.transaction_start, log_->log_start_offset());
+        if (log_->epoch_of(first) > last_epoch) continue;
         logger().info(
             cause + " aborts a transaction",
             {{"producer", producer.producer}, {"first_offset", *producer.transaction_start}});

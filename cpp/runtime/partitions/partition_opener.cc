@@ -13,14 +13,23 @@ namespace {
 constexpr Duration write_warning_interval = Duration::seconds(10);
 constexpr Duration reopen_interval = Duration::seconds(1);
 
+// Topic ids are random, so one that is mostly equal to another is a damaged copy of it.
+bool resembles(const TopicId& stored, const TopicId& expected) {
+    const auto& bytes = expected.value().bytes;
+    std::size_t equal_count = 0;
+    for (std::size_t i = 0; i < bytes.size(); ++i)
+        equal_count += bytes[i] != 0 && bytes[i] == stored.value().bytes[i];
+    return stored == expected || equal_count > bytes.size() / 2;
+}
+
 // Gives the kept folder of a deleted topic the partition's name and id, durably.
 IoStatus put_back(io::Disk& disk, const PartitionOpening& opening) {
     const Partition& partition = *opening.partition;
     PABAL_TRY_ASSIGN(const bool exists, disk.exists(opening.kept_folder));
     if (!exists) return {};  // The log finds out that it has lost its records.
+    PABAL_TRY(write_partition_metadata(disk, opening.kept_folder, partition.id().topic));
     PABAL_TRY(disk.rename(opening.kept_folder, opening.path));
     PABAL_TRY(disk.remove(opening.path + deletion_note_file));
-    PABAL_TRY(write_partition_metadata(disk, opening.path, partition.id().topic));
     return sync_partition_names(disk, partition.directory()->path, opening.path);
 }
 
@@ -108,14 +117,11 @@ void PartitionOpener::finish(PartitionOpening* opening) {
             partition.logger().error(
                 "the disk with the only replica is gone; its records are lost");
         }
+        const bool is_undeleted = !opening->kept_folder.empty();
+        if (is_undeleted) partition.set_deleted_epoch(checkpoint.leader_epoch);
         partition.opened(std::move(log), checkpoint.high_watermark);
-        if (!opening->kept_folder.empty()) {
-            partition.save_checkpoint();
-            // Their coordinators have written no markers for a topic that did not exist.
-            if (partition.leads()) partition.abort_transactions("an undeletion", 0);
-        }
         // Other records will take these offsets.
-        if (std::max(checkpoint.high_watermark, checkpoint.recovery_point) > end)
+        if (std::max(checkpoint.high_watermark, checkpoint.recovery_point) > end || is_undeleted)
             partition.save_checkpoint();
         return;
     }

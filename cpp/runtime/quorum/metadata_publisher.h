@@ -30,7 +30,6 @@ namespace pabal::runtime {
 
 class Quorum;
 struct MetadataEntry;
-struct MetadataEntry;
 
 using ImagePointer = std::shared_ptr<const metadata::ClusterImage>;
 // Called with each new image, in order. The next call follows once the task has ended; then image()

@@ -60,14 +60,6 @@ std::string set_aside_name(std::string_view directory_name, const Uuid& unique,
     return std::string(directory_name.substr(0, kept)) + end;
 }
 
-bool resembles(const TopicId& stored, const TopicId& expected) {
-    const auto& bytes = expected.value().bytes;
-    std::size_t equal_count = 0;
-    for (std::size_t i = 0; i < bytes.size(); ++i)
-        equal_count += bytes[i] != 0 && bytes[i] == stored.value().bytes[i];
-    return stored == expected || equal_count > bytes.size() / 2;
-}
-
 IoResult<std::optional<TopicId>> read_partition_metadata(io::Disk& disk,
                                                          const std::string& directory) {
     const std::string path = directory + std::string(metadata_file);

@@ -45,9 +45,6 @@ bool is_stray_directory_name(std::string_view name);
 std::string set_aside_name(std::string_view directory_name, const Uuid& unique,
                            std::string_view suffix);
 
-// Topic ids are random, so two that are mostly equal stand for the same records: one of them is
-// damaged, or belongs to a topic that was undeleted under another name.
-bool resembles(const TopicId& stored, const TopicId& expected);
 // The topic id in partition.metadata; nothing if the file is missing or incomplete after a crash.
 IoResult<std::optional<TopicId>> read_partition_metadata(io::Disk& disk,
                                                          const std::string& directory);

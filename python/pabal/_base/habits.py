@@ -107,6 +107,7 @@ LINES = {
         'cluster.group("kitchen").reset(to="earliest")': "reset_offsets reset_group",
         "cluster.admin().describe_cluster()": "describe info metadata status",
         'cluster.admin().describe_configs("broker", 0)': "config settings",
+        'cluster.admin().undelete_topic("orders")': "undelete undelete_topic",
         "cluster.broker(0).address": "host port",
         "cluster.registry().url": "schema_registry schema_registry_url registry_url",
         'def test_app(pabal_application): pabal_application(["python", "app.py"])': "run spawn",

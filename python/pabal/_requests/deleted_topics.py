@@ -7,7 +7,7 @@ complete, and become the request that creates the topic again.
 from __future__ import annotations
 
 import base64
-import os
+import secrets
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
@@ -23,8 +23,6 @@ __all__ = ["Undeleted", "listed", "undelete"]
 _UNDELETE = Api("CreateTopics", "undeleting topics", "2.8", "CREATE", lowest_version=7)
 # A broker may have missed the last elections.
 _SKIPPED_EPOCHS = 10
-# Brokers find the folders of a renamed topic by this part of its id.
-_KEPT_ID_BYTES = 12
 
 Notes = Mapping[int, Message]  # Of one partition, by broker.
 
@@ -65,7 +63,7 @@ def undelete(
         "numPartitions": -1,
         "replicationFactor": -1,
         "configs": latest["configs"],
-        "undeletedId": topic.id if target == name else _similar_id(topic.id),
+        "undeletedId": topic.id if target == name else _renamed_id(topic.id),
         "undeleted": [_planned(kept, latest) for kept in partitions],
     }
     _create(client, request)
@@ -127,6 +125,7 @@ def _complete(notes: Notes) -> list[int]:
         broker
         for broker in _longest_first(notes)
         if broker in _newest(notes)["inSync"]
+        and broker in notes[broker]["inSync"]
         and notes[broker]["logEndOffset"] >= _committed_end(notes)
     ]
 
@@ -136,7 +135,7 @@ def _shortfalls(name: str, partitions: Sequence[Notes]) -> Iterator[str]:
         if not notes:
             yield f"no running broker has kept any records of {name}-{index}"
         elif not _complete(notes):
-            end = max(note["logEndOffset"] for note in notes.values())
+            end = _committed_end(notes)
             yield f"the kept replicas of {name}-{index} lagged, and may end early, at offset {end}"
 
 
@@ -145,7 +144,9 @@ def _planned(notes: Notes, sibling: Message) -> Message:
     newest = _newest(notes) if notes else sibling
     epoch = newest["leaderEpoch"] + _SKIPPED_EPOCHS
     complete = _complete(notes) if notes else []
-    in_sync = complete or (_longest_first(notes)[:1] if notes else newest["replicas"])
+    # The end of a replica that lagged may be records that were never committed.
+    furthest = sorted(notes, key=lambda broker: notes[broker]["highWatermark"])[-1:]
+    in_sync = complete or furthest or newest["replicas"]
     return {
         "replicas": list(dict.fromkeys([*newest["replicas"], in_sync[0]])),
         "inSync": in_sync,
@@ -154,10 +155,11 @@ def _planned(notes: Notes, sibling: Message) -> Message:
     }
 
 
-def _similar_id(topic_id: str) -> str:
-    """Returns another id, since brokers and clients assume that an id keeps its name."""
-    kept = base64.urlsafe_b64decode(topic_id + "==")[:_KEPT_ID_BYTES]
-    return base64.urlsafe_b64encode(kept + os.urandom(16 - len(kept))).decode().rstrip("=")
+def _renamed_id(topic_id: str) -> str:
+    """Returns a new id that ends as the old one begins, by which brokers find their folders."""
+    fresh = secrets.randbits(63).to_bytes(8, "big")  # Its text does not begin with a dash.
+    old = base64.urlsafe_b64decode(topic_id + "==")
+    return base64.urlsafe_b64encode(fresh + old[:8]).decode().rstrip("=")
 
 
 def _create(client: Client, request: Message) -> None:

@@ -31,10 +31,10 @@ def of_leftovers(disks: Disks) -> Iterator[Finding]:
             yield Finding(
                 "warning",
                 "stray",
-                f"Broker {broker} keeps {size_text(sum(strays.values()))} of partitions that were "
-                f"deleted or moved while it was down, in {named(strays)}.",
-                "The broker never removes these folders. Remove them yourself, or read them with "
-                "pabal dump.",
+                f"Broker {broker} keeps {size_text(sum(strays.values()))} of partitions that the "
+                f"cluster no longer assigns to it, in {named(strays)}.",
+                "The broker never removes these folders. Look into them with pabal dump, and "
+                "remove them if you need none of their records.",
                 "broker",
                 str(broker),
             )

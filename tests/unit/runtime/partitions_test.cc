@@ -329,7 +329,7 @@ TEST(Partitions, a_failed_sync_takes_the_directory_offline) {
 }
 
 TEST(Partitions, files_of_a_deleted_topic_are_removed_after_a_delay) {
-    DataWorld world;
+    DataWorld world(1, {{"pabal.deleted.topics.retention.ms", "0"}});
     ASSERT_TRUE(world.start().ok());
     const auto id = world.create_topic("orders", 2, {{"file.delete.delay.ms", "60000"}});
     ASSERT_EQ(world.produce(world.partition("orders"), {"a"}), ErrorCode::none);
@@ -357,7 +357,7 @@ TEST(Partitions, files_of_a_deleted_topic_are_removed_after_a_delay) {
 }
 
 TEST(Partitions, a_deletion_interrupted_by_a_crash_is_completed_at_the_next_start) {
-    DataWorld world;
+    DataWorld world(1, {{"pabal.deleted.topics.retention.ms", "0"}});
     ASSERT_TRUE(world.start().ok());
     const auto id = world.create_topic("orders", 2);
     world.delete_topic(id);
