@@ -292,12 +292,13 @@ Outcome<wire::UnregisterBrokerResponse> unregister_broker(
 }
 
 Outcome<wire::AllocateProducerIdsResponse> allocate_producer_ids(
-    const wire::AllocateProducerIdsRequest& request, const ClusterImage& image) {
+    const wire::AllocateProducerIdsRequest& request, const ClusterImage& image, WallTime now) {
     Outcome<wire::AllocateProducerIdsResponse> outcome;
     auto& response = outcome.response;
     response.error_code = check_broker_epoch(image, request.broker_id, request.broker_epoch);
     if (response.error_code != ErrorCode::none) return outcome;
-    const ProducerId first = image.next_producer_id();
+    const ProducerId first =
+        std::max(image.next_producer_id(), ProducerId(now.milliseconds * producer_id_block));
     if (first.value() > INT64_MAX - producer_id_block) {
         response.error_code = ErrorCode::unknown_server_error;
         return outcome;

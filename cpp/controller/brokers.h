@@ -71,9 +71,11 @@ Outcome<wire::UnregisterBrokerResponse> unregister_broker(
     const wire::UnregisterBrokerRequest& request, const metadata::BrokerConfig& config,
     const metadata::ClusterImage& image);
 
-// Allocates a block of 1000 producer ids.
+// Allocates a block of 1000 producer ids. The ids keep up with the clock, so a cluster that is
+// restored from a backup or a copy of its folders repeats none that producers still hold.
 Outcome<wire::AllocateProducerIdsResponse> allocate_producer_ids(
-    const wire::AllocateProducerIdsRequest& request, const metadata::ClusterImage& image);
+    const wire::AllocateProducerIdsRequest& request, const metadata::ClusterImage& image,
+    WallTime now);
 
 // Returns BROKER_ID_NOT_REGISTERED or STALE_BROKER_EPOCH if the request does not come from the
 // registered process.

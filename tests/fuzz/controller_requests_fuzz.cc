@@ -150,7 +150,7 @@ private:
         on<UnregisterBrokerRequest>(
             1, [this](const auto& sent) { return unregister_broker(sent, config_, image_); });
         on<AllocateProducerIdsRequest>(
-            1, [this](const auto& sent) { return allocate_producer_ids(sent, image_); });
+            1, [this](const auto& sent) { return allocate_producer_ids(sent, image_, {}); });
         on<ControllerRegistrationRequest>(
             1, [this](const auto& sent) { return register_controller(sent, image_); });
         on<UnregisterControllerRequest>(

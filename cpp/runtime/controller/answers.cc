@@ -365,7 +365,7 @@ io::Task<wire::UnregisterControllerResponse> Controller::answer(
 io::Task<wire::AllocateProducerIdsResponse> Controller::answer(
     wire::AllocateProducerIdsRequest request, int, CallContext context) {
     auto plan = [&](const ClusterImage& image) {
-        return controller::allocate_producer_ids(request, image);
+        return controller::allocate_producer_ids(request, image, ports_.clock.wall_now());
     };
     auto response = co_await carry_out<wire::AllocateProducerIdsResponse>(plan, context.deadline);
     co_return response;

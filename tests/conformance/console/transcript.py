@@ -35,10 +35,11 @@ VARYING = re.compile(
     rb"|(?<=127\.0\.0\.1:)\d+|(?<=:)[12]\d{12}\b"
     rb"|(?<=tokenId : )[\w-]{22}|(?:[\w-]{22} )?[\w+/]{86}==|(?<= )20\d\d-\d\d-\d\dT\d\d:\d\d(?!:)"
 )
-# The same for values whose length differs too: the progress of the metadata log, and directories.
+# The same for values whose length differs too: the metadata log's progress, directories and ids.
 STATE_OF_NODES = re.compile(
     rb"(?:(?<=  Epoch: )|(?<=Epoch: {12})|(?<=LeaderId: {15})|(?<=HighWatermark: {10}))\d+"
     rb"|(?<=\"logDir\":\")[^\"]*(?=/broker-)|(?<=Cluster ID: )\S+|(?<=ClusterId: {14})\S+"
+    rb"|(?<=roducerId\":)\d+"
     rb"|(?<=\"directoryId\": \")[\w-]{22}|(?<=127\.0\.0\.1 )\d+ *"
 )
 

@@ -612,7 +612,7 @@ private:
         const auto* known = image_.broker(request.broker_id);
         request.broker_epoch =
             BrokerEpoch(command.number("epoch", known ? known->epoch.value() : -1));
-        auto outcome = allocate_producer_ids(request, image_);
+        auto outcome = allocate_producer_ids(request, image_, WallTime{0});
         std::string text =
             apply(outcome.records) + outcome_of(outcome.response.error_code, std::nullopt);
         if (outcome.response.error_code == ErrorCode::none)

@@ -194,9 +194,9 @@ TEST(Controller, producer_ids_are_never_reused) {
         auto response = world.run<wire::AllocateProducerIdsResponse>(
             [&] { return world.controller().answer(request, 0, CallContext()); });
         EXPECT_EQ(response.error_code, ErrorCode::none);
-        EXPECT_EQ(response.producer_id_start, next);
+        EXPECT_GE(response.producer_id_start, next);
         EXPECT_EQ(response.producer_id_len, 1000);
-        next += 1000;
+        next = response.producer_id_start + 1000;
         world.kill();
     }
 }
