@@ -1,7 +1,10 @@
+#include <pybind11/stl.h>
+
 #include <string_view>
 
 #include "bindings/module.h"
 #include "embedded/batch_codecs.h"
+#include "embedded/batch_runs.h"
 
 namespace py = pybind11;
 
@@ -19,10 +22,25 @@ py::bytes inflate(int codec, const py::bytes& data, std::size_t limit) {
     return {reinterpret_cast<const char*>(inflated->data()), inflated->size()};
 }
 
+// `_core.pyi` describes the result. Raises ValueError for a damaged batch.
+py::tuple scan_batches(const py::bytes& data, std::int64_t from, std::int64_t bound) {
+    const auto run = embedded::scan_batches(as_bytes(std::string_view(data)), from, bound);
+    if (!run) throw py::value_error(run.error().message);
+    return py::make_tuple(run->size_bytes, run->last_position, run->end_offset, run->last_epoch,
+                          run->record_count, run->max_timestamp, run->has_gaps, run->transactions);
+}
+
+void disown_batches(const py::bytearray& data) {
+    auto* first = reinterpret_cast<std::uint8_t*>(PyByteArray_AsString(data.ptr()));
+    embedded::disown_batches({first, data.size()});
+}
+
 }  // namespace
 
 void bind_batch_codecs(py::module_& module) {
     module.def("crc32c", &crc32c, py::arg("data"));
+    module.def("scan_batches", &scan_batches, py::arg("data"), py::arg("start"), py::arg("bound"));
+    module.def("disown_batches", &disown_batches, py::arg("data"));
     module.def("inflate", &inflate, py::arg("codec"), py::arg("data"), py::arg("limit"));
 }
 

@@ -5,6 +5,7 @@
 #include "controller/placement.h"
 #include "metadata/image_records.h"
 #include "metadata/links.h"
+#include "metadata/restores.h"
 #include "metadata/topic_pattern.h"
 
 namespace pabal::controller {
@@ -66,6 +67,10 @@ Status check_state(const std::string& topic, const TopicLink& before, const Topi
     const auto named = [](LinkState state) {
         return state == LinkState::none ? "no state" : std::string(text(state));
     };
+    if (metadata::is_being_restored(before)) {
+        const bool stays_or_ends = after.state == before.state || after.state == LinkState::none;
+        return stays_or_ends && after.name == before.name ? Status() : before.refusal(topic);
+    }
     if (!may_follow(before.state, after.state, before.fail_over_epoch != no_leader_epoch)) {
         return violation("topic " + topic + " cannot go from " + named(before.state) + " to " +
                          named(after.state));
@@ -177,7 +182,11 @@ Status follow_topic(const metadata::ConfigResource& resource, const ConfigChange
         // that while its last batch has the leader's epoch.
         raise_epochs(*topic, next_epoch(*topic), records);
     }
-    if (before.is_copy() && !after.is_copy()) {
+    if (metadata::is_being_restored(before) && !after.is_copy()) {
+        // Its log has no open transactions and no live producers, so it needs no fail-over.
+        remove(link_setting::source_id);
+        remove(link_setting::source_epoch);
+    } else if (before.is_copy() && !after.is_copy()) {
         const LeaderEpoch epoch = next_epoch(*topic);
         records.push_back(
             config_record(resource, link_setting::epoch, std::to_string(epoch.value())));
@@ -226,10 +235,13 @@ Result<std::optional<TopicId>> id_of_new_copy(const std::string& topic, const Co
     const auto is_of_link = [](const auto& each) { return metadata::is_link_setting(each.first); };
     if (std::ranges::none_of(settings, is_of_link)) return std::optional<TopicId>();
     const TopicLink link = TopicLink::of(settings);
+    // Tools create topics with the settings of others, which may have been restored.
+    if (metadata::is_from_backup(link) && link.state == LinkState::none)
+        return std::optional<TopicId>();
     const auto named = settings.find(link_setting::source_id);
     if (!link.is_copy() || named == settings.end())
         return violation("only a link can create topic " + topic + " with settings of links");
-    PABAL_TRY(check_link_covers(link.name, topic, image));
+    if (!metadata::is_from_backup(link)) PABAL_TRY(check_link_covers(link.name, topic, image));
     const TopicId id(*Uuid::parse(named->second));
     if (const auto other = image.topic(id))
         return violation("topic " + other->name + " has the id of the source's topic " + topic);

@@ -1,5 +1,5 @@
 pabal_folder(embedded
-    LINKS node application streams columns client record metadata os kv io security base)
+    LINKS node application streams columns client record metadata os kv log io security base)
 
 # The core, to which the extension and the server link. An installation contains it once, as
 # libpabal.so, which exports the symbols marked with PABAL_EXPORTED. The folder base has no state,

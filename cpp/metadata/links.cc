@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "metadata/restores.h"
 #include "metadata/topic_pattern.h"
 #include "security/text.h"
 #include "wire/config_table.h"
@@ -86,7 +87,8 @@ Status validate_of_topic(std::string_view name, std::string_view value) {
     const auto expect = [&](bool holds, const char* what) {
         return holds ? Status() : wrong_value(name, value, what);
     };
-    if (name == link_setting::link) return expect(is_link_name(value), "the name of a link");
+    if (name == link_setting::link)
+        return expect(is_link_name(value) || value == restore_link, "the name of a link");
     if (name == link_setting::state)
         return expect(state_named(value).has_value(), "copying, paused, sealed or failed-over");
     if (name == link_setting::consent)
@@ -159,6 +161,8 @@ TopicLink TopicLink::of(const ConfigMap& settings) {
 
 Error TopicLink::refusal(std::string_view topic) const {
     const std::string subject = "topic " + std::string(topic);
+    if (is_being_restored(*this))
+        return {ErrorCode::policy_violation, subject + " is being restored from a backup"};
     if (is_copy()) {
         return {ErrorCode::policy_violation, subject + " is a copy that only link " + name +
                                                  " changes; promote it or fail over first"};

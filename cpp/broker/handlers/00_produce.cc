@@ -15,7 +15,8 @@
 // Differences from Kafka: if a request names a partition twice, both batches are appended and
 // answered; Kafka keeps only the second. A gap in the sequence numbers is reported only after the
 // current end of the log is committed, which proves that this broker is still the leader. After
-// a refused batch, the producer's later batches are refused until it comes again.
+// a refused batch, the producer's later batches are refused until it comes again. A restore
+// sends many batches with their own offsets; see metadata/restores.h.
 #include <algorithm>
 #include <utility>
 
@@ -23,8 +24,10 @@
 #include "broker/access.h"
 #include "broker/current_leader.h"
 #include "broker/dispatch.h"
+#include "metadata/restores.h"
 #include "record/record_batch.h"
 #include "runtime/coordinators/participation.h"
+#include "runtime/partitions/restored_batches.h"
 #include "runtime/partitions/split.h"
 #include "wire/produce.h"
 
@@ -145,7 +148,8 @@ public:
           gathers_(request->may_be_followed &&
                    request->peer->gathering.should_wait(
                        request->size_bytes, context->partitions.turn().shortest_bytes())),
-          all_at_once_(request->peer->append_lane.is_empty() && !gathers_) {}
+          restores_(message->transactional_id == metadata::restore_link),
+          all_at_once_(request->peer->append_lane.is_empty() && !gathers_ && !restores_) {}
 
     // Gives each partition its place in the response, and adds those that need further steps to
     // `batches`.
@@ -208,6 +212,12 @@ public:
                 co_await turn;
             }
             runtime::Partition* partition = part.partition.get();
+            if (restores_) {
+                const Bytes batches = part.item.records.value_or(Bytes());
+                since_turn_bytes += batches.size();
+                part.item.outcome = runtime::append_restored(partition, batches);
+                continue;
+            }
             if (part.item.refused_before) partition->note_refused(*part.item.refused_before);
             if (!accept(participation, part)) continue;
             const Bytes& records = *part.item.records;
@@ -280,6 +290,8 @@ private:
     // As in Kafka, the transactional id matters only if the request has a transactional batch.
     Status check_transactional_id() const {
         if (!access_.is_restricted() || !message_->transactional_id) return Status();
+        if (restores_)
+            return access_.check(AclOperation::alter, AclResource::cluster, cluster_resource_name);
         for (const auto& topic : message_->topic_data) {
             for (const auto& partition : topic.partition_data) {
                 if (transactional(one_piece(partition.records)))
@@ -303,8 +315,13 @@ private:
             return {ErrorCode::invalid_topic_exception,
                     "clients cannot write to the internal topic " + topic->name()};
         }
-        if (topic->config->link.refuses_writes() && !SABOTAGED("copy-accepts-writes"))
-            return topic->config->link.refusal(topic->name());
+        const metadata::TopicLink& link = topic->config->link;
+        if (link.refuses_writes() && !restores_ && !SABOTAGED("copy-accepts-writes")) {
+            Error refusal = link.refusal(topic->name());
+            // Producers retry until the restore has ended.
+            if (metadata::is_being_restored(link)) refusal.code = ErrorCode::not_enough_replicas;
+            return refusal;
+        }
         return {ErrorCode::none, {}};
     }
 
@@ -328,7 +345,7 @@ private:
         constexpr int first_version_that_adds = 12;
         runtime::Participation participation(context.transactions, message_->transactional_id,
                                              request_->version >= first_version_that_adds);
-        if (!message_->transactional_id) return participation;
+        if (!message_->transactional_id || restores_) return participation;
         for (const Batches::Part& part : parts) {
             if (const auto batch = transactional(part.item.records))
                 participation.include(*part.partition, *batch);
@@ -383,6 +400,7 @@ private:
     Access access_;
     RequiredAcks acks_;
     bool gathers_;
+    bool restores_;
     bool all_at_once_;
     std::size_t at_once_bytes_ = 0;
 };

@@ -3,18 +3,42 @@
 //
 // 4     -1 for the broker's defaults (KIP-464)
 // 5     partitions, replicas and settings in the response (KIP-525) · 7 topic ids (KIP-516)
+#include <algorithm>
+
 #include "broker/access.h"
 #include "broker/control_calls.h"
 #include "broker/dispatch.h"
+#include "metadata/restores.h"
 #include "wire/create_topics.h"
 
 namespace pabal::broker {
+namespace {
+
+// A restore chooses the id of its topic, which the right to create topics does not allow.
+void refuse_restores(const Access& access, wire::CreateTopicsRequest* message,
+                     wire::CreateTopicsResponse* refused) {
+    std::erase_if(message->topics, [&](const auto& topic) {
+        const auto restores = [](const auto& each) { return each.value == metadata::restore_link; };
+        if (std::ranges::none_of(topic.configs, restores)) return false;
+        const Status allowed =
+            access.check(AclOperation::alter, AclResource::cluster, cluster_resource_name);
+        if (allowed.ok()) return false;
+        auto& result = refused->topics.emplace_back();
+        result.name = topic.name;
+        result.error_code = allowed.error().code;
+        result.error_message = allowed.error().message;
+        return true;
+    });
+}
+
+}  // namespace
 
 io::Task<wire::CreateTopicsResponse> handle_create_topics(Context* context, RequestContext* request,
                                                           wire::CreateTopicsRequest message) {
     const Access access(context, request);
     wire::CreateTopicsResponse response, refused;
     refuse_topics(access, &message.topics, &refused.topics);
+    refuse_restores(access, &message, &refused);
     if (!message.topics.empty() || refused.topics.empty()) {
         const std::int32_t timeout_ms = message.timeout_ms;
         response = co_await ask_controller<wire::CreateTopicsResponse>(

@@ -7,6 +7,7 @@
 #include "base/probe.h"
 #include "io/ports.h"
 #include "log/batch_scanner.h"
+#include "metadata/restores.h"
 #include "record/control_record.h"
 #include "record/legacy_message.h"
 #include "record/record_batch.h"
@@ -74,7 +75,8 @@ ReplicateOutcome Partition::append_copied(const Bytes& batches, replication::Lea
                                           LeaderEpoch source_epoch) {
     const WallTime now = storage_->ports->clock.wall_now();
     const bool is_empty = log_->log_end_offset() == log_->log_start_offset();
-    if (config_->log.compacted && !batches.empty() && (is_empty || first_gap(batches))) {
+    const bool source_compacts = config_->log.compacted && !metadata::is_from_backup(config_->link);
+    if (source_compacts && !batches.empty() && (is_empty || first_gap(batches))) {
         const WallTime written = copy().complete_at() ? now : last_written();
         if (!copy().may_take_compacted(bounds(), consent(), written,
                                        config_->log.delete_retention_milliseconds, now))

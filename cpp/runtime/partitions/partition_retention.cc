@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/probe.h"
 #include "io/ports.h"
+#include "metadata/restores.h"
 #include "runtime/partitions/partition.h"
 #include "runtime/partitions/partition_context.h"
 
@@ -28,6 +29,14 @@ io::Task<ErrorCode> Partition::deleted_everywhere(Offset offset, Instant deadlin
 Result<Offset> Partition::delete_records(Offset offset) {
     const auto error = check_leads(no_leader_epoch);
     if (error != ErrorCode::none) return Error{error, {}};
+    // A restore says in this way where the log begins, before it sends the first batch.
+    if (metadata::is_being_restored(config_->link) && bounds().start == bounds().end) {
+        if (offset < bounds().start || offset > Offset(INT64_MAX / 2))
+            return Error{ErrorCode::offset_out_of_range, {}};
+        if (const IoStatus moved = truncate_fully(offset); !moved.ok())
+            return Error{ErrorCode::kafka_storage_error, moved.error().message};
+        return offset;
+    }
     if (config_->link.refuses_writes()) return config_->link.refusal(*topic_name_);
     if (config_->rules.compacted && !config_->log.retention_deletes) {
         return Error{ErrorCode::policy_violation, "records of " + *topic_name_ +
@@ -61,6 +70,13 @@ void Partition::apply_retention() {
     refused_.forget_written(*log_);
     const auto segments = log_->segment_count();
     const WallTime now = storage_->ports->clock.wall_now();
+    if (metadata::is_from_backup(config_->link)) {
+        // Restored records age from the restore on. Otherwise an old backup would expire at once.
+        log::LogConfig applied = config_->log;
+        if (now.milliseconds - config_->link.since.milliseconds <= applied.retention_milliseconds)
+            applied.retention_milliseconds = -1;
+        log_->set_config(applied);
+    }
     const auto moved = log_->apply_retention(high_watermark(), now, context_->allows_expiry());
     if (!moved.ok()) {
         context_->write_failed(*this, moved.error());
