@@ -48,7 +48,7 @@ SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
 .PHONY: demo build test test-all quick lint format wheel wheels docs databases browser sanitize \
     sanitize-build check-all check-compilers check-wheels check-aarch64 check-databases check-seeds \
     check-faults check-exhaustive check-macos check-shop check-reports check-bare bench bench-short \
-    bench-summary lab clean
+    bench-summary check-buckets lab clean
 
 demo: $(VENV)/.demo $(PRODUCT)
 	$(BIN)/pabal demo
@@ -98,7 +98,8 @@ sanitize-build: build/.system-clang
 	cmake --build build/sanitize -j $(JOBS) --target tests/all pabal-sim
 
 check-all: demo lint wheel test-all sanitize check-seeds check-wheels check-databases check-aarch64 \
-    check-exhaustive check-macos check-compilers check-faults check-shop check-reports check-bare
+    check-exhaustive check-macos check-compilers check-faults check-shop check-reports check-bare \
+    check-buckets
 
 check-exhaustive: databases $(VENV)/.test build/.tests
 	$(CTEST) build/release -L exhaustive
@@ -146,6 +147,10 @@ check-databases: $(addprefix $(SERVERS)/,postgresql-18 mysql-server-8.4 mysql-se
 	    $(PYTEST_WITH_EXHAUSTIVE) tests/connect -k "mariadb or mysql" && \
 	    $(SEEDED) mysql || exit 1; \
 	done
+
+# Backups in an S3 server that checks signatures.
+check-buckets: $(SERVERS)/seaweedfs-4 $(VENV)/.test $(VENV)/.installed
+	PABAL_WEED=$(SERVERS)/seaweedfs-4/bin/weed $(PYTEST_WITH_EXHAUSTIVE) tests/backups/bucket_test.py
 
 # One test starts its own program again, which a process under qemu cannot do.
 check-aarch64: export GTEST_FILTER = -RocksStoreTest.a_killed_process_leaves_a_prefix_of_each_kind

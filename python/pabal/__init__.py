@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from pabal import (
         aio,
+        backups,
         balancing,
         connect,
         errors,
@@ -36,6 +37,7 @@ if TYPE_CHECKING:
     from pabal._base.version import __version__
     from pabal.acls import Acl, AclFilter
     from pabal.admin import Admin
+    from pabal.backups import Backups, backup, restore
     from pabal.cluster import Broker, Clock, Cluster, PartitionState, Rack, Security, Topic
     from pabal.console import Console
     from pabal.consumer import Consumer
@@ -52,6 +54,7 @@ __all__ = [
     "Acl",
     "AclFilter",
     "Admin",
+    "Backups",
     "Broker",
     "Clock",
     "Cluster",
@@ -76,6 +79,8 @@ __all__ = [
     "TopicPartition",
     "__version__",
     "aio",
+    "backup",
+    "backups",
     "balancing",
     "connect",
     "errors",
@@ -84,6 +89,7 @@ __all__ = [
     "links",
     "queues",
     "registry",
+    "restore",
     "schemas",
     "search",
     "serializers",
@@ -99,6 +105,7 @@ _ORIGINS = {
     "Acl": "pabal.acls",
     "AclFilter": "pabal.acls",
     "Admin": "pabal.admin",
+    "Backups": "pabal.backups",
     "Broker": "pabal.cluster",
     "Clock": "pabal.cluster",
     "Cluster": "pabal.cluster",
@@ -122,6 +129,8 @@ _ORIGINS = {
     "Topic": "pabal.cluster",
     "TopicPartition": "pabal.records",
     "__version__": "pabal._base.version",
+    "backup": "pabal.backups",
+    "restore": "pabal.backups",
 }
 
 

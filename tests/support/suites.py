@@ -25,6 +25,7 @@ SHORT = (
     "tables/",
     "waits/",
     # A sample of each other feature.
+    "backups/command_test.py",
     "balancing/command_test.py",
     "command/produce_consume_test.py",
     "conformance/apis_test.py",

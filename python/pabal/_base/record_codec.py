@@ -336,7 +336,7 @@ def _encode(
 def _encoded_scalar(kind: str, flexible: bool, value: Any) -> bytes:
     if kind == "uuid":
         return base64.urlsafe_b64decode(value + "==")
-    if kind not in ("string", "bytes"):
+    if kind not in ("string", "bytes", "records"):
         return _NUMBERS["int8" if kind == "bool" else kind].pack(value)
     form = ">h" if kind == "string" else ">i"
     if value is None:

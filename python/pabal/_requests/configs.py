@@ -24,6 +24,7 @@ __all__ = [
     "alter",
     "alter_each",
     "describe",
+    "describe_each",
     "names",
     "values",
 ]
@@ -51,6 +52,17 @@ def describe(
     client: Client, kind: str, name: str, keys: Sequence[str] = (), *, synonyms: bool = True
 ) -> dict[str, ConfigEntry]:
     """Return these settings of a resource, or all."""
+    return _entries(_ask(client, kind, [name], keys, synonyms=synonyms).one())
+
+
+def describe_each(
+    client: Client, kind: str, names: Collection[str]
+) -> Results[str, dict[str, ConfigEntry]]:
+    """Return all settings of many resources, without synonyms."""
+    return _ask(client, kind, names, ()).map(_entries)
+
+
+def _entries(resource: Message) -> dict[str, ConfigEntry]:
     return {
         one["name"]: ConfigEntry(
             one["value"],
@@ -59,7 +71,7 @@ def describe(
             one["isSensitive"],
             tuple((s["name"], s["value"], _source(s["source"])) for s in one["synonyms"]),
         )
-        for one in _ask(client, kind, [name], keys, synonyms=synonyms).one()["configs"]
+        for one in resource["configs"]
     }
 
 

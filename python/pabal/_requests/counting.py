@@ -19,7 +19,15 @@ from pabal._requests.sending import Api, ask
 from pabal.descriptions import TopicPartition
 from pabal.files.batches import CorruptFileError, batch_in
 
-__all__ = ["FETCH", "Mark", "Tally", "ageless", "count_records", "count_thoroughly"]
+__all__ = [
+    "FETCH",
+    "Mark",
+    "Tally",
+    "ageless",
+    "count_records",
+    "count_thoroughly",
+    "fetched_parts",
+]
 
 FETCH = Api("Fetch", "reading committed records", "0.11", "READ", LEADER, explain=of_partition)
 
@@ -86,7 +94,9 @@ def count_records(
     marks = list(islice(wanted, _MARKS_PER_READING if earlier else _MARKS_AT_FIRST))
     for _ in range(_ROUNDS):
         asked = {one: leaders[TopicPartition(*one[:2])] for one in counter.affordable(marks)}
-        results = ask(client, FETCH, asked, counter.request, _parts, known=asked, split=_in_turns)
+        results = ask(
+            client, FETCH, asked, counter.request, fetched_parts, known=asked, split=_in_turns
+        )
         for mark, error in results.errors.items():
             if type(error) in REFUSALS:
                 counter.refuse(mark, str(error))
@@ -127,7 +137,8 @@ def _in_turns(marks: list[Mark], _: int) -> Iterable[list[Mark]]:
     return fetches.values()
 
 
-def _parts(response: Message, marks: list[Mark]) -> Iterator[tuple[Mark, Message]]:
+def fetched_parts(response: Message, marks: list[Mark]) -> Iterator[tuple[Mark, Message]]:
+    """Yield each mark with its part of the response to a fetch."""
     asked = {(name, one.partition): one for one in marks for name in (one.topic, one.topic_id)}
     for topic in response["responses"]:
         for part in topic["partitions"]:

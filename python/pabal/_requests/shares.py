@@ -1,4 +1,4 @@
-"""Finds out which records a share group is working on (KIP-932)."""
+"""Reads and writes which records a share group has finished or is working on (KIP-932)."""
 
 from __future__ import annotations
 
@@ -8,14 +8,16 @@ from typing import NamedTuple
 from pabal._requests import configs
 from pabal._requests.client import Client
 from pabal._requests.group_offsets import GroupOffsets
-from pabal._requests.results import Message
+from pabal._requests.results import Message, Results
 from pabal._requests.routes import SHARE_COORDINATOR
 from pabal._requests.sending import Api, ask
 from pabal.descriptions import TopicDescription, TopicPartition
+from pabal.errors import KafkaError
 
-__all__ = ["Work", "work"]
+__all__ = ["Work", "read_states", "work", "write_states"]
 
 _READ = Api("ReadShareGroupState", "share groups", "4.1", "CLUSTER_ACTION", SHARE_COORDINATOR)
+_WRITE = _READ._replace(name="WriteShareGroupState")
 _LIVE_EPOCH = -2  # With it, pabal's partition leaders answer from their memory.
 _AVAILABLE, _ACQUIRED = 0, 1
 _LIMIT, _LOWEST_LIMIT = "pabal.share.max.unfinished.records", 100
@@ -48,20 +50,68 @@ def work(
     That has stored no acquisitions. The figures are an extra, so a failure is only noted.
     """
     client = client.without_retries(client.left / 2)
-    partitions = {f"{group}:{topics[one.topic].id}:{one.partition}": one for one in starts}
+    partitions = {_key(group, topics[one.topic].id, one): one for one in starts}
     leaders = {key: topics[t].partitions[index].leader for key, (t, index) in partitions.items()}
     names = {str(one) for one in leaders.values() if one >= 0}
     is_pabal = configs.values(client, "broker", names, [configs.LINK_STATUS]).found
     live = {key: leader for key, leader in leaders.items() if is_pabal.get(str(leader))}
 
+    # Kafka refuses negative epochs. The stored one fences no leader.
+    fields = {
+        key: {"leaderEpoch": _LIVE_EPOCH if key in live else max(starts[one].leader_epoch, 0)}
+        for key, one in partitions.items()
+    }
+    brokers = {**SHARE_COORDINATOR.find(client, partitions.keys() - live, False), **live}
+    results = _ask(client, _READ, group, fields, brokers)
+    found = {
+        one: _work(results.found[key], is_live=key in live)
+        if key in results.found
+        else Work.unknown(results.errors[key])
+        for key, one in partitions.items()
+    }
+    return found | _full(client, group, found)
+
+
+def read_states(
+    client: Client, group: str, starts: GroupOffsets, topic_ids: Mapping[str, str]
+) -> dict[TopicPartition, Message]:
+    """Return what the share coordinators have stored for these partitions."""
+    keys = {at: _key(group, topic_ids[at.topic], at) for at in starts}
+    fields = {key: {"leaderEpoch": max(starts[at].leader_epoch, 0)} for at, key in keys.items()}
+    found = _ask(client, _READ, group, fields).all()
+    return {at: found[key] for at, key in keys.items()}
+
+
+def write_states(
+    client: Client,
+    group: str,
+    states: Mapping[TopicPartition, Message],
+    topic_ids: Mapping[str, str],
+) -> None:
+    """Add to the stored states of a group without members."""
+    fields = {
+        _key(group, topic_ids[at.topic], at): {"stateEpoch": -1, "leaderEpoch": -1, **state}
+        for at, state in states.items()
+    }
+    _ask(client, _WRITE, group, fields).all()
+
+
+def _key(group: str, topic_id: str, partition: TopicPartition) -> str:
+    return f"{group}:{topic_id}:{partition.partition}"
+
+
+def _ask(
+    client: Client,
+    api: Api,
+    group: str,
+    fields: Mapping[str, Message],
+    brokers: Mapping[str, int | KafkaError] | None = None,
+) -> Results[str, Message]:
     def request(keys: list[str]) -> Message:
         by_id: dict[str, list[Message]] = {}
         for key in keys:
-            one = partitions[key]
-            # Kafka refuses negative epochs. The stored one fences no leader.
-            epoch = _LIVE_EPOCH if key in live else max(starts[one].leader_epoch, 0)
-            part = {"partition": one.partition, "leaderEpoch": epoch}
-            by_id.setdefault(topics[one.topic].id, []).append(part)
+            _, topic_id, index = key.rsplit(":", 2)
+            by_id.setdefault(topic_id, []).append({"partition": int(index), **fields[key]})
         listed = [{"topicId": topic, "partitions": own} for topic, own in by_id.items()]
         return {"groupId": group, "topics": listed}
 
@@ -70,15 +120,7 @@ def work(
             for one in topic["partitions"]:
                 yield f"{group}:{topic['topicId']}:{one['partition']}", one
 
-    brokers = {**SHARE_COORDINATOR.find(client, partitions.keys() - live, False), **live}
-    results = ask(client, _READ, partitions, request, parts, known=brokers)
-    found = {
-        one: _work(results.found[key], is_live=key in live)
-        if key in results.found
-        else Work.unknown(results.errors[key])
-        for key, one in partitions.items()
-    }
-    return found | _full(client, group, found)
+    return ask(client, api, fields, request, parts, known=brokers)
 
 
 def _full(

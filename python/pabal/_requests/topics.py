@@ -22,6 +22,7 @@ __all__ = [
     "EligibleLeaders",
     "add_partitions",
     "create",
+    "defaults",
     "delete",
     "describe",
     "describe_all",
@@ -163,6 +164,14 @@ def create(
                 audience.tell(Grown(name, created.id, range(len(created.partitions))))
             return created.id
     return str(response["topics"][0].get("topicId", NO_ID))
+
+
+def defaults(client: Client, name: str) -> tuple[int, dict[str, str]]:
+    """Return the replication factor and the settings that a new topic would get (KIP-525)."""
+    topic = {"name": name, "numPartitions": 1, "replicationFactor": -1}
+    (result,) = send(client, _CREATE, {"topics": [topic], "validateOnly": True}, name)["topics"]
+    settings = {one["name"]: one["value"] for one in result["configs"] or ()}
+    return result["replicationFactor"], settings
 
 
 def add_partitions(

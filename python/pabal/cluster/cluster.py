@@ -47,6 +47,7 @@ if TYPE_CHECKING:
 
     from pabal.acls import Acl
     from pabal.admin import Admin
+    from pabal.backups import Backups
     from pabal.cluster.asyncio_clients import AsyncioClients
     from pabal.connect.worker import Worker
     from pabal.console import Console
@@ -99,6 +100,9 @@ class Cluster:
         Gives up pabal's shortcuts and defaults for Kafka's, so that a test cannot rely on them. A
         missing topic is first reported as unknown, a new group waits three seconds, a killed leader
         is replaced after nine, and topics have one replica. ``config`` still applies.
+    restore : path or Backups, optional
+        A folder or ``s3://bucket/prefix``, with whose latest backup the cluster begins.
+        `pabal.restore` can choose an earlier backup, a time or some topics.
     timeout : str, timedelta or float
         How long the start may take, in seconds.
 
@@ -132,6 +136,7 @@ class Cluster:
         config: Mapping[str, object] | None = None,
         security: Security | None = None,
         like_kafka: bool = False,
+        restore: str | os.PathLike[str] | Backups | None = None,
         timeout: Duration = 30.0,
     ) -> None:
         deadline = _deadline(timeout)
@@ -139,7 +144,12 @@ class Cluster:
             self._parts = Parts(
                 self, brokers, port, racks, isolation, data_dir, config, security, like_kafka
             )
-            self._parts.open(deadline, access.add_first_users)
+            if restore is None:
+                self._parts.open(deadline, access.add_first_users)
+            else:
+                from pabal.cluster.restored import open_restored
+
+                open_restored(self._parts, restore, deadline)
 
     @property
     def cluster_id(self) -> str:

@@ -36,6 +36,8 @@ _COMMANDS = {
     "cluster": ("clusters", "inspect a cluster's brokers and disks; start and stop local ones"),
     "balance": ("balance", "spread replicas and leaders evenly, or empty brokers"),
     "link": ("links", "copy topics from another cluster, and fail over to the copies"),
+    "backup": ("backups", "back up a cluster; list, verify and prune its backups"),
+    "restore": ("restore", "restore topics and groups from a backup, with the same offsets"),
     "fault": ("faults", "disturb the clients of a local cluster, and show their requests"),
     "quorum": ("quorum", "describe the metadata quorum, and add and remove its voters"),
     "feature": ("features", "describe, upgrade and downgrade the feature levels of a cluster"),

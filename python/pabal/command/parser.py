@@ -45,6 +45,7 @@ class CommandParser(argparse.ArgumentParser):
     """
 
     _commands: argparse._SubParsersAction[CommandParser] | None = None
+    default_command = ""  # The subcommand for arguments that name none.
 
     def add_command(self, name: str, text: str) -> CommandParser:
         """Add a subcommand; ``text`` describes it in the list of commands and in its own help.
@@ -106,6 +107,9 @@ class CommandParser(argparse.ArgumentParser):
 
         argparse reports them from the outermost parser, with the usage of the wrong command.
         """
+        if self.default_command and self._commands and args:
+            is_named = args[0] in (*self._commands.choices, "-h", "--help")
+            args = args if is_named else [self.default_command, *args]
         options, left = super().parse_known_args(args, namespace or argparse.Namespace())
         if left and not self._add_to_last_positional(options, left):
             names = [word.partition("=")[0] for word in left if word.startswith("--")]

@@ -267,6 +267,11 @@ class Batch:
         return CorruptFileError(self.path, self.position, f"batch of offsets {offsets}: {reason}")
 
 
+def encoded_records(batch: Batch) -> bytes:
+    """The bytes of a batch's records, decompressed."""
+    return batch._inflated(batch.content)
+
+
 def messages_of(batch: Batch) -> list[Message]:
     """The messages in a batch of format version 0 or 1, each with its own checksum."""
     try:

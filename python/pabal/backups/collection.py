@@ -1,0 +1,155 @@
+"""`Backups`: what can be done with backups without a cluster."""
+
+from __future__ import annotations
+
+import builtins
+import os
+from itertools import takewhile
+from pathlib import Path
+
+from pabal._base.arguments import flag, whole
+from pabal._base.duration import Duration, seconds
+from pabal._base.real_time import since_1970
+from pabal._base.stores import LocalStore, S3Store, check_location
+from pabal.backups.reports import BackupError, Report, report_of
+from pabal.backups.repository import Repository
+from pabal.display import progress_line
+
+_FAULTS_SHOWN = 10
+
+
+class Backups:
+    """The backups of one cluster in a folder or a bucket. It can stand in for their path.
+
+    Parameters
+    ----------
+    path : str or path-like
+        A folder, or ``s3://bucket/prefix``.
+    endpoint : str, optional
+        The URL of a store other than Amazon's.
+    region, access_key_id, secret_access_key : str, optional
+        By default those of the environment, e.g. ``AWS_REGION``, or of the machine's role.
+
+    Examples
+    --------
+    >>> import pabal, tempfile
+    >>> with tempfile.TemporaryDirectory() as folder:
+    ...     backups = pabal.Backups(folder)
+    ...     reports = [pabal.backup(cluster, backups) for _ in range(3)]
+    ...     backups.prune(keep=2), backups.verify(), backups.list() == reports[1:]
+    ([1], [2, 3], True)
+    """
+
+    def __init__(
+        self,
+        path: str | os.PathLike[str],
+        *,
+        endpoint: str | None = None,
+        region: str | None = None,
+        access_key_id: str | None = None,
+        secret_access_key: str | None = None,
+    ) -> None:
+        if not isinstance(path, str | os.PathLike):
+            raise TypeError(
+                f"path must be a folder or s3://bucket/prefix, not {type(path).__name__}; the "
+                "source comes first: backup(cluster, path) and restore(path, cluster)"
+            )
+        given = {
+            "endpoint": endpoint,
+            "region": region,
+            "access_key_id": access_key_id,
+            "secret_access_key": secret_access_key,
+        }
+        path, settings = os.fspath(path), {name: text for name, text in given.items() if text}
+        check_location(path, settings, ValueError)
+        try:
+            is_bucket = path.startswith("s3://")
+            store = S3Store(path, settings) if is_bucket else LocalStore(Path(path).expanduser())
+        except ImportError as error:
+            raise BackupError(f"cannot use {path}: {error}") from None
+        self._repository = Repository(path.rstrip("/"), store)
+
+    def __repr__(self) -> str:
+        return f"<pabal.Backups {self._repository.path!r}>"
+
+    def list(self) -> builtins.list[Report]:
+        """Return the report of each backup, oldest first."""
+        repository = self._repository
+        return [report_of(repository.manifest(number)) for number in repository.numbers()]
+
+    def verify(self, number: int | None = None) -> builtins.list[int]:
+        """Read every object of one backup or of all, and return their numbers.
+
+        Raises
+        ------
+        BackupError
+            If an object is missing, damaged or of a newer format, or if there is no backup.
+        """
+        numbers = self._repository.existing(number)
+        numbers = numbers if number is None else [number]
+        checked: dict[str, str] = {}
+        faults = {number: self._faults(number, checked) for number in numbers}
+        if broken := [str(number) for number in numbers if faults[number]]:
+            texts = [*dict.fromkeys(text for own in faults.values() for text in own)]
+            if more := texts[_FAULTS_SHOWN:]:
+                texts[_FAULTS_SHOWN:] = [f"and {len(more)} more"]
+            raise BackupError(
+                f"backup {', '.join(broken)} cannot be restored in full: {'; '.join(texts)}. To "
+                "replace damaged data, make a backup with --full or full=True"
+            )
+        return numbers
+
+    def _faults(self, number: int, checked: dict[str, str]) -> builtins.list[str]:
+        """Backups share objects, so ``checked`` keeps the fault of each, or an empty text."""
+        try:
+            manifest = self._repository.manifest(number)
+        except BackupError as error:
+            return [str(error)]
+        objects = manifest.objects()
+        topics = {topic.id: name for name, topic in manifest.topics.items()}
+        unread = [name for name in objects if name not in checked]
+        with progress_line() as show:
+            for done, name in enumerate(unread):
+                show(done / len(unread), f"backup {number}: {done} of {len(unread)} objects")
+                try:
+                    self._repository.read_chunk(name, objects[name])
+                    checked[name] = ""
+                except BackupError as error:
+                    checked[name] = f"topic {topics[name.split('.')[1]]}: {error}"
+        return [checked[name] for name in objects if checked[name]]
+
+    def prune(
+        self, *, keep: int | None = None, older_than: Duration | None = None, dry_run: bool = False
+    ) -> builtins.list[int]:
+        """Delete old backups and the data that only they use, and return their numbers.
+
+        The latest backup always stays. With both limits, a backup stays if either keeps it.
+
+        Parameters
+        ----------
+        keep : int, optional
+            How many of the latest backups stay.
+        older_than : str, timedelta or float, optional
+            Younger backups stay, such as those of the last ``"30d"``.
+        dry_run : bool
+            Delete nothing.
+        """
+        if keep is None and older_than is None:
+            raise ValueError("say which backups stay: keep a number, or prune older than an age")
+        repository = self._repository
+        numbers = repository.existing()
+        deleted = numbers[: -1 if keep is None else -whole(keep, "keep", 1)]
+        if older_than is not None:
+            limit = (since_1970() - seconds(older_than, "older_than")) * 1000
+            deleted = [*takewhile(lambda number: repository.manifest(number).time < limit, deleted)]
+        if not flag(dry_run, "dry_run"):
+            repository.prune(deleted, numbers[len(deleted) :])
+        return deleted
+
+
+Location = str | os.PathLike[str] | Backups
+
+
+def repository_at(location: Location) -> Repository:
+    """Return the objects at a path."""
+    return (location if isinstance(location, Backups) else Backups(location))._repository

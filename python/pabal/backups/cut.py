@@ -1,0 +1,206 @@
+"""Chooses where the logs of a backup end, so that no transaction is split and no group is ahead.
+
+The cut is a set of offsets in the logs of the transaction coordinators. A transaction that was
+decided before it is in the backup, with the offsets that it commits. All others count as aborted.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+from pabal import _requests, errors
+from pabal._base.real_time import attempts, monotonic
+from pabal._requests.groups import OFFSETS_TOPIC
+from pabal._requests.transactions import STATE_TOPIC
+from pabal.backups.batch_runs import commits, is_marker
+from pabal.backups.groups import Progress, read_progress
+from pabal.backups.manifest import Position
+from pabal.backups.markers import Ending, MiscountError, Sample, Writer, count_included
+from pabal.backups.reports import names_of
+from pabal.backups.source import Changed, Offsets, Source
+from pabal.descriptions import TopicPartition
+from pabal.files.batches import Batch, StoredRecord, batches_in
+from pabal.files.internal_records import DECODERS
+
+_PREPARED, _COMPLETED = (2, 3), (4, 5)  # The states of a transaction in its coordinator's log.
+_OFFSET_KEYS = (b"\0\0", b"\0\1")
+_SAMPLES_AT_ONCE = 4
+
+
+class Cut(NamedTuple):
+    """The ends of the logs, the markers below them that came too late, and the groups."""
+
+    ends: Offsets
+    undone: dict[TopicPartition, list[int]]
+    progress: Progress
+
+
+def take_cut(source: Source) -> Cut:
+    """Return an exact cut, or else one whose problems name the transactions that it may split."""
+    reason = f"grant Read on the topics {STATE_TOPIC} and {OFFSETS_TOPIC}"
+    cut = None
+    if STATE_TOPIC in source.topics:
+        try:
+            cut = _Observation(source).cut()
+            reason = "transactions did not end in time; back up again"
+        except errors.TopicAuthorizationFailedError:
+            pass
+        except errors.UnsupportedVersionError:
+            reason = "an exact cut needs at least Kafka 3.0"
+        except MiscountError:
+            raise Changed("a coordinator has repeated a transaction's marker") from None
+    cut = cut or _inexact_cut(source, reason)
+    # A new leader may get a marker twice, and a new coordinator may have hidden a group.
+    if source.refresh():
+        raise Changed("topics or leaders have changed")
+    return cut
+
+
+def _inexact_cut(source: Source, reason: str) -> Cut:
+    partitions = source.partitions(source.selected)
+    before, progress = source.offsets(partitions), read_progress(source)
+    ends, stable = source.offsets(partitions), source.offsets(partitions, stable=True)
+    unstable = [partition for partition in partitions if stable[partition] < ends[partition]]
+    active = defaultdict[int, set[TopicPartition]](set)
+    producers = _requests.transactions.producers(source.client, unstable).all()
+    for partition, states in producers.items():
+        for state in states:
+            if state.transaction_start is not None:
+                active[state.producer_id].add(partition)
+    for partition, run in source.read(before, source.offsets(partitions)):
+        for producer_id in run.transactions if run else ():
+            active[producer_id].add(partition)
+    progress.problems.extend(
+        f"the last transactions of producer {producer_id} may be cut, in {names_of(written)} or "
+        f"in their groups' offsets: {reason}"
+        for producer_id, written in sorted(active.items())
+    )
+    return Cut(ends, {}, progress)
+
+
+class _Observation:
+    """Watches transactions end, until it knows the markers of those before the cut."""
+
+    def __init__(self, source: Source) -> None:
+        self._source = source
+        self._deadline = monotonic() + source.client.timeout / 2
+        self._logs = source.partitions([STATE_TOPIC])
+        self._samples: list[Sample] = []
+        self._endings: list[Ending] = []
+        self._incomplete: dict[bytes | None, Ending] = {}
+        self._markers = defaultdict[Writer, list[int]](list)
+        self._read_to = source.offsets(self._logs)
+        self._ends: Offsets = {}  # From the latest sample of each partition.
+
+    def cut(self) -> Cut | None:
+        source = self._source
+        if not self._await_earlier_endings():
+            return None
+        stable = source.offsets(source.partitions([OFFSETS_TOPIC]), stable=True)
+        progress = read_progress(source)
+        self._sample([*source.partitions(source.selected), *stable], 2)
+        first, second = self._samples
+        self._read_to |= first.ends
+        for _ in attempts(self._deadline):
+            self._read_on()
+            decided = [each for each in self._endings if each.prepared < first.after[each.log]]
+            written = {partition for ending in decided for partition in ending.partitions}
+            if (counts := count_included(self._endings, self._markers, self._samples)) is not None:
+                break
+            self._sample(written, _SAMPLES_AT_ONCE)
+        else:
+            return None
+        # The second sample follows the cut, so it has all that these transactions have read.
+        cut = Cut(dict(second.ends), defaultdict(list), progress)
+        for writer, offsets in self._markers.items():
+            partition, count = writer[1], counts[writer]
+            cut.undone[partition] += offsets[count:]
+            if count:
+                cut.ends[partition] = max(cut.ends[partition], offsets[count - 1] + 1)
+        for partition in written & stable.keys():
+            self._replay_commits(cut, partition, stable[partition])
+        return cut
+
+    def _await_earlier_endings(self) -> bool:
+        """Wait for the markers of the transactions that were decided before the observation."""
+        waiting = None
+        for _ in attempts(self._deadline):
+            states = ("PrepareCommit", "PrepareAbort")
+            listed = _requests.transactions.list_all(self._source.client, states)
+            waiting = {each.id for each in listed if waiting is None or each.id in waiting}
+            if not waiting:
+                return True
+        return False
+
+    def _sample(self, partitions: Iterable[TopicPartition], count: int) -> None:
+        before = self._source.offsets(self._logs)
+        for _ in range(count):
+            ends, after = self._source.offsets(partitions), self._source.offsets(self._logs)
+            self._samples.append(Sample(before, ends, after))
+            self._ends |= ends | after
+            before = after
+
+    def _read_on(self) -> None:
+        for log, batch in self._new_batches(self._logs):
+            for record in () if batch.control else batch.records():
+                self._note_state(log, record)
+        written = {partition for ending in self._endings for partition in ending.partitions}
+        for partition, batch in self._new_batches(written):
+            if is_marker(batch):
+                self._markers[batch.producer_id, partition].append(batch.base_offset)
+
+    def _note_state(self, log: TopicPartition, record: StoredRecord) -> None:
+        if (state := DECODERS["transactions"](record).value) is None:
+            return
+        if (status := state["transactionStatus"]) in _PREPARED:
+            partitions = [
+                TopicPartition(topic["topic"], index)
+                for topic in state["transactionPartitions"] or ()
+                for index in topic["partitionIds"]
+            ]
+            if any(at.topic == OFFSETS_TOPIC and at not in self._ends for at in partitions):
+                raise errors.TopicAuthorizationFailedError(OFFSETS_TOPIC)
+            watched = [partition for partition in partitions if partition in self._ends]
+            self._endings.append(Ending(state["producerId"], watched, log, record.offset))
+            self._incomplete[record.key] = self._endings[-1]
+        elif ending := self._incomplete.pop(record.key, None):
+            ending.completed = record.offset
+        elif status in _COMPLETED and record.offset >= self._samples[0].before[log]:
+            raise Changed("a transaction has ended that no coordinator had listed")
+
+    def _new_batches(
+        self, partitions: Iterable[TopicPartition]
+    ) -> Iterator[tuple[TopicPartition, Batch]]:
+        starts = {partition: self._read_to[partition] for partition in partitions}
+        self._read_to |= {partition: self._ends[partition] for partition in starts}
+        return self._batches(starts, self._ends)
+
+    def _batches(self, starts: Offsets, ends: Offsets) -> Iterator[tuple[TopicPartition, Batch]]:
+        for partition, run in self._source.read(starts, ends):
+            if run is None or run.has_gaps:
+                raise Changed(f"{names_of([partition])} lost records while it was read")
+            for batch in batches_in(run.content):
+                yield partition, batch
+
+    def _replay_commits(self, cut: Cut, partition: TopicPartition, start: int) -> None:
+        """Add the offsets that transactions have committed since the groups were read."""
+        records: list[StoredRecord] = []
+        pending = defaultdict[int, list[StoredRecord]](list)
+        for _, batch in self._batches({partition: start}, cut.ends):
+            if is_marker(batch):
+                ended = pending.pop(batch.producer_id, [])
+                if commits(batch) and batch.base_offset not in cut.undone[partition]:
+                    records += ended
+            elif batch.transactional:
+                pending[batch.producer_id] += batch.records()
+            elif not batch.control and batch.base_offset < self._samples[0].ends[partition]:
+                records += batch.records()
+        for record in sorted(records):
+            if (record.key or b"").startswith(_OFFSET_KEYS):
+                _, _, key, value = DECODERS["offsets"](record)
+                if key and value:
+                    fields = value["offset"], value.get("leaderEpoch", -1), value["metadata"]
+                    position = Position(key["topic"], key["partition"], *fields, [])
+                    cut.progress.add(key["group"], position)

@@ -1,0 +1,186 @@
+"""Keeps the stored chunks of each partition equal to its log, which may change while it is read."""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from collections.abc import Collection, Mapping
+
+from pabal import _core
+from pabal._base.arguments import LOG_START
+from pabal._base.real_time import monotonic
+from pabal.backups.batch_runs import Run
+from pabal.backups.manifest import Chunk, Manifest, object_name
+from pabal.backups.reports import names_of
+from pabal.backups.repository import Repository
+from pabal.backups.source import Changed, Offsets, Source
+from pabal.descriptions import TopicPartition
+from pabal.display import progress_line, size_text
+
+_CHUNK_BYTES = 4 << 20
+_PROBE_BYTES = 64 << 10
+# A tombstone's life begins with the cleaning that removes its value, which itself takes time.
+_CLEANING_SECONDS = 60.0
+
+
+class LogCopy:
+    """The chunks of one partition, and what is known about them."""
+
+    def __init__(self, topic_id: str, chunks: list[Chunk]) -> None:
+        self.topic_id = topic_id
+        self.chunks = chunks
+        self.start = 0
+        self.last_epoch = -1
+        self.is_inherited = bool(chunks)  # From the previous backup, and not compared yet.
+        # Since when, and under which leader epoch, each record of the chunks was seen in the log.
+        self.seen = (-math.inf, -1)
+        self.has_crossed_gap = False
+
+    @property
+    def end(self) -> int:
+        """The offset from which the copy continues."""
+        return self.chunks[-1].end if self.chunks else self.start
+
+
+class LogCopies:
+    """The copies of all selected partitions, for the backup with this number."""
+
+    def __init__(
+        self, source: Source, repository: Repository, number: int, previous: Manifest | None
+    ) -> None:
+        self._source = source
+        self._repository = repository
+        self._number = number
+        self.logs: dict[TopicPartition, LogCopy] = {}
+        if previous is not None:
+            stored = repository.object_names()
+            for partition, log in previous.logs():
+                topic_id = previous.topics[partition.topic].id
+                names = {object_name(topic_id, partition.partition, chunk) for chunk in log.chunks}
+                if names <= stored:
+                    self.logs[partition] = LogCopy(topic_id, log.chunks)
+
+    def follow_metadata(self) -> None:
+        """Take over the source's present partitions, and their log start offsets."""
+        source, logs = self._source, {}
+        starts = source.offsets(source.partitions(source.selected), LOG_START)
+        for partition, start in starts.items():
+            log, topic_id = self.logs.get(partition), source.topics[partition.topic].id
+            if not log or log.topic_id != topic_id or (log.chunks and start < log.chunks[0].start):
+                log = LogCopy(topic_id, [])
+            log.start, log.chunks = start, [chunk for chunk in log.chunks if chunk.end > start]
+            logs[partition] = log
+        self.logs = logs
+
+    def catch_up(self, tombstone_seconds: Mapping[str, float]) -> None:
+        """Copy all that the logs have now. The argument has each compacted topic."""
+        inherited = [partition for partition, log in self.logs.items() if log.is_inherited]
+        self._drop_diverged(inherited)
+        self._drop_compacted([at for at in inherited if at.topic in tombstone_seconds])
+        for partition in inherited:
+            self.logs[partition].is_inherited = False
+        # Compacted logs come last, which leaves them the least time to change before the cut.
+        for are_compacted in (False, True):
+            chosen = [at for at in self.logs if (at.topic in tombstone_seconds) == are_compacted]
+            self._copy(self._source.offsets(chosen))
+        self._source.refresh()
+        self.follow_metadata()
+
+        # A gap may have held the tombstone of a copied value, or the marker of a copied record.
+        def may_lack_tombstone(partition: TopicPartition, log: LogCopy) -> bool:
+            since, epoch = log.seen
+            safe_seconds = tombstone_seconds.get(partition.topic, 0) / 2 - _CLEANING_SECONDS
+            has_new_leader = epoch != self._source.leader_epochs[partition]
+            return log.has_crossed_gap and (has_new_leader or monotonic() - since > safe_seconds)
+
+        doubtful = [at for at, log in self.logs.items() if may_lack_tombstone(at, log)]
+        if dropped := self._drop_compacted(doubtful):
+            raise Changed(f"{names_of(dropped)} was compacted while it was read")
+
+    def finish(self, ends: Offsets) -> None:
+        """Copy the rest up to a cut."""
+        # A record that is missing here may have been replaced by one after the cut.
+        if gaps := self._copy({partition: ends[partition] for partition in self.logs}):
+            raise Changed(f"{names_of(gaps)} was compacted while it was read")
+        if truncated := [at for at, log in self.logs.items() if log.end != ends[at]]:
+            for partition in truncated:
+                self.logs[partition].chunks = []
+            raise Changed(f"{names_of(truncated)} lost records while it was read")
+
+    def _drop_diverged(self, partitions: Collection[TopicPartition]) -> None:
+        """Empty the copies whose last batch is no longer in the log, as after a truncation."""
+        ends = {at: self.logs[at].end for at in partitions if self.logs[at].chunks}
+        present = self._source.offsets(ends)
+        starts = {at: end - 1 for at, end in ends.items() if end <= present[at]}
+        matching = set()
+        for partition, run in self._source.read(starts, ends, fetch_bytes=_PROBE_BYTES):
+            log = self.logs[partition]
+            if run and run.content and run.last_batch() == log.chunks[-1].last_batch:
+                log.last_epoch = run.last_epoch
+                matching.add(partition)
+        for partition in ends.keys() - matching:
+            self.logs[partition].chunks = []
+
+    def _drop_compacted(self, partitions: Collection[TopicPartition]) -> list[TopicPartition]:
+        """Empty and return the copies that have more records than their logs.
+
+        Compaction removes a value before its tombstone, so the others lack none that matters.
+        """
+        logs = {at: self.logs[at] for at in partitions if self.logs[at].chunks}
+        starts = {partition: log.start for partition, log in logs.items()}
+        began, counts = monotonic(), Counter[TopicPartition]()
+        for partition, run in self._source.read(starts, {at: logs[at].end for at in logs}):
+            counts[partition] += run.record_count if run else 0
+        for partition, log in logs.items():
+            log.seen, log.has_crossed_gap = (began, self._source.leader_epochs[partition]), False
+            if counts[partition] != sum(chunk.record_count for chunk in log.chunks):
+                log.chunks = []
+        return [partition for partition, log in logs.items() if not log.chunks]
+
+    def _copy(self, ends: Offsets) -> set[TopicPartition]:
+        """Store the batches up to these offsets, and return the partitions that had gaps."""
+        for partition in ends:
+            if not (log := self.logs[partition]).chunks:
+                log.seen = monotonic(), self._source.leader_epochs[partition]
+                log.last_epoch, log.has_crossed_gap = -1, False
+        starts = {partition: self.logs[partition].end for partition in ends}
+        epochs = {partition: self.logs[partition].last_epoch for partition in ends}
+        total = sum(max(ends[partition] - start, 0) for partition, start in starts.items())
+        unstored: dict[TopicPartition, list[Run]] = {}
+        gaps, done, done_bytes = set(), 0, 0
+        with progress_line() as show:
+            for partition, run in self._source.read(starts, ends, epochs):
+                log, runs = self.logs[partition], unstored.setdefault(partition, [])
+                if run is None:
+                    log.chunks = []
+                    del unstored[partition]
+                    continue
+                if run.has_gaps:
+                    gaps.add(partition)
+                    log.has_crossed_gap |= bool(log.chunks or runs)
+                if run.content:
+                    runs.append(run)
+                size = sum(len(held.content) for held in runs)
+                if runs and (size >= _CHUNK_BYTES or run.end == ends[partition] or not run.content):
+                    done, done_bytes = done + run.end - log.end, done_bytes + size
+                    self._store(partition, unstored.pop(partition))
+                    show(done / total, f"{size_text(done_bytes)} saved")
+        return gaps
+
+    def _store(self, partition: TopicPartition, runs: list[Run]) -> None:
+        log, content = self.logs[partition], b"".join(run.content for run in runs)
+        chunk = Chunk(
+            backup=self._number,
+            start=log.end,
+            end=runs[-1].end,
+            size_bytes=len(content),
+            checksum=_core.crc32c(content),
+            record_count=sum(run.record_count for run in runs),
+            max_timestamp=max(run.max_timestamp for run in runs),
+            has_gaps=any(run.has_gaps for run in runs),
+            has_transactions=any(run.transactions for run in runs),
+            last_batch=runs[-1].last_batch(),
+        )
+        self._repository.write_chunk(object_name(log.topic_id, partition.partition, chunk), content)
+        log.chunks.append(chunk)
+        log.last_epoch = runs[-1].last_epoch

@@ -1,0 +1,106 @@
+"""One run of a restore: chooses what to restore, and leads its topics through their steps."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Collection
+from datetime import datetime
+
+from pabal._base.arguments import timestamp
+from pabal._base.positions import bound
+from pabal._requests import Client
+from pabal.backups.loading import load
+from pabal.backups.manifest import Manifest
+from pabal.backups.reports import BackupError, Report, names_of, report_of
+from pabal.backups.repository import Repository
+from pabal.backups.selection import SCHEMAS, Selection
+from pabal.backups.target import Target
+
+
+def time_limit(until: object) -> int | None:
+    """Return the argument ``until`` in milliseconds since 1970."""
+    if until is None:
+        return None
+    if not isinstance(time := bound(until, "until"), datetime):
+        raise ValueError(
+            f'until must be a time such as "2026-11-21T10:00:00Z", or a duration before now such '
+            f'as "2h", not {until!r}'
+        )
+    return timestamp(time)
+
+
+def restore_into(
+    client: Client,
+    repository: Repository,
+    selection: Selection,
+    *,
+    number: int | None = None,
+    until: int | None = None,
+    acls: bool | None = None,
+) -> Report:
+    """Restore a backup. If that fails before the topics accept writes, delete them again."""
+    manifest = _chosen(repository, selection, number, until)
+    existing = client.patient(client.timeout).topic_ids(internal=True)
+    if SCHEMAS in existing.keys() & manifest.topics and not selection.names_topic(SCHEMAS):
+        if existing[SCHEMAS] != manifest.topics[SCHEMAS].id:
+            manifest.remarks.problems.append(
+                f"the cluster keeps its own {SCHEMAS}, in which the schema ids of the restored "
+                "records may mean other schemas"
+            )
+        manifest = _narrowed(manifest, selection, without=[SCHEMAS])
+    target = Target(client, manifest)
+    target.check(existing)
+    try:
+        target.create_topics()
+        load(client, repository, manifest)
+        target.add_groups()
+    except BaseException:
+        target.delete_topics()
+        raise
+    target.release_topics()
+    # In their own cluster, or for other topics, the ACLs may have been revoked on purpose.
+    is_new = selection.has_all_topics and target.cluster_id != manifest.cluster_id
+    if is_new if acls is None else acls:
+        target.add_access()
+    elif acls is None and (manifest.acls or manifest.quotas):
+        manifest.remarks.notes.append("ACLs and quotas are restored only with --acls or acls=True")
+    return report_of(manifest)
+
+
+def _chosen(
+    repository: Repository, selection: Selection, number: int | None, until: int | None
+) -> Manifest:
+    numbers = repository.existing(number)
+    index = len(numbers)  # Of the first backup after the time.
+    if until is not None:
+        index = bisect_left(numbers, until, key=lambda each: repository.manifest(each).time)
+    number = number or numbers[min(index, len(numbers) - 1)]
+    manifest = _narrowed(repository.manifest(number), selection)
+    if until is not None and until < manifest.time:
+        from pabal.backups.rewinding import rewind
+
+        earlier = _narrowed(repository.manifest(numbers[index - 1]), selection) if index else None
+        manifest = rewind(repository, manifest, earlier, until)
+    elif until is not None and until > manifest.time:
+        manifest.remarks.notes.append(f"backup {number} ends before the time that was asked for")
+    if unmatched := selection.unmatched(manifest.topics):
+        others = map(repository.manifest, reversed(numbers))
+        other = next((each for each in others if not selection.unmatched(each.topics)), None)
+        hint = f"; restore number {other.number}, the latest that has it" if other else ""
+        raise BackupError(f"backup {number} has no topic {names_of(unmatched)}{hint}")
+    return manifest
+
+
+def _narrowed(manifest: Manifest, selection: Selection, without: Collection[str] = ()) -> Manifest:
+    topics = {
+        name: topic
+        for name, topic in manifest.topics.items()
+        if selection.has_topic(name) and name not in without
+    }
+    groups = {}
+    for name, group in manifest.groups.items():
+        positions = [position for position in group.positions if position.topic in topics]
+        is_wanted = positions if group.positions else selection.has_all_topics
+        if is_wanted and selection.has_group(name):
+            groups[name] = group._replace(positions=positions)
+    return manifest._replace(topics=topics, groups=groups)

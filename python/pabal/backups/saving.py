@@ -1,0 +1,242 @@
+"""One run of a backup: copies the logs, cuts them, adds the settings, and stores the manifest."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import asdict
+from itertools import count
+from typing import TypeVar
+
+from pabal import _requests, errors
+from pabal._base.real_time import attempts, monotonic, since_1970
+from pabal._requests import Client
+from pabal.backups.cut import Cut, take_cut
+from pabal.backups.groups import Progress
+from pabal.backups.log_copies import LogCopies
+from pabal.backups.manifest import Manifest, Remarks, SavedGroup, SavedLog, SavedQuota, SavedTopic
+from pabal.backups.reports import BackupError, Report, names_of, report_of
+from pabal.backups.repository import Repository
+from pabal.backups.selection import Selection
+from pabal.backups.source import Changed, Source
+from pabal.descriptions import ConfigEntry, TopicPartition
+
+T = TypeVar("T")
+Settings = Mapping[str, ConfigEntry]
+
+_LEAST_ATTEMPTS = 5
+# These decide what a log holds and when a job is given up, so even their defaults are saved.
+_DECISIVE = (
+    *("cleanup.policy", "compression.type", "delete.retention.ms", "max.", "message.timestamp."),
+    *("min.cleanable.", "min.compaction.", "retention.", "segment.ms"),
+    *("share.delivery.count.limit", "share.record.lock.duration.ms"),
+)
+# These name brokers or other clusters.
+_OF_THIS_CLUSTER = ("pabal.link", "leader.replication.", "follower.replication.")
+
+
+def save(client: Client, repository: Repository, selection: Selection, *, full: bool) -> Report:
+    """Add a backup. If another run finishes first, this one adds the next."""
+    source = Source(client, selection)
+    cluster_id = source.client.metadata([])[0]
+    for _ in range(_LEAST_ATTEMPTS):
+        number = max(repository.numbers(), default=0) + 1
+        previous = _previous(repository, number, cluster_id, full=full)
+        manifest = Manifest(number, 0, cluster_id, {}, {}, [], [], Remarks([], []))
+        copies = LogCopies(source, repository, number, None if full else previous)
+        manifest = _add_contents(manifest, source, copies)
+        _add_access(manifest, source)
+        if previous:
+            manifest.remarks.notes.extend(_losses(previous, manifest))
+        if repository.commit(manifest):
+            return report_of(manifest)
+    raise BackupError(f"other runs keep adding backups to {repository.path}: try again later")
+
+
+def _previous(
+    repository: Repository, number: int, cluster_id: str, *, full: bool
+) -> Manifest | None:
+    try:
+        previous = repository.manifest(number - 1) if number > 1 else None
+    except BackupError as error:
+        if full:
+            return None
+        raise BackupError(f"{error}; a backup with --full or full=True does not need it") from None
+    # Otherwise the backups of an empty replacement would push those of a lost cluster out.
+    if previous and previous.cluster_id != cluster_id:
+        raise BackupError(
+            f"{repository.path} has the backups of cluster {previous.cluster_id}, but this is "
+            f"cluster {cluster_id}: choose another path"
+        )
+    return previous
+
+
+def _add_contents(manifest: Manifest, source: Source, copies: LogCopies) -> Manifest:
+    """Each attempt keeps what the earlier ones have copied, and so is shorter."""
+    deadline, failures = math.inf, count(1)
+    for _ in attempts(math.inf, 0.005, 0.1):
+        try:
+            source.refresh()
+            unmatched = source.selection.unmatched(source.selected)
+            if unmatched and not any(map(source.selection.names_topic, source.selected)):
+                raise BackupError(f"no topic of the cluster matches {names_of(unmatched)}")
+            copies.follow_metadata()
+            copies.catch_up(_tombstone_seconds(_topic_settings(source)))
+            time, cut = int(since_1970() * 1000), take_cut(source)
+            copies.finish(cut.ends)
+            settings = _topic_settings(source)
+            break
+        except (Changed, errors.UnknownTopicOrPartitionError) as change:
+            deadline = min(deadline, monotonic() + source.client.timeout)
+            if next(failures) >= _LEAST_ATTEMPTS and monotonic() > deadline:
+                raise BackupError(
+                    f"no consistent backup was possible, because {change}: try again with a longer "
+                    "timeout"
+                ) from None
+    problems, notes = manifest.remarks
+    problems += cut.progress.problems
+    problems += [f"no topic of the cluster matches {pattern}" for pattern in unmatched]
+    for name, own in settings.items():
+        manifest.topics[name] = _saved_topic(source, name, own, copies, cut)
+    if linked := [name for name, own in settings.items() if _is_copy(own)]:
+        notes.append(f"transactions may be cut where a link has copied them: {names_of(linked)}")
+    _add_groups(manifest, source, cut.progress)
+    return manifest._replace(time=time)
+
+
+def _topic_settings(source: Source) -> Mapping[str, Settings]:
+    return _requests.configs.describe_each(source.client, "topic", source.selected).all()
+
+
+def _tombstone_seconds(settings: Mapping[str, Settings]) -> dict[str, float]:
+    return {
+        name: int(own["delete.retention.ms"].value or 0) / 1000
+        for name, own in settings.items()
+        if "compact" in (own["cleanup.policy"].value or "")
+    }
+
+
+def _is_copy(settings: Settings) -> bool:
+    state = settings.get("pabal.link.state")
+    return state is not None and state.value in ("copying", "paused")
+
+
+def _split(settings: Settings, kind: str) -> tuple[dict[str, str], dict[str, str]]:
+    """Return the settings of a topic or group itself, and its decisive defaults."""
+    own, defaults = {}, {}
+    for name, entry in sorted(settings.items()):
+        if entry.value is None or name.startswith(_OF_THIS_CLUSTER):
+            continue
+        if entry.source == kind:
+            own[name] = entry.value
+        elif name.startswith(_DECISIVE):
+            defaults[name] = entry.value
+    return own, defaults
+
+
+def _saved_topic(
+    source: Source, name: str, settings: Settings, copies: LogCopies, cut: Cut
+) -> SavedTopic:
+    topic, logs = source.topics[name], []
+    for state in topic.partitions:
+        partition = TopicPartition(name, state.index)
+        log = copies.logs[partition]
+        undone = sorted(offset for offset in cut.undone.get(partition, ()) if offset < log.end)
+        logs.append(SavedLog(log.start, log.end, log.chunks, undone))
+    replicas = min(len(state.replicas) for state in topic.partitions)
+    epoch = max(state.leader_epoch for state in topic.partitions)
+    return SavedTopic(topic.id, replicas, epoch, *_split(settings, "topic"), logs)
+
+
+def _add_groups(manifest: Manifest, source: Source, progress: Progress) -> None:
+    names, settings = set(progress.positions), {}
+    if source.selection.has_all_topics:
+        idle = _readable(manifest, "the settings of unused groups", _group_names, source)
+        names.update(filter(source.selection.has_group, [*idle, *progress.queues]))
+    with suppress(errors.UnsupportedVersionError):
+        described = _requests.configs.describe_each(source.client, "group", names)
+        settings = described.all(errors.GroupAuthorizationFailedError)
+        if described.errors:
+            manifest.remarks.notes.append(
+                "the settings of these groups are not saved, which needs DescribeConfigs on them: "
+                + names_of(described.errors)
+            )
+    for name in sorted(names):
+        own, defaults = _split(settings.get(name, {}), "group")
+        positions = sorted(progress.positions.get(name, {}).values())
+        if positions or own:
+            is_queue = name in progress.queues
+            manifest.groups[name] = SavedGroup(
+                is_queue, own, defaults if is_queue else {}, positions
+            )
+
+
+def _group_names(client: Client) -> list[str]:
+    return _requests.configs.names(client, "group")
+
+
+def _add_access(manifest: Manifest, source: Source) -> None:
+    """Add ACLs and quotas, and name what no backup has."""
+    security = _requests.security
+
+    def read(what: str, request: Callable[[Client, None], Iterable[T]]) -> list[T]:
+        return _readable(manifest, what, lambda client: request(client, None), source)
+
+    manifest.acls.extend(map(asdict, read("ACLs", security.describe_acls)))
+    for quota in read("quotas", security.describe_quotas):
+        manifest.quotas.append(SavedQuota(quota.entity, quota.limits))
+    tokens = read("delegation tokens", security.describe_tokens)
+    changed = _readable(manifest, "the settings of brokers", _broker_settings, source)
+    for what, names in (
+        ("the passwords of these users", read("users", security.describe_users)),
+        ("the delegation tokens of these users", {token.owner for token in tokens}),
+        ("these settings of the brokers", set(changed)),
+    ):
+        if names:
+            manifest.remarks.notes.append(f"{what} are not saved: {names_of(names)}")
+
+
+def _broker_settings(client: Client) -> Iterator[str]:
+    """Yield the names of those that were set while the cluster ran. They include its links."""
+    brokers = [*map(str, _requests.cluster.running_brokers(client))]
+    once = client.without_retries(client.left / 2)
+    each = _requests.configs.describe_each(once, "broker", brokers).found.values()
+    for settings in (_requests.configs.describe(client, "broker", "", synonyms=False), *each):
+        for name, entry in settings.items():
+            # The controller itself sets the default of min.insync.replicas (KIP-966).
+            if entry.source in ("broker", "brokers") and name != "min.insync.replicas":
+                yield name
+
+
+def _readable(
+    manifest: Manifest, what: str, request: Callable[[Client], Iterable[T]], source: Source
+) -> list[T]:
+    """Return nothing if the cluster lacks the feature, and also note if the user lacks a right."""
+    try:
+        return [*request(source.client)]
+    except errors.ClusterAuthorizationFailedError as error:
+        manifest.remarks.notes.append(f"{what} are not saved: {error}")
+    except (
+        errors.SecurityDisabledError,
+        errors.UnsupportedVersionError,
+        errors.DelegationTokenAuthDisabledError,
+        errors.DelegationTokenRequestNotAllowedError,
+    ):
+        pass
+    return []
+
+
+def _losses(previous: Manifest, manifest: Manifest) -> Iterator[str]:
+    ids = {topic.id for topic in manifest.topics.values()}
+    if gone := {name for name, topic in previous.topics.items() if topic.id not in ids}:
+        yield (
+            f"backup {previous.number} is the last with these topics, which were deleted or left "
+            f"out since: {names_of(gone)}"
+        )
+    ends = {at: log.end for at, log in previous.logs() if at.topic not in gone}
+    logs = {at: log for at, log in manifest.logs() if at in ends}
+    if skipped := [at for at, log in logs.items() if log.start > ends[at]]:
+        yield f"records were deleted before any backup had them, in {names_of(skipped)}"
+    if shorter := [at for at, log in logs.items() if log.end < ends[at]]:
+        yield f"these logs end earlier than in backup {previous.number}: {names_of(shorter)}"

@@ -1,0 +1,242 @@
+"""The cluster that a backup is restored into: its topics, groups and ACLs."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping
+from contextlib import suppress
+from functools import partial
+
+from pabal import _requests, errors
+from pabal._base.notices import warn
+from pabal._base.real_time import since_1970
+from pabal._requests import Client, configs, group_offsets
+from pabal._requests.results import Message
+from pabal.backups.loading import RESTORE_LINK
+from pabal.backups.manifest import Manifest, Position, SavedGroup, SavedTopic
+from pabal.backups.reports import BackupError, names_of
+from pabal.descriptions import TopicPartition
+
+_LINK, _STATE, _MIN_IN_SYNC = "pabal.link", "pabal.link.state", "min.insync.replicas"
+_ACLS_AT_ONCE = 5000  # The controller takes twice as many.
+_FINISHED = (2, 4)  # The states of jobs that are acknowledged or archived.
+_JOB_FIELDS = ("firstOffset", "lastOffset", "deliveryState", "deliveryCount", "retryAt")
+
+
+class Target:
+    """Adds what a manifest describes, and nothing else. Its remarks get what could not be added."""
+
+    def __init__(self, client: Client, manifest: Manifest) -> None:
+        self._connection = client
+        self._manifest = manifest
+        self._problems, self._notes = manifest.remarks
+        self._created: list[str] = []
+        cluster = _requests.cluster.describe_registered(self._client)
+        self.cluster_id, self._brokers = cluster.cluster_id, cluster.brokers
+
+    @property
+    def _client(self) -> Client:
+        return self._connection.patient(self._connection.timeout)
+
+    def check(self, existing: Collection[str]) -> None:
+        """Raise an error unless the restore can begin without changing anything that exists."""
+        # It may have a deleted topic's log, and take it for the restored one with the same id.
+        if down := [str(broker.id) for broker in self._brokers if broker.is_fenced]:
+            raise BackupError(f"broker {names_of(down)} is down: start or unregister it first")
+        first = [str(self._brokers[0].id)]
+        if not configs.values(self._client, "broker", first, [configs.LINK_STATUS]).one():
+            raise BackupError("only pabal's brokers can restore records with their offsets")
+        if taken := self._manifest.topics.keys() & existing:
+            found = configs.values(self._client, "topic", taken, [_LINK, _STATE]).found
+            restoring = {_LINK: RESTORE_LINK, _STATE: "paused"}
+            if unfinished := [name for name in found if found[name] == restoring]:
+                raise BackupError(
+                    f"another restore has not finished {names_of(unfinished)}: if it was killed, "
+                    "delete these topics and restore again"
+                )
+            raise BackupError(
+                f"the cluster already has {names_of(taken)}, and a restore overwrites nothing: "
+                "delete or exclude these topics, and stop the clients that would create them"
+            )
+        listed = _requests.groups.list_all(self._client)
+        active = {group.id for group in listed if group.state not in ("Empty", "Dead")}
+        if busy := active & self._manifest.groups.keys():
+            raise BackupError(
+                f"the offsets of groups with members cannot be restored: stop {names_of(busy)}, or "
+                "choose other groups"
+            )
+        self._await("drop the deleted topics", self._has_no_old_logs)
+
+    def _has_no_old_logs(self, client: Client) -> bool:
+        return not any(
+            name in self._manifest.topics
+            for directories in _requests.replicas.log_dirs(client).values()
+            for directory in directories
+            for name, _ in directory.replicas
+        )
+
+    def _await(self, what: str, is_done: Callable[[Client], bool]) -> None:
+        client = self._client
+        if not any(is_done(client) for _ in client.attempts()):
+            raise BackupError(f"the brokers did not {what} within {client.timeout:g} s")
+
+    def create_topics(self) -> None:
+        """Create the topics under their old ids. Only the restore can write them."""
+        if not (topics := self._manifest.topics):
+            return
+        default_replicas, defaults = _requests.topics.defaults(self._client, next(iter(topics)))
+        for name, topic in topics.items():
+            replicas = min(max(topic.replication_factor, default_replicas), len(self._brokers))
+            settings = _settings_of(topic, defaults)
+            if int(settings.get(_MIN_IN_SYNC, 1)) > replicas:
+                settings[_MIN_IN_SYNC] = str(replicas)
+            create = partial(self._create, name, topic, replicas)
+            self._with_valid(settings, create, f"topic {name}")
+            self._created.append(name)
+        count = len(self._brokers)
+        if any(topic.replication_factor > count for topic in topics.values()):
+            self._notes.append(
+                f"replicas and {_MIN_IN_SYNC} are limited to {count}, one per broker"
+            )
+
+    def _create(
+        self,
+        name: str,
+        topic: SavedTopic,
+        replicas: int,
+        settings: Mapping[str, str],
+        *,
+        validate_only: bool = False,
+    ) -> None:
+        config = {
+            **settings,
+            _LINK: RESTORE_LINK,
+            _STATE: "paused",
+            "pabal.link.source.id": topic.id,
+            "pabal.link.source.epoch": str(topic.leader_epoch),
+        }
+        count, create = len(topic.partitions), _requests.topics.create
+        try:
+            create(self._client, name, count, replicas, config, validate_only=validate_only)
+        except errors.ClusterAuthorizationFailedError as error:
+            raise type(error)("a restore needs ALTER on the cluster") from None
+
+    def _with_valid(self, settings: dict[str, str], apply: Callable[..., None], what: str) -> None:
+        """Apply settings. One that this cluster refuses must not keep the others out."""
+        with suppress(errors.InvalidConfigError):
+            apply(settings)
+            return
+        valid: dict[str, str] = {}
+        for name, value in settings.items():
+            try:
+                apply({**valid, name: value}, validate_only=True)
+                valid[name] = value
+            except errors.InvalidConfigError as error:
+                self._notes.append(f"{name}={value} of {what} is not restored: {error}")
+        apply(valid)
+
+    def delete_topics(self) -> None:
+        """Delete the topics that this run has created."""
+        try:
+            while self._created:
+                _requests.topics.delete(self._client, self._created[-1])
+                self._created.pop()
+        except errors.KafkaError as error:
+            warn(f"delete the unfinished topics {names_of(self._created)} yourself: {error}")
+
+    def release_topics(self) -> None:
+        """Let clients write the topics, and wait until the running brokers know that."""
+        change = {_STATE: None, "pabal.link.since": str(int(since_1970() * 1000))}
+        for name in self._created:
+            configs.alter(self._client, "topic", name, change)
+
+        def is_known(client: Client) -> bool:
+            last = self._created[-1:]
+            return not any(
+                any(configs.values(client, "topic", last, [_STATE], broker=broker).found.values())
+                for broker in _requests.cluster.running_brokers(client)
+            )
+
+        self._await("learn that the restore has finished", is_known)
+
+    def add_groups(self) -> None:
+        """Give the groups their offsets, and their settings unless they have some."""
+        groups = self._manifest.groups
+        ends = {partition: log.end for partition, log in self._manifest.logs()}
+        configured = [name for name, group in groups.items() if group.settings or group.defaults]
+        for name, found in configs.describe_each(self._client, "group", configured).all().items():
+            present = {key: entry.value for key, entry in found.items()}
+            settings = _settings_of(groups[name], present)
+            if not any(entry.source == "group" for entry in found.values()):
+                alter = partial(configs.alter, self._client, "group", name)
+                self._with_valid(settings, alter, f"group {name}")
+            elif settings.items() - present.items():
+                self._notes.append(f"group {name} keeps its settings, which differ from the backup")
+        for name, group in groups.items():
+            saved = {TopicPartition(*position[:2]): position for position in group.positions}
+            positions = {at: position.within(ends[at]) for at, position in saved.items()}
+            try:
+                (self._add_queue if group.is_queue else self._add_offsets)(name, positions)
+            except (
+                errors.NonEmptyGroupError,
+                errors.GroupIdNotFoundError,
+                errors.OffsetMetadataTooLargeError,
+            ) as error:
+                self._problems.append(f"the offsets of group {name} are not restored: {error}")
+
+    def _add_offsets(self, name: str, positions: Mapping[TopicPartition, Position]) -> None:
+        offsets = {
+            at: group_offsets.GroupOffset(saved.offset, saved.leader_epoch, metadata=saved.metadata)
+            for at, saved in positions.items()
+        }
+        group_offsets.commit(self._client, name, offsets)
+
+    def _add_queue(self, name: str, positions: Mapping[TopicPartition, Position]) -> None:
+        starts = {partition: position.offset for partition, position in positions.items()}
+        group_offsets.set_starts(self._client, name, starts)
+        states = {at: _state_of(position) for at, position in positions.items() if position.jobs}
+        ids = {at.topic: self._manifest.topics[at.topic].id for at in states}
+        _requests.shares.write_states(self._client, name, states, ids)
+
+    def add_access(self) -> None:
+        """Add the missing quotas, and last the ACLs, which may lock this user out."""
+        acls, quotas = self._manifest.acls, self._manifest.quotas
+        if not acls and not quotas:
+            return
+        from pabal._requests import security  # Slow to import.
+        from pabal.acls import Acl
+
+        try:
+            limited = [quota.entity for quota in security.describe_quotas(self._client, None)]
+            for entity, limits in quotas:
+                if entity not in limited:
+                    security.alter_quotas(self._client, entity, limits, validate_only=False)
+        except (errors.KafkaError, ValueError) as error:
+            self._problems.append(f"not all quotas are restored: {error}")
+        try:
+            # No grant takes effect before the denials that limit it.
+            rules = sorted((Acl(**each) for each in acls), key=lambda acl: acl.permission != "deny")
+            for first in range(0, len(rules), _ACLS_AT_ONCE):
+                security.create_acls(self._client, rules[first : first + _ACLS_AT_ONCE])
+        except errors.SecurityDisabledError:
+            self._notes.append("the ACLs are not restored, because the cluster has no authorizer")
+        except (errors.KafkaError, TypeError, ValueError) as error:
+            self._problems.append(f"not all ACLs are restored: {error}")
+
+
+def _settings_of(
+    saved: SavedTopic | SavedGroup, defaults: Mapping[str, str | None]
+) -> dict[str, str]:
+    """Return the saved settings, with the old cluster's defaults where this one has others."""
+    old = saved.defaults.items()
+    return {
+        name: value for name, value in old if defaults.get(name, value) != value
+    } | saved.settings
+
+
+def _state_of(position: Position) -> Message:
+    finished = sum(run.last + 1 - run.first for run in position.jobs if run.state in _FINISHED)
+    return {
+        "startOffset": position.offset,
+        "deliveryCompleteCount": finished,
+        "stateBatches": [dict(zip(_JOB_FIELDS, run, strict=True)) for run in position.jobs],
+    }

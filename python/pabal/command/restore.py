@@ -1,0 +1,42 @@
+"""``pabal restore``: puts the topics and groups of a backup into a running cluster."""
+
+from __future__ import annotations
+
+from argparse import BooleanOptionalAction, Namespace
+
+from pabal.backups.collection import repository_at
+from pabal.backups.restoring import restore_into, time_limit
+from pabal.backups.selection import Selection
+from pabal.command.backups import add_location, add_selection, backups_of, print_report
+from pabal.command.connection import connected, user_errors
+from pabal.command.parser import CommandParser, count
+
+__all__ = ["add_options"]
+
+
+def add_options(parser: CommandParser) -> None:
+    """Add the options of ``pabal restore``."""
+    parser.add_request_options(_restore)
+    add_location(parser)
+    add_selection(parser)
+    parser.add_argument("--number", type=count, metavar="N", help="default: the latest backup")
+    parser.add_argument(
+        "--until", metavar="TIME", help="only records before 2026-11-21T10:00:00Z, or 2h ago"
+    )
+    parser.add_argument(
+        "--acls",
+        action=BooleanOptionalAction,
+        help="add the ACLs and quotas; default: if all topics are restored into another cluster",
+    )
+
+
+def _restore(options: Namespace) -> int:
+    with user_errors():
+        selection = Selection(options.topics, options.exclude, options.groups)
+        until = time_limit(options.until)
+    repository = repository_at(backups_of(options))
+    with connected(options) as client:
+        report = restore_into(
+            client, repository, selection, number=options.number, until=until, acls=options.acls
+        )
+    return print_report(report, options)

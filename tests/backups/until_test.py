@@ -1,0 +1,82 @@
+"""Restores up to a time."""
+
+import time
+from datetime import datetime, timedelta, timezone
+
+import pytest
+
+import pabal
+from backups.contents import committed, values
+from pabal.backups.manifest import Manifest, Remarks, SavedLog, SavedTopic
+from pabal.backups.rewinding import _Commit, _keep_whole
+
+
+def moment(cluster):
+    """Returns a time after all timestamps so far, and before all later ones."""
+    chosen = round(time.time() + 0.01, 3)
+    cluster.wait_until(lambda: time.time() > chosen + 0.01)
+    return datetime.fromtimestamp(chosen, timezone.utc)
+
+
+def read_all(cluster, topic):
+    with cluster.consumer(topic, group="billing") as consumer:
+        list(consumer.read())
+
+
+@pytest.mark.parametrize("hours", [0, 2])
+def test_a_time_ends_a_log_within_a_compressed_batch(shop, empty, folder, hours):
+    first = datetime.now(timezone.utc) - timedelta(days=1)
+    with shop.producer(compression_type="zstd", linger_ms=60_000) as producer:
+        for hour in range(5):
+            producer.send("clicks", b"%d" % hour * 99, timestamp=first + timedelta(hours=hour))
+    read_all(shop, "clicks")
+    pabal.backup(shop, folder)
+    report = pabal.restore(folder, empty, until=first + timedelta(hours=hours))
+    assert values(empty, "clicks") == values(shop, "clicks")[:hours]
+    assert committed(empty, "billing", "clicks") == hours
+    assert "may have read only later: billing" in str(report)
+
+
+def test_groups_and_deleted_topics_come_from_the_backup_before(shop, empty, folder):
+    shop.create_topic("mails").write([b"hello"])
+    read_all(shop, "orders")
+    pabal.backup(shop, folder)
+    shop.topic("orders").write([b"cake"])
+    until = moment(shop)
+    shop.topic("orders").write([b"mistake"])
+    shop.delete_topic("mails")
+    read_all(shop, "orders")
+    pabal.backup(shop, folder)
+    with pytest.warns(RuntimeWarning, match="end as in backup 1, .*: mails"):
+        pabal.restore(folder, empty, until=until)
+    assert (values(empty, "orders")[3:], values(empty, "mails")) == ([b"cake"], [b"hello"])
+    assert committed(empty, "billing", "orders") == 3
+
+
+def test_a_transaction_counts_when_it_commits(shop, empty, folder):
+    shop.create_topic("ledger", 2)
+    with shop.producer(transactional_id="till") as till:
+        for value in (b"early", b"late"):
+            till.begin_transaction()
+            till.send("ledger", value, partition=0).result()
+            until = moment(shop)
+            till.send("ledger", value, partition=1)
+            till.commit_transaction()
+    pabal.backup(shop, folder)
+    assert pabal.restore(folder, empty, until=until).problems == ()
+    empty.topic("ledger").write([b"new"])
+    assert sorted(values(empty, "ledger")) == [b"early", b"early", b"new"]
+
+
+@pytest.mark.parametrize(("first_marker", "undone"), [(4990, [1]), (2000, [])])
+def test_markers_on_both_sides_of_the_time_are_undone_or_named(first_marker, undone):
+    logs = [SavedLog(0, 2, [], []) for _ in range(2)]
+    topics = {"ledger": SavedTopic("", 1, 0, {}, {}, logs)}
+    manifest = Manifest(1, 0, "", topics, {}, [], [], Remarks([], []))
+    commits = [
+        _Commit(marked, pabal.TopicPartition("ledger", index), 1, 0, written=1900)
+        for index, marked in enumerate((first_marker, 5010))
+    ]
+    _keep_whole(manifest, 7, commits, until=5000)
+    assert logs[0].undone == undone
+    assert ("ledger-1 at offset 1" in str(manifest.remarks.problems)) == (not undone)

@@ -1,0 +1,78 @@
+"""Damaged backups: a verification names the damage, and a restore leaves nothing behind."""
+
+import json
+
+import pytest
+
+import pabal
+from pabal.backups import BackupError
+from pabal.backups.manifest import decoded, encoded
+
+
+def flipped(content, position):
+    return content[:position] + bytes([content[position] ^ 1]) + content[position + 1 :]
+
+
+@pytest.fixture
+def manifest(shop, folder):
+    pabal.backup(shop, folder)
+    return folder / "backups" / "00000001.json"
+
+
+def assert_refused(folder, empty, reason):
+    with pytest.raises(BackupError, match=reason):
+        pabal.Backups(folder).verify()
+    with pytest.raises(BackupError, match=reason):
+        pabal.restore(folder, empty)
+    assert empty.topics() == {}
+
+
+def test_a_flipped_bit_is_found_in_every_byte(manifest, folder):
+    for path in (manifest, *(folder / "data").iterdir()):
+        content = path.read_bytes()
+        with path.open("r+b", buffering=0) as file:
+            for position in range(len(content)):
+                file.seek(0), file.write(flipped(content, position))
+                with pytest.raises(BackupError, match=f"{path.name} is damaged"):
+                    pabal.Backups(folder).verify()
+        path.write_bytes(content)
+
+
+def test_damaged_and_missing_chunks_are_named_and_replaced(shop, manifest, empty, folder):
+    (chunk,) = (folder / "data").iterdir()
+    chunk.write_bytes(chunk.read_bytes()[:9])
+    assert_refused(folder, empty, f"{chunk.name} is damaged: it has 9 bytes")
+    chunk.unlink()
+    assert_refused(folder, empty, f"{chunk.name} is missing")
+    pabal.backup(shop, folder)
+    assert pabal.Backups(folder).verify(2) == [2]
+
+
+def test_a_newer_format_is_neither_read_nor_pruned(manifest, empty, folder):
+    manifest.write_text(json.dumps({"format": 2}))
+    assert_refused(folder, empty, "has format 2, .*: upgrade pabal")
+    with pytest.raises(BackupError, match="upgrade pabal"):
+        pabal.Backups(folder).prune(keep=1)
+    assert any((folder / "data").iterdir())
+
+
+def test_a_manifest_with_a_right_checksum_is_checked_too(manifest, empty, folder):
+    saved = decoded(manifest.read_bytes())
+    topic = saved.topics["orders"]
+    for name, changed, reason in (
+        ("../orders", topic, "invalid topic name"),
+        ("__consumer_offsets", topic, "belongs to the brokers"),
+        ("orders", topic._replace(id="../" * 7 + "x"), "invalid id"),
+        ("orders", topic._replace(leader_epoch="0"), "fields of a manifest"),
+        ("orders", topic._replace(partitions=[topic.partitions[0]._replace(end=9)]), "not cover"),
+    ):
+        manifest.write_bytes(encoded(saved._replace(topics={name: changed})))
+        assert_refused(folder, empty, reason)
+
+
+def test_a_wrong_path_is_not_an_empty_backup(folder):
+    with pytest.raises(BackupError, match="there is no backup in"):
+        pabal.Cluster(restore=folder)
+    with pytest.raises(ValueError, match="expected a folder or s3://"):
+        pabal.Backups("gs://shop")
+    assert not folder.exists()
