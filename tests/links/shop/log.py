@@ -5,6 +5,7 @@ from __future__ import annotations
 import pabal
 from links.shop.part import Losses, Part, require, require_none
 from links.shop.sites import Sites, records
+from pabal.backups import Report
 from pabal.links import FailOver
 
 Place = tuple[int, int]  # A partition and an offset.
@@ -44,6 +45,9 @@ class Log(Part):
 
     def audit(self) -> None:
         require_none(self._missing() - self.may_lack(), f"{self.topic} lacks")
+
+    def restored(self, lost: pabal.Cluster, report: Report) -> None:
+        self.audit()
 
     def promoted(self, report: FailOver) -> None:
         self.audit()

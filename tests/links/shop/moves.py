@@ -142,6 +142,26 @@ class Operator:
             self._sites.link.resume(truncate=True, discard=True, timeout=PATIENCE)
         self.sync()
 
+    def back_up(self) -> pabal.Backups:
+        """Each cluster's backups build on those from before its moves and truncations."""
+        home = self._sites.home
+        backups = pabal.Backups(self._sites.folder / "backups" / home.cluster_id)
+        report = pabal.backup(home, backups, timeout=PATIENCE)
+        require_none(report.problems, "the backup has problems")
+        backups.prune(keep=2)
+        backups.verify()
+        return backups
+
+    def restore(self) -> None:
+        """Moves the shop by a backup, which may lose or repeat nothing."""
+        lost, backups = self._sites.home, self.back_up()
+        self._sites.replace_home()
+        report = pabal.restore(backups, self._sites.home, timeout=PATIENCE)
+        self.reports.append(str(report))
+        require_none(report.problems, "the restore has problems")
+        for part in self._parts:
+            part.restored(lost, report)
+
     def audit(self) -> None:
         for part in self._parts:
             part.audit()

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import pabal
+from pabal.backups import Report
 from pabal.links import FailOver
 
 
@@ -25,7 +26,7 @@ def require_none(found: Iterable[Any], complaint: str) -> None:
         raise Fault(f"{complaint}: {found}")
 
 
-def names(report: FailOver, name: str) -> bool:
+def names(report: FailOver | Report, name: str) -> bool:
     """Returns whether a report has a remark about a group or a user, or about all of them."""
     remarks = [*report.problems, *report.notes]
     # The link forgets what the source has when a broker of the copy restarts.
@@ -65,6 +66,9 @@ class Part:
 
     def reversed(self, losses: Losses) -> None:
         """The old source has become the copy."""
+
+    def restored(self, lost: pabal.Cluster, report: Report) -> None:
+        """The shop has moved to a new cluster, which has the last backup of the lost one."""
 
     def rehearse(self, cluster: pabal.Cluster) -> None:
         """The part is to work on the copy during a drill, which must leave no trace."""

@@ -9,6 +9,7 @@ from typing import Any
 import pabal
 from links.shop.part import Losses, Part, require, require_none
 from links.shop.sites import PATIENCE, Sites
+from pabal.backups import Report
 from pabal.links import FailOver
 from pabal.registry_client import RegistryClient, RegistryError
 from pabal.schemas import AvroSerializer
@@ -75,6 +76,10 @@ class Schemas(Part):
 
     def audit(self) -> None:
         require_none(self._missing(), "the registry lacks the ids")
+
+    def restored(self, lost: pabal.Cluster, report: Report) -> None:
+        self._clients[self._sites.home] = RegistryClient(self._sites.home.registry().url)
+        self.audit()
 
     def promoted(self, report: FailOver) -> None:
         self.audit()

@@ -140,15 +140,18 @@ def script_of(seed: int, setup: Setup, rounds: int = len(MOVES)) -> Script:
         move = random.choice(next(moves))
         is_idle = setup.is_restless and random.random() < 0.5
         lines += [] if is_idle else some(work, 5, 10)
+        lines.append("operator: back_up")
         for line in move:
-            lines += some(work, 6, 12) if line == "work" else [line]
+            # The way back may cut off what this backup has.
+            lines += [*some(work, 6, 12), "operator: back_up"] if line == "work" else [line]
         afterwards = [] if setup.is_restless and random.random() < 0.5 else some(work, 3, 8)
         if "operator: fail_over" in move:
             afterwards += some(stray_work, 4, 5)
             random.shuffle(afterwards)
         lines += [*afterwards, "operator: reverse", next(upkeep)]
     # The last move shows whether the way back has left a sound copy.
-    lines += ["operator: promote", "operator: audit"]
+    lines += ["operator: promote", *some(work, 2, 6), "operator: restore"]
+    lines += ["till: sell {}", "operator: audit"]
     for index, line in enumerate(lines):
         if setup.has_crashes and line in CHANGES:
             lines[index] += f" {random.randint(1, CHANGES[line])} {random.randrange(6)}"

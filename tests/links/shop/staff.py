@@ -8,6 +8,7 @@ import pabal
 from links.shop.part import Part, names, require_none
 from links.shop.sites import PASSWORD, Sites
 from pabal.acls import Acl
+from pabal.backups import Report
 from pabal.links import FailOver
 
 
@@ -42,10 +43,13 @@ class Staff(Part):
         self._recent.clear()
         self._known = set(self._hired)
 
+    def _granted(self) -> set[Acl]:
+        with self._sites.home.admin() as admin:
+            return {one for one in admin.describe_acls() if one.principal == "User:auditor"}
+
     def _moved(self, report: FailOver) -> None:
         home = self._sites.home
-        with home.admin() as admin:
-            found = {one for one in admin.describe_acls() if one.principal == "User:auditor"}
+        found = self._granted()
         differing = found ^ self._acls
         require_none(
             map(str, differing - self._recent - self._disputed), "these ACLs have not moved"
@@ -56,6 +60,11 @@ class Staff(Part):
         for user in self._hired:
             home.add_user(user, PASSWORD)
         self._acls, self._hired, self._known = found, set(), set()
+
+    def restored(self, lost: pabal.Cluster, report: Report) -> None:
+        require_none(map(str, self._granted() ^ self._acls), "the restored ACLs differ in")
+        unnamed = [user for user in self._hired if not names(report, user)]
+        require_none(unnamed, "the report does not name the missing users")
 
     def promoted(self, report: FailOver) -> None:
         before = self._acls

@@ -8,6 +8,7 @@ from random import Random
 import pabal
 from links.shop.part import Losses, Part, require, require_none
 from links.shop.sites import PATIENCE, Sites, records
+from pabal.backups import Report
 from pabal.links import FailOver
 
 Table = dict[str, str | None]  # None for a key that has no value.
@@ -86,6 +87,10 @@ class Stock(Part):
             [(item, old[item]) for item in known if mended[item] != old[item]],
             "the lost records of the stock do not include",
         )
+
+    def restored(self, lost: pabal.Cluster, report: Report) -> None:
+        self._tables[self._sites.home] = self._tables[lost]
+        self.audit()
 
     def rehearse(self, cluster: pabal.Cluster) -> None:
         with cluster.producer() as producer:

@@ -11,6 +11,7 @@ from links.shop.log import Log, Place
 from links.shop.part import Losses, Part
 from links.shop.schemas import Schemas
 from links.shop.sites import PATIENCE, Sites
+from pabal.backups import Report
 
 _ORDERS_OF_A_CUSTOMER = 16
 _BASE = 8
@@ -116,6 +117,9 @@ class Till(Part):
 
     def reversed(self, losses: Losses) -> None:
         self._drop(self._sites.other)  # The way back has aborted its transaction.
+
+    def restored(self, lost: pabal.Cluster, report: Report) -> None:
+        self._drop(lost)  # The restore has aborted its transaction.
 
     def rehearse(self, cluster: pabal.Cluster) -> None:
         with cluster.producer() as producer:
