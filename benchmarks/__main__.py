@@ -20,6 +20,7 @@ TABLES = (
 )
 # Modules with a function run(options) that prints a table.
 TABLES_WITH_OPTIONS = {
+    "backups": "backups",
     "console": "console",
     "coordinators": "coordinators",
     "damage": "damage",

@@ -192,6 +192,11 @@ def test_damage_is_measured() -> None:
     run_benchmarks("damage", "--runs", "1", "--records", "10", "--seconds", "0.05")
 
 
+@pytest.mark.exhaustive
+def test_backups_are_measured() -> None:
+    run_benchmarks("backups", "--runs", "1", "--records", "100")
+
+
 def test_a_link_copies_its_backlogs_and_fails_over() -> None:
     run_benchmarks("links", "--no-kafka", "--runs", "1", "--records", "200", "--seconds", "0.02")
 
