@@ -11,7 +11,6 @@ namespace {
 
 // Less than the leap by which clients know the fail-over of a link.
 constexpr std::int32_t skipped_epochs = 100;
-constexpr std::int64_t skipped_producer_ids = 1'000'000'000;
 
 // Returns a line for each topic that has such partitions.
 std::string partitions_where(const metadata::ClusterImage& image, const auto& holds) {
@@ -30,9 +29,6 @@ std::string partitions_where(const metadata::ClusterImage& image, const auto& ho
 
 std::vector<metadata::Record> records_after_lost_majority(const metadata::ClusterImage& image) {
     std::vector<metadata::Record> records;
-    records.emplace_back(wire::ProducerIdsRecord{
-        no_broker, BrokerEpoch(-1),
-        ProducerId(image.next_producer_id().value() + skipped_producer_ids)});
     for (const auto& [id, broker] : image.brokers())
         records.emplace_back(wire::FenceBrokerRecord{id, broker.epoch});
     for (const auto& topic : image.topics()) {

@@ -11,8 +11,7 @@
 
 namespace pabal::controller {
 
-// Returns the records that fence all brokers, let the logs decide who leads, and skip epochs and
-// producer ids.
+// Returns the records that fence all brokers, let the logs decide who leads, and skip epochs.
 std::vector<metadata::Record> records_after_lost_majority(const metadata::ClusterImage& image);
 
 // Returns sentences on what is lost with the disks of these voters.

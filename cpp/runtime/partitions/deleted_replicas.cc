@@ -5,6 +5,7 @@
 
 #include "base/crc32c.h"
 #include "controller/partition_change.h"
+#include "metadata/restores.h"
 #include "runtime/partitions/partition.h"
 #include "runtime/partitions/partition_context.h"
 #include "runtime/partitions/placer.h"
@@ -82,7 +83,9 @@ std::optional<DeletionNote> deletion_note(const Partition& partition,
     note.partition_count = static_cast<std::int32_t>(topic->partitions.size());
     for (const auto& [name, value] :
          before.image().config(metadata::ResourceType::topic, note.topic)) {
-        if (!metadata::is_link_setting(name)) note.configs.push_back({name, value});
+        // Restored records go on aging from the restore.
+        if (!metadata::is_link_setting(name) || metadata::is_from_backup(link))
+            note.configs.push_back({name, value});
     }
     note.partition_index = partition.id().partition;
     note.replicas = controller::without(image.replicas, image.adding);

@@ -23,6 +23,7 @@ __all__ = [
     "add_partitions",
     "await_creation",
     "create",
+    "defaults",
     "delete",
     "describe",
     "describe_all",
@@ -161,6 +162,14 @@ def create(
         with suppress(errors.TopicAuthorizationFailedError):
             return await_creation(client, name)
     return str(response["topics"][0].get("topicId", NO_ID))
+
+
+def defaults(client: Client, name: str) -> tuple[int, dict[str, str]]:
+    """Return the replication factor and the settings that a new topic would get (KIP-525)."""
+    topic = {"name": name, "numPartitions": 1, "replicationFactor": -1}
+    (result,) = send(client, _CREATE, {"topics": [topic], "validateOnly": True}, name)["topics"]
+    settings = {one["name"]: one["value"] for one in result["configs"] or ()}
+    return result["replicationFactor"], settings
 
 
 def await_creation(client: Client, name: str) -> str:
