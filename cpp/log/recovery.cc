@@ -535,9 +535,14 @@ bool Recovery::may_end_in_gap(const Segment& segment) const {
     if (!gaps_) return false;
     if (expected_ < checkpoint_.recovery_point || checkpoint_.writes_survived) return true;
     if (checkpoint_.standing) return false;
-    if (!has_list_ || checkpoint_.is_foreign) return true;
+    if (checkpoint_.is_foreign) return true;
     // The checkpoint may have been lost, so the size that the segment was closed with decides.
-    if (!inventory_.list) return checkpoint_.recovery_point == Offset(0);
+    // Without that, only a log that no other replica can refill gets the benefit of the doubt.
+    if (!inventory_.list) {
+        const bool lacks_checkpoint = checkpoint_.recovery_point == Offset(0);
+        return log_.copies == Copies::several ? lacks_checkpoint && log_.was_compacted
+                                              : lacks_checkpoint || !has_list_;
+    }
     const std::vector<ListedSegment>& listed = inventory_.list->segments;
     return std::any_of(listed.begin(), listed.end() - 1, [&](const ListedSegment& closed) {
         return closed.base == segment.base() && closed.size == segment.size();

@@ -200,5 +200,24 @@ TEST(LogDamage, of_an_only_copy_keeps_its_offsets_and_can_be_given_up) {
     }
 }
 
+TEST(LogDamage, a_hole_after_a_loss_of_power_is_not_taken_for_compaction) {
+    for (const bool keeps_empty_list : {false, true}) {
+        MemoryDisk disk;
+        LogConfig config;
+        config.compacted = true;
+        const LogCheckpoint unflushed{.copies = Copies::several};
+        const auto log = open_log(disk, config, unflushed);
+        for (int i = 0; i < 3; ++i) {
+            must_append(*log, {.records = 1}, LeaderEpoch(0));
+            ASSERT_TRUE(log->roll(noon).ok());
+        }
+        const std::string list = log->directory() + "/pabal-segments";
+        disk.bytes(log->file_of(Offset(1))).clear();
+        disk.bytes(list).clear();
+        if (!keeps_empty_list) disk.files.erase(list);
+        EXPECT_EQ(open_log(disk, config, unflushed)->log_end_offset(), Offset(1));
+    }
+}
+
 }  // namespace
 }  // namespace pabal::log
