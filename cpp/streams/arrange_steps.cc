@@ -232,6 +232,7 @@ private:
         require_same_partitioning(places_[requests], places_[right]);
         PABAL_TRY_ASSIGN(const std::size_t answers,
                          add_before(*step, Answer(), requests, "-subscriptions", right));
+        plan_.nodes[answers].step.checks = step->checks;
         plan_.nodes[answers].keeps_versions = keeps_versions;
         PABAL_TRY_ASSIGN(right, gathered(*step, {}, answers, "-answers"));
         require_same_partitioning(places_[left], places_[right]);

@@ -153,7 +153,7 @@ private:
 
     TableStage::Version right_row(std::string_view key, Time time) {
         const TableStage::Version newest = table_.newest(key);
-        return order_ ? table_.as_of(key, newest, time, arena()) : newest;
+        return (order_ ? table_.as_of(key, newest, time, arena()) : newest).unless_marked(marks_);
     }
 
     static std::string subscribers_of(std::string_view key) {
@@ -238,6 +238,7 @@ private:
 
     State& state_;
     TableStage& table_;
+    const FailureMarks marks_{node_.step.checks, 1};
     std::optional<UpdateOrder> order_;
     Answers answers_;         // Of this pass.
     bool has_rounds_ = true;  // False if the state is known to have none.

@@ -101,7 +101,7 @@ private:
             // Older versions may or may not be gone, and the result must not depend on that.
             const Time time = std::max(at, table_.horizon(numbers_in(rows, meta::seen)[row]));
             const TableStage::Version version =
-                table_.as_of(keys.texts[row], newest[row], time, arena());
+                table_.as_of(keys.texts[row], newest[row], time, arena()).unless_marked(marks_);
             const bool is_doubtful = !version.exists && time > at;
             if ((version.exists && version.time > at && !version.is_first) ||
                 (is_doubtful && join_.kind == JoinKind::inner)) {
@@ -131,6 +131,7 @@ private:
     TableStage& table_;
     const std::vector<std::size_t> right_columns_;
     const RowLayout right_layout_;
+    const FailureMarks marks_{node_.step.checks, 1};
     KeyMaker maker_;                // For a global table, which needs no repartitioning.
     std::optional<HeldRows> held_;  // For the others.
     bool is_waiting_ = true;

@@ -10,6 +10,11 @@
 namespace pabal::streams {
 namespace {
 
+constexpr std::string_view shared_null_key =
+    "both tables have a row with null in its key. SQL keeps them apart, but the result has one row "
+    "for each key, so they are paired; call fill_null before group_by, with different values to "
+    "keep them apart, or with the same value to pair them";
+
 class JoinTablesStage final : public Stage {
 public:
     explicit JoinTablesStage(const Setup& setup)
@@ -59,11 +64,19 @@ private:
                 time = std::max({time, left.time, right.time});
             }
             const auto is_null = [&](const auto& part) { return !part->is_valid(row); };
-            const bool has_null = std::ranges::any_of(parts.columns, is_null);
-            if (has_null) right = {};
+            const bool has_rows = has_result(left.exists, right.exists);
+            left = left.unless_marked(marks_[0]);
+            right = right.unless_marked(marks_[1]);
+            if (left.exists && right.exists && std::ranges::any_of(parts.columns, is_null)) {
+                if (action<JoinTables>().kind == JoinKind::full) {
+                    warn_once(updates, row, shared_null_key);
+                } else {
+                    right = {};
+                }
+            }
             const bool exists = has_result(left.exists, right.exists);
             // A deletion is always passed on, because the partner may have gone just before.
-            if (!exists && !has_null && numbers_in(updates, meta::deleted)[row] == 0) return false;
+            if (!has_rows && numbers_in(updates, meta::deleted)[row] == 0) return false;
             const bool is_first =
                 (left.is_first || !left.exists) && (right.is_first || !right.exists);
             times.push_back(time);
@@ -85,15 +98,12 @@ private:
         yield(std::move(result));
     }
 
-    // Returns the keys' parts if one may be null, which matches nothing. A full join has only one
-    // row for a key, so it lets nulls match.
+    // Returns the keys' parts if one may be null, which matches nothing.
     Frame parts_with_nulls(const columns::Column& keys) {
         const auto may_have_null = [](std::string_view key) {
             return key == columns::null_group_key || key.find("null") != std::string_view::npos;
         };
-        const bool is_full = action<JoinTables>().kind == JoinKind::full;
-        if (is_full || is_opaque(input().key) || std::ranges::none_of(keys.texts, may_have_null))
-            return {};
+        if (is_opaque(input().key) || std::ranges::none_of(keys.texts, may_have_null)) return {};
         return decode_keys(input().key, keys, arena());
     }
 
@@ -123,6 +133,8 @@ private:
     const std::array<TableStage*, 2> tables_;
     const std::array<RowLayout, 2> layouts_;
     const std::vector<std::size_t> right_columns_;
+    const std::array<FailureMarks, 2> marks_{FailureMarks(node_.step.checks, 0),
+                                             FailureMarks(node_.step.checks, 1)};
     std::optional<UpdateOrder> order_;
     Watermark watermark_{plan().beat};
 };

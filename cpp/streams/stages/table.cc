@@ -54,27 +54,32 @@ const std::string& TableStage::newest_key(std::string_view key) {
     return key_ += key;
 }
 
-Frame TableStage::checked(Frame rows, const KeyCheck& check) {
+void TableStage::check_keys(const Frame& rows) {
+    marks_.clear();
     std::vector<columns::RowError> errors;
-    const auto held =
-        KeyMaker::of(check.columns, input())->keys(rows, KeyUse::group, arena(), &errors);
-    for (std::uint32_t row = 0; row < rows.row_count; ++row) {
-        if (held->texts[row] == rows.columns[meta::key]->texts[row]) continue;
-        if (may_delete(input()) && numbers_in(rows, meta::deleted)[row] != 0) continue;
-        if (check.only_warns) {
-            warn_once(rows, row, check.message);
-        } else {
-            errors.push_back({row, "", check.message});
+    for (const KeyCheck& check : action<Table>().checks) {
+        std::vector<columns::RowError> ignored;  // Their values are null, and so not the key.
+        const auto held =
+            KeyMaker::of(check.columns, input())->keys(rows, KeyUse::group, arena(), &ignored);
+        for (std::uint32_t row = 0; row < rows.row_count; ++row) {
+            if (held->texts[row] == rows.columns[meta::key]->texts[row]) continue;
+            if (may_delete(input()) && numbers_in(rows, meta::deleted)[row] != 0) continue;
+            if (check.only_warns) {
+                warn_once(rows, row, check.message);
+            } else {
+                errors.push_back({row, "", check.message});
+                FailureMarks({&check, 1}, check.side).append_to(&marks_[row]);
+            }
         }
     }
-    return check.only_warns ? rows : with_failed_deleted(std::move(rows), std::move(errors));
+    if (!errors.empty()) without_failed(rows, errors);
 }
 
 void TableStage::accept(std::size_t, Frame rows) {
     std::vector<columns::RowError> errors;
     KeyMaker().reject_nulls(*rows.columns[meta::key], &errors);
     rows = without_failed(std::move(rows), errors);
-    for (const KeyCheck& check : action<Table>().checks) rows = checked(std::move(rows), check);
+    check_keys(rows);
     const Frame values = values_of(rows);
     columns::Rows applied;
     std::vector<Time> times;
@@ -128,6 +133,7 @@ std::optional<TableStage::Version> TableStage::apply(const Frame& rows, const Fr
     } else if (exists) {
         layout_.write_row(values, row, &value_);
     }
+    if (const auto marks = marks_.find(row); marks != marks_.end()) value_ += marks->second;
     latest_ = std::max(latest_, time);
 
     if (history_ && time < before.time) {

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "streams/cells.h"
+#include "streams/failure_marks.h"
 #include "streams/stages/expiry.h"
 #include "streams/stages/stage.h"
 
@@ -21,6 +22,11 @@ public:
         std::string_view cells;  // For `layout`.
         // It is from a snapshot and the key had no earlier version, so it holds before `time` too.
         bool is_first = false;
+
+        // Returns a deletion in place of a row that has failed a join's check.
+        Version unless_marked(const FailureMarks& marks) const {
+            return marks.are_in(cells) ? Version{time} : *this;
+        }
     };
 
     explicit TableStage(const Setup& setup);
@@ -52,8 +58,8 @@ public:
 
 private:
     const std::string& newest_key(std::string_view key);
-    // Returns the rows with deletions in place of those that fail the check.
-    Frame checked(Frame rows, const KeyCheck& check);
+    // Reports the rows that fail a check of a join, and fills `marks_`.
+    void check_keys(const Frame& rows);
     // Stores an update, unless it is outdated or fails. Returns the version if that changes the
     // table.
     std::optional<Version> apply(const Frame& rows, const Frame& values, std::uint32_t row,
@@ -77,6 +83,7 @@ private:
     std::optional<Expiry> expiry_;
     columns::Rows outdated_;             // Of the current batch.
     std::map<const void*, Time> joins_;  // Only the smallest time is used.
+    std::map<std::uint32_t, std::string> marks_;  // By row of the current batch.
     Time latest_ = no_time;
     std::vector<Slot*> changed_;  // Since the last flush, unless updates are passed on at once.
     Progress own_progress_;
