@@ -191,6 +191,66 @@ def test_a_row_fails_and_matches_nothing_if_a_function_changes_its_key(join, shi
     assert sum("new" in row.values() for row in rows) == (0 if shift else 2)
 
 
+@pytest.mark.parametrize("join", JOINS_OF_A_CHANGED_TABLE)
+def test_a_row_that_fails_in_a_join_stays_in_its_table_and_in_other_joins(join):
+    shop = Streams("shop", on_error="skip")
+    customers = shop.table("customers", Customer, key="customer_id")
+    copies = shop.stream("copies", Customer).with_key("customer_id")
+    changed = copies.map(
+        lambda row: Customer(row.customer_id + (row.name == "odd"), row.name), returns=Customer
+    ).table("changed")
+    join(customers, changed).to("joined")
+    changed.to("all")
+    customers.join(changed, left_on="customer_id", name="by-key").to("by_key")
+    test, tables = TestDriver(shop, partitions=2, seed=1, crashes=True), {}
+    for name in ("new", "odd", "newer"):
+        test.send("copies", Customer(1, name))
+        test.send("customers", CUSTOMERS[0], key=1)
+        for topic in ("joined", "all", "by_key"):
+            rows = tables.setdefault(topic, {})
+            rows.update((row.key, row.value) for row in test.read_records(topic))
+            assert (repr(name) in repr(rows)) == ((name, topic) != ("odd", "joined"))
+
+
+@pytest.mark.parametrize("left", ["stream", "table"])
+@pytest.mark.parametrize("key", [None, "customer_id"])
+@pytest.mark.parametrize("name", ["customer_id", "buyer"])
+@pytest.mark.parametrize("kind", [float, str, "decimal(8,2)"])
+def test_a_key_that_is_cast_is_still_looked_up(shop, left, key, name, kind):
+    customers = shop.table("customers", Customer, key=key)
+    orders = getattr(shop, left)("orders", Order, key="order_id")
+    cast = customers.select("name", col("customer_id").cast(kind).alias(name))
+    joined = orders.select("order_id", col("customer_id").alias(name)).join(cast, on=name)
+    assert pairs(shop, joined) == AS_IN_SQL
+
+
+@pytest.mark.parametrize("how", ["inner", "full"])
+@pytest.mark.parametrize("kinds", [(float, int), (int, float), (float, float), (int, str)])
+def test_tables_are_joined_by_keys_with_a_part_that_is_cast(shop, customers, orders, how, kinds):
+    key = ["order_id", "customer_id"]
+    named = orders.join(customers, on="customer_id").group_by(key).agg(col("name").max())
+    left, right = (named.with_columns(col("order_id").cast(kind)) for kind in kinds)
+    assert {*pairs(shop, left.join(right, on=key, how=how))} == {*AS_IN_SQL}
+
+
+def test_a_fraction_is_not_rounded_to_the_key(shop, customers, orders):
+    halves = customers.with_columns(col("customer_id") + 0.5)
+    with pytest.raises(FailedRecordError, match=NOT_THE_KEY):
+        pairs(shop, orders.to_stream().join(halves, on="customer_id"))
+
+
+@pytest.mark.parametrize("has_both", [False, True])
+def test_a_full_join_warns_if_it_pairs_nulls(shop, customers, orders, has_both, caplog):
+    null = lit(None).cast(int)
+    left = customers.group_by(region=null).agg(col("name").max())
+    right = orders.group_by(region=null if has_both else lit(1)).agg(col("order_id").max())
+    left.join(right, on="region", how="full").to("out")
+    shop.apply(
+        customers=CUSTOMERS, orders=ORDERS, key={"customers": "customer_id", "orders": "order_id"}
+    )
+    assert ("call fill_null before group_by" in caplog.text) == has_both
+
+
 @pytest.mark.parametrize(
     ("value", "expected"),
     [

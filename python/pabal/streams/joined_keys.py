@@ -97,7 +97,7 @@ class _Program:
             is_unread = source.kind == "source" and not table.shape.key
             declared = self._keys(source).declared_names if is_unread else []
             key = [Origin(source, name) for name in declared]
-            if not KeyMatch(table, check.columns, key).may_be_key:
+            if not KeyMatch(table, check.written, key).may_be_key:
                 if not check.only_warns:
                     raise ValueError(check.message)
                 _log.warning("%s", check.message)

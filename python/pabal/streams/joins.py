@@ -86,15 +86,21 @@ class Join:
         )
         by_name = on is not None
         shared = [name for name, _ in right.columns] if by_name else []
+        possible = [side for side in (left, right) if side.may_be_key]
         if self.how == "full":  # Only a join of two keys can do that.
-            keyed = [one for one in (left, right) if one.may_be_key]
-            return self._cheapest(left, right, keyed, shared, by_name=by_name)
-        keyed = [one for one in (left, right) if one.is_key or one.is_unseen]
+            return self._cheapest(left, right, possible, shared, by_name=by_name)
+        keyed = [side for side in (left, right) if side.is_key or side.is_unseen]
         earlier = self._earlier(left, right, shared)
         if earlier:  # The result keeps the columns that it has had.
             added = earlier.step.names[len(self.left.names) :]
             shared = [name for name in shared if name + self.suffix not in added]
-        joined = self._cheapest(left, right, keyed, shared, by_name=by_name)
+        try:
+            joined = self._cheapest(left, right, keyed, shared, by_name=by_name)
+        except ValueError:
+            if not earlier or possible == keyed:
+                raise
+            # After a cast, the keys may be comparable although the columns are not.
+            joined = self._cheapest(left, right, possible, shared, by_name=by_name)
         if earlier and earlier.step is not joined.step:
             joined.program._steps.earlier_joins[joined.step] = earlier
         return joined
@@ -118,9 +124,9 @@ class Join:
     def _earlier(self, left: KeyMatch, right: KeyMatch, shared: list[str]) -> EarlierJoin | None:
         """Return the join of the releases that took all but other columns for the key."""
         with contextlib.suppress(ValueError):  # They have refused it.
-            one = origin_of(self.left.step, left.columns[0][1])
+            own = origin_of(self.left.step, left.columns[0][1])
             other = origin_of(self.right.step, right.columns[0][1])
-            is_alike = bool(shared) and {*one.step.names} == {*other.step.names}
+            is_alike = bool(shared) and {*own.step.names} == {*other.step.names}
             keyed = [side for side in (left, right) if not side.is_other] + [right] * is_alike
             joined = self._cheapest(left, right, keyed, shared, by_name=bool(shared))
             return EarlierJoin(joined.step, right.is_other and is_alike and not other.detours)
@@ -150,7 +156,9 @@ class Join:
         return by_lists(*sides, self.how, self.name)
 
     def _look_up(self, kind: str, left: Columns, right: KeyMatch, **options: object) -> Node:
-        joined = self._step(kind, key=right.in_key_order(left), checks=right.checks(1), **options)
+        key = right.in_key_order(left)
+        checks = right.checks(1, [self.left.step.type_of(part) for _, part in key])
+        joined = self._step(kind, key=key, checks=checks, **options)
         if not (right.has_all or right.is_key or right.is_unseen):
             raise ValueError(right.advice())
         return joined

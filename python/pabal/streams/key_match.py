@@ -5,21 +5,44 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from pabal.streams.expressions.expr import column
+from pabal.rows.column_types import Type
+from pabal.streams.expressions.expr import Expr, column
+from pabal.streams.expressions.functions import when
 from pabal.streams.lineage import Origin, columns_in, is_record_key, key_origins, origin_of
 from pabal.streams.node import Columns
 from pabal.streams.steps import Step
 
 __all__ = ["KeyCheck", "KeyMatch"]
 
+_SPELLED_AS_TEXT = {"integer", "decimal", "text", "date"}
+_CONVERTIBLE = ({"integer", "decimal", "real", "text"}, {"date", "timestamp", "text"})
+
 
 class KeyCheck(NamedTuple):
     """Columns that must equal the key in each row of a join's input; see cpp/streams/program.h."""
 
     side: int
-    columns: Columns
+    written: Columns
+    types: Sequence[tuple[Type, Type]]  # Of each column, and of what it is compared with.
     message: str
     only_warns: bool = False
+
+    @property
+    def columns(self) -> Columns:
+        """The columns in the types that spell the key, since 7.0 equals the key 7."""
+        is_single = len(self.written) == 1
+        parts = zip(self.written, self.types, strict=True)
+        return [(name, _as_type(part, *types, is_single)) for (name, part), types in parts]
+
+
+def _as_type(value: Expr, own: Type, wanted: Type, is_single: bool) -> Expr:
+    """Return a value as a key of another type spells it; null if that type does not hold it."""
+    kinds = {own.kind, wanted.kind}
+    is_spelled_alike = len(kinds) == 1 or (is_single and kinds <= _SPELLED_AS_TEXT)
+    if is_spelled_alike or not any(kinds <= family for family in _CONVERTIBLE):
+        return value
+    converted = value.cast(wanted.name, strict=False)
+    return when(converted.cast(own.name, strict=False) == value).then(converted).otherwise(None)
 
 
 class KeyMatch:
@@ -59,17 +82,20 @@ class KeyMatch:
         unproven = [(origins[i], part, n) for i, part, n in parts if origins.get(i, part) != part]
         fits = len(key) == len(columns)
         is_unnamed = not any(part.is_computed or part.name in part.step.names for part in key)
-        are_read = not any(one.is_computed for one in origins.values())
-        are_returned = fits and all(one.step.call and one.step.inputs for one, _, _ in unproven)
-        keep_names = are_returned and all(one.name == name for one, _, name in unproven)
+        are_read = not any(origin.is_computed for origin in origins.values())
+        are_returned = fits and all(
+            origin.step.call and origin.step.inputs for origin, _, _ in unproven
+        )
+        keep_names = are_returned and all(origin.name == name for origin, _, name in unproven)
 
         self.is_key = not origins or (fits and not unproven)
         self.is_unseen = are_read and (keep_names or (is_unnamed and (fits or len(key) == 1)))
         self.is_other = (are_read and not is_unnamed) and any(
-            one.step is part.step and one.name != part.name and not part.is_computed
-            for one, part, _ in unproven
+            origin.step is part.step and origin.name != part.name and not part.is_computed
+            for origin, part, _ in unproven
         )
-        is_plausible = is_unnamed or are_returned or sorted(given) == sorted(names)
+        are_cast = fits and all(origin[:3] == part[:3] for origin, part, _ in unproven)
+        is_plausible = is_unnamed or are_returned or are_cast or sorted(given) == sorted(names)
         self.may_be_key = self.is_key or (is_plausible and not self.is_other)
 
     def names_key(self, *, in_order: bool) -> bool:
@@ -87,11 +113,18 @@ class KeyMatch:
         """Return the columns of either side in the order of this key."""
         return [columns[i] for i in self.order] if len(columns) == len(self.order) else columns
 
-    def checks(self, side: int) -> list[KeyCheck]:
-        """Return what a join by the key has to check, so that it equals one by the columns."""
+    def checks(self, side: int, sought: Sequence[Type] = ()) -> list[KeyCheck]:
+        """Return what a join by the key has to check, so that it equals one by the columns.
+
+        ``sought`` are the types of the values that it looks up; by default those of the key.
+        """
         if self.is_key or not self.has_all:
             return []
-        return [KeyCheck(side, self.in_key_order(self.columns), self.advice())]
+        columns = self.in_key_order(self.columns)
+        own = [self._table.type_of(part) for _, part in columns]
+        wanted = sought or [part.type for part in self._table.shape.key]
+        types = list(zip(own, wanted if len(wanted) == len(own) else own, strict=True))
+        return [KeyCheck(side, columns, types, self.advice())]
 
     def advice(self) -> str:
         """Say what to do if a join needs the key, and the columns do not hold it."""

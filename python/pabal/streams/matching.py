@@ -39,7 +39,7 @@ def by_left_key(left: Side, right: Side, checks: list[KeyCheck], name: str | Non
     lefts = left.node.select("select", key_of(_packed(left, _LEFT)))
     rights = right.node.select("select", key_of(_packed(right, _MATCH), **parts))
     packed = [(own, column(_LEFT).struct.field(own)) for own, _ in left.on]
-    checks = [one._replace(columns=packed) for one in checks]
+    checks = [check._replace(written=packed) for check in checks]
     pairs = looked_up(rights, lefts, key_of(list(parts)), "inner", name, checks=checks)
     return _unpacked(pairs, left, right, keyed=right)
 
@@ -63,8 +63,8 @@ def by_lists(left: Side, right: Side, how: str, name: str | None) -> Node:
 def _numbered(lists: Node, left: Node) -> str | None:
     """Name the lists if an earlier join of the left side has others with their usual name."""
     usual, earlier = lists.step.shape.name, left.program._steps.ordered(left.step)
-    namesakes = {one for one in earlier if one.kind == "aggregate" and one is not lists.step}
-    names = [one.name for one in namesakes if one.shape.name == usual]
+    namesakes = {step for step in earlier if step.kind == "aggregate" and step is not lists.step}
+    names = [step.name for step in namesakes if step.shape.name == usual]
     return f"{re.sub(r'[^A-Za-z0-9._-]', '_', usual)}-{len(names) + 1}" if "" in names else None
 
 
