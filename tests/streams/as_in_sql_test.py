@@ -125,6 +125,9 @@ QUERIES = {
     "select id, likes from posts group by author having count(*) = 1": (
         lambda posts, _: posts.unique("author", keep="none").select("id", "likes")
     ),
+    "select id from posts where likes > (select avg(likes) from posts)": (
+        lambda posts, _: posts.filter(col("likes") > col("likes").mean()).select("id")
+    ),
     # The rows for which these three fail are in no result.
     "select city, sum(60 / likes) from posts where likes > 0 group by 1": (
         lambda posts, _: (

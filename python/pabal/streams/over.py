@@ -105,6 +105,8 @@ class _Parts:
             return self.lowered(arguments[0], replace(scope, frame=options_of(expression)))
         if is_aggregate(expression) and scope.frame is not None:
             return self._aggregated(without_filters(expression), scope)
+        if is_aggregate(expression) and self._step.shape.is_table and not scope.is_over:
+            return self.lowered(expression.over(), scope)
         if is_aggregate(expression) and scope.is_over:
             raise TypeError(
                 f"{expression!r} needs all rows of its key, but a stream has no end; give over() a "
