@@ -64,6 +64,7 @@ _FLOW = {
     'flow.to("out")': "sink write to_topic output",
     'flow.group_by("shop")': "groupby group_by_key",
     "flow.head(5)": "show",
+    "flow.merge(other)": "union union_all concat vstack",
 }
 _COLLECT = 'flow.to("out"); program.run(until="end"); cluster.topic("out").to_polars({})'
 _FRAMES = "collect to_polars to_pandas to_arrow"
