@@ -32,10 +32,12 @@ if TYPE_CHECKING:
 
 __all__ = [
     "CHECKPOINT",
+    "LISTED",
     "SUFFIX",
     "CommitLog",
     "first_ends",
     "is_program_key",
+    "kind_of",
     "partition_of",
     "topics_entry",
 ]
@@ -46,9 +48,18 @@ SUFFIX = "-program"
 # What a program commits with its offsets. Earlier versions of pabal wrote only the last two.
 CHECKPOINT = re.compile(r"^pabal\.streams;|^[0-9a-f]{8}:-?\d+:\d+;| changelog:")
 
-_KEY = re.compile(
-    rb"(store|topic|instance|output|claim|rows|read|written)/|(topics|version|joins)$"
-)
+# The keys of the first partition, or what they begin with, and the members that their values have.
+LISTED = {
+    "store/": {"definition", "fields"},
+    "topic/": {"kind"},
+    "instance/": {"url"},
+    "output/": {"is_own", "stale_before"},
+    "claim/": {"at"},
+    "rows/": {"topic_id", "type", "key"},
+    "version": {"results", "sources"},
+    "joins": {"by_key"},
+}
+_LOGGED = ("topics", "read/", "written/")
 # In committed metadata, the ends of changelogs follow this. A fail-over may have cut them.
 _CHANGELOG_ENDS = " changelog:"
 
@@ -60,7 +71,12 @@ def partition_of(program: str) -> TopicPartition:
 
 def is_program_key(key: bytes | None) -> bool:
     """Return whether a key is one of those in either partition of a program's topic."""
-    return _KEY.match(key or b"") is not None
+    return kind_of((key or b"").decode(errors="replace")) in (*LISTED, *_LOGGED)
+
+
+def kind_of(key: str) -> str:
+    """Return a key up to and with its first slash."""
+    return "".join(key.partition("/")[:2])
 
 
 def topics_entry(read: Collection[str], written: Collection[str]) -> Entry:

@@ -4,7 +4,7 @@ A key is ``store/NAME``, ``topic/NAME`` or ``instance/HOST:FOLDER``, and a value
 Stores and topics of earlier versions stay listed, so that a reset finds them. The keys ``version``,
 ``output/TOPIC`` and ``claim/ID`` serve `recomputing`, and ``rows/TOPIC`` has the columns that were
 inferred for a source. ``joins`` serves `earlier_joins`. All this is in the first partition; the
-second one is the program's `commit_log`, whose `is_program_key` has to know each of these keys.
+second one is the program's `commit_log`. Its `LISTED` has these keys, since links need them too.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from typing import Any, NamedTuple
 from pabal import _core
 from pabal.errors import PabalError
 from pabal.internal_topics.table import Table
+from pabal.links.commit_log import LISTED, kind_of
 from pabal.rows.arrow_names import spelling_of, type_spelled
 from pabal.streams.changes import FieldHistory, StoreDescription
 from pabal.streams.live.clients import Clients
@@ -154,6 +155,7 @@ class ProgramTopic:
 
     def _write(self, entries: Entries, timeout: float) -> None:
         changed = {key: entry for key, entry in entries.items() if entry != self._entries.get(key)}
+        assert LISTED.keys() >= set(map(kind_of, changed))
         if not changed:
             return
         settings = {"enable_idempotence": False, "linger_ms": 0, "max_block_ms": timeout * 1000}
@@ -168,13 +170,10 @@ class ProgramTopic:
         return {**entries, **dict(map(self._parsed, records))}
 
     def _parsed(self, record: _core.Record) -> tuple[str, dict[str, Any] | None]:
-        members = {"store": {"definition", "fields"}, "topic": {"kind"}, "instance": {"url"}}
-        members |= {"version": {*Version._fields}, "claim": {"at"}}
-        members |= {"output": {"is_own", "stale_before"}, "rows": {*Inferred._fields}}
         try:
             key = record.key.decode()
             entry = None if record.value is None else json.loads(record.value)
-            if entry is None or entry.keys() >= members.get(key.partition("/")[0], set()):
+            if entry is None or entry.keys() >= LISTED.get(kind_of(key), set()):
                 return key, entry
         except (AttributeError, ValueError):
             pass
