@@ -62,10 +62,19 @@ class Change:
     unchanged: Sequence[str] = ()  # The columns that an update left out.
     envelope: Row | None = None  # Debezium's.
     had_schema: bool = False  # The value was in JsonConverter's envelope.
-    has_named_key: bool = False  # The header KEY_COLUMNS has named the columns of the key.
     row_key: Sequence[str] | None = None  # See the header ROW_KEY.
     is_bare_tombstone: bool = False  # A delete whose record names no operation.
     layout: Layout = Layout()  # Of the record that it came in.
+
+    @property
+    def has_named_key(self) -> bool:
+        """Whether the key is that of a program's table, whose layout names its columns."""
+        return self.layout.is_table and isinstance(self.key, dict)
+
+    @property
+    def is_of_table(self) -> bool:
+        """Whether it is no plain record, whose key may only choose its partition."""
+        return self.operation is not None or self.has_named_key
 
     def key_fields(self) -> Row:
         """Return the fields of the key; none if it is a single value."""
@@ -86,8 +95,7 @@ class Change:
         if self.row_key is not None:
             return self.row_key
         # The key of `Topic.write` only chooses a partition, however many fields it has.
-        is_event = self.layout.key and not self.has_named_key and self.operation is None
-        return () if is_event else tuple(self.key_fields())
+        return () if self.layout.key and not self.is_of_table else tuple(self.key_fields())
 
     def logged_row(self) -> Row:
         """Return the row for a log of changes; for a delete, what is known of the old row."""

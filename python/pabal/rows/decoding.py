@@ -134,6 +134,13 @@ def is_debezium(document: object) -> bool:
     )
 
 
+def is_from_source(document: Any, headers: Mapping[str, bytes | None]) -> bool:
+    """Return whether a database source of pabal has written a record, in either format."""
+    if is_debezium(document) and document["source"].get("version") == changes.DEBEZIUM_VERSION:
+        return True
+    return changes.POSITION in headers
+
+
 def table_of(document: Any, headers: Mapping[str, bytes | None]) -> str:
     """Return the table that a change record or Debezium's envelope is from; empty if unknown."""
     if is_debezium(document):
@@ -179,7 +186,6 @@ def _add_key(change: Change, key: bytes, layout: Layout) -> None:
         change.key_type = type_of(schema)
     if layout.is_table:
         change.key = _named_key(change, key, list(layout.key), bool(schema))
-        change.has_named_key = True
 
 
 def _named_key(change: Change, data: bytes, names: Sequence[str], had_schema: bool) -> Row:

@@ -6,16 +6,17 @@ import contextlib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import chain
+from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
 from pabal import errors
 from pabal.descriptions import TopicPartition
 from pabal.internal_topics.clients import Clients
 from pabal.records import Record
-from pabal.rows import announced_columns, changes
+from pabal.rows import announced_columns
 from pabal.rows.column_types import Columns, Type, type_named
 from pabal.rows.connect_json import column_of, fields_of, has_schema
-from pabal.rows.decoding import is_debezium, table_of
+from pabal.rows.decoding import is_debezium, is_from_source, table_of
 from pabal.rows.json_values import from_json
 from pabal.rows.layout import layout_of
 from pabal.rows.translation import Translator
@@ -48,8 +49,6 @@ class TopicTypes:
     is_repaired: bool = False
     # The table and the columns of each change record in the sample, newest first.
     rows: tuple[tuple[str, frozenset[str]], ...] = ()
-    # Of a single record: a repair deletes a row with the columns that it was written with.
-    may_be_outdated: bool = False
 
 
 def describe(
@@ -68,11 +67,11 @@ def describe(
     translator = Translator(registry)
     logs, ends = _newest_records(clients, topic, before)
     sample = tuple(record for log in logs for record in (_values(log) or log)[-_SAMPLE_RECORDS:])
-    found = []
+    described = []
     for record in sorted(_values(sample), key=_position, reverse=True):
         with contextlib.suppress(*_MALFORMED):
-            found.append(_of_record(record, translator))
-    found.sort(key=lambda one: one.may_be_outdated)
+            described.append(_of_record(record, translator))
+    found = [types for _, types in sorted(described, key=itemgetter(0))]
     is_repaired = any(one.is_repaired for one in found)
     if not found and registry is not None:
         found += _of_subjects(topic, translator)
@@ -116,7 +115,8 @@ def _position(record: Record) -> tuple[int, int]:
     return record.timestamp or 0, record.offset
 
 
-def _of_record(record: Record, translator: Translator) -> TopicTypes:
+def _of_record(record: Record, translator: Translator) -> tuple[bool, TopicTypes]:
+    """Return whether its types may be outdated, as in a repair's delete, and the types."""
     value, columns, is_foreign = _document(record, "value", translator)
     key, key_types, is_foreign_key = _document(record, "key", translator)
     headers, layout = dict(record.headers), layout_of(record.headers)
@@ -130,24 +130,12 @@ def _of_record(record: Record, translator: Translator) -> TopicTypes:
     names = names or list(key if isinstance(key, dict) else ())
     if names and columns and columns.keys() >= set(names):
         key_types = {name: columns[name] for name in names}
-    needs_translation = is_foreign or is_foreign_key or is_debezium(value)
-    is_repaired = changes.POSITION in headers or (
-        is_debezium(value) and value["source"].get("version") == changes.DEBEZIUM_VERSION
-    )
+    is_translated = is_foreign or is_foreign_key or is_debezium(value)
+    is_repaired = is_from_source(value, headers)
     row = value.get("after") or value.get("before") if is_debezium(value) else layout.listed
     rows = ((table_of(value, headers), frozenset[str](row)),) if row else ()
-    may_be_outdated = is_repaired and is_debezium(value) and value["op"] == "d"
-    return TopicTypes(
-        columns,
-        key_types,
-        needs_translation,
-        (),
-        is_key_bare,
-        {},
-        is_repaired,
-        rows,
-        may_be_outdated,
-    )
+    types = TopicTypes(columns, key_types, is_translated, (), is_key_bare, {}, is_repaired, rows)
+    return is_repaired and is_debezium(value) and value["op"] == "d", types
 
 
 def _document(

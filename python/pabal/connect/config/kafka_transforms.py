@@ -225,7 +225,9 @@ def _extract_key(config: KafkaConnectConfig, prefix: str) -> Step:
     name = config.require(f"{prefix}field")
 
     def step(change: Change, record: ConnectRecord) -> None:
-        change.key, change.has_named_key = change.key_fields().get(name), False
+        change.key = change.key_fields().get(name)
+        if change.layout.is_table:
+            change.layout = dataclasses.replace(change.layout, is_table=False)
 
     return step
 

@@ -8,8 +8,8 @@ from itertools import chain, groupby
 
 from pabal.connect.tasks.batches import Place
 from pabal.records import Record, TopicPartition
-from pabal.rows.changes import POSITION, Change
-from pabal.rows.decoding import decode
+from pabal.rows.changes import Change
+from pabal.rows.decoding import decode, is_from_source
 
 Key = Mapping[str, str]  # The types of its columns; empty if the table has no key.
 
@@ -75,13 +75,9 @@ def _key_of(change: Change, record: Record) -> Key | None:
         return None
     if change.has_named_key:
         return change.key_types()
-    if change.envelope:
-        is_from_pabal = change.envelope["source"].get("version") == "pabal"
-    elif change.row is None and change.key:  # Debezium's tombstones do not name their source.
-        is_from_pabal = True
-    else:
-        is_from_pabal = POSITION in dict(record.headers)
-    if not is_from_pabal:
+    # Debezium's tombstones do not name their source.
+    is_tombstone = change.row is None and change.key and not change.envelope
+    if not (is_tombstone or is_from_source(change.envelope, dict(record.headers))):
         return None
     return {
         name: change.types.get(name) or ("int64" if isinstance(value, int | float) else "text")

@@ -319,8 +319,8 @@ class SqlSink(Sink, ABC):
         """Return the table's key, unless rows that differ at their source could be equal in it."""
         if table is None:
             return ()
-        if change.operation is None and not change.has_named_key:
-            return tuple(table.key)  # The key of a plain record may only choose its partition.
+        if not change.is_of_table:
+            return tuple(table.key)
         if list(fields := change.key_fields()) == table.key:  # The usual case, and a quick test.
             return tuple(fields)
         if own := set(map(str.lower, fields)):
@@ -398,9 +398,8 @@ def _is_null_in_key(change: Change, column: str) -> bool:
     """Return whether null is a value of a table's key, as in a group, and not a missing one."""
     if column in (change.row_key or ()):
         return True
-    is_of_table = change.has_named_key or change.operation is not None
     has_type = change.row is None or column in change.types or column not in change.row
-    return is_of_table and has_type and column in change.key_fields()
+    return change.is_of_table and has_type and column in change.key_fields()
 
 
 def _require_equal_key(key: Row, row: Row, types: Mapping[str, str]) -> None:

@@ -147,9 +147,8 @@ class SqlWriter:
     def _is_copy(self, message: Message) -> bool:
         """Return whether a message is a change of a table with a key, which can be repeated."""
         change = message.changes[-1]
-        is_of_table = change.has_named_key or change.operation is not None
         is_followed = self.follows_keys and self.mode == "upsert"
-        return is_followed and is_of_table and bool(change.key_fields())
+        return is_followed and change.is_of_table and bool(change.key_fields())
 
     def _refill(self, table: str, what: str) -> None:
         """Set the offsets of a table back to the start, and have the worker read them again."""
