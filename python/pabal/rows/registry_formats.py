@@ -12,6 +12,7 @@ from pabal.rows.json_values import from_json, to_json
 
 Part = Literal["key", "value"]
 
+SCHEMA_IDS = {"key": "__key_schema_id", "value": "__value_schema_id"}  # The names of headers.
 # Binary data may start like an id, and each new one costs a request.
 _MOST_UNKNOWN_IDS = 100
 _FORMATS = {"AVRO": "Avro", "PROTOBUF": "Protobuf", "JSON": "JSON Schema"}
@@ -49,7 +50,16 @@ def framed(record: Encoded, part: Part) -> tuple[int | uuid.UUID, bytes, int] | 
     data = getattr(record, part)
     if data is None:
         return None
-    data = (dict(record.headers).get(f"__{part}_schema_id") or b"") + data
+    return frame_in((dict(record.headers).get(SCHEMA_IDS[part]) or b"") + data)
+
+
+def has_schema_id(data: bytes) -> bool:
+    """Return whether data begins with an id. None is 0, with which Java's small numbers begin."""
+    return len(data) >= 5 and data[0] == 0 and any(data[1:5])
+
+
+def frame_in(data: bytes) -> tuple[int | uuid.UUID, bytes, int] | None:
+    """Like `framed`, for data that has no id in a header."""
     if data[:1] == b"\0" and len(data) >= 5:
         return int.from_bytes(data[1:5], "big"), data, 5
     if data[:1] == b"\1" and len(data) >= 17:

@@ -15,7 +15,7 @@ from pabal.rows.decoding import decode, table_of
 from pabal.rows.json_values import to_json, to_text
 from pabal.rows.layout import layout_of
 from pabal.rows.protobuf_types import message_fields, message_type
-from pabal.rows.registry_formats import Decoder, Part, framed
+from pabal.rows.registry_formats import SCHEMA_IDS, Decoder, Part, framed, has_schema_id
 
 if TYPE_CHECKING:
     from pabal.rows.avro_reading import AvroReader
@@ -78,9 +78,7 @@ class Translator:
         """Return whether a key or value is to be read by a schema of the registry."""
         if self.registry is None:
             return False
-        # No schema has the id 0, with which Java's small numbers begin.
-        is_framed = len(data) >= 5 and data[0] == 0 and any(data[1:5])
-        return is_framed or any(name == f"__{side}_schema_id" for name, _ in headers)
+        return has_schema_id(data) or SCHEMA_IDS[side] in dict(headers)
 
     def unless_avro(
         self, data: bytes, headers: Headers, side: Part

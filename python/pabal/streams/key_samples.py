@@ -14,6 +14,7 @@ from pabal.rows.changes import Message
 from pabal.rows.column_types import Field, Schema, Type
 from pabal.rows.json_values import from_json, to_json
 from pabal.rows.layout import layout_of
+from pabal.rows.registry_formats import has_schema_id
 from pabal.streams.functions.translation import Translation
 from pabal.streams.sources import key_options
 from pabal.streams.steps import Step
@@ -53,8 +54,8 @@ class SampledKeys:
         self._raw = [key for key, _, _ in self._records]
         self._translation: Translation = source.options["key_translator"]
         values = [value for _, value, _ in self._records if value is not None]
-        has_avro = self._translation.registry or (values and all(map(_is_framed, values)))
-        self._is_avro = bool(has_avro and self._raw) and all(map(_is_framed, self._raw))
+        has_avro = self._translation.registry or (values and all(map(has_schema_id, values)))
+        self._is_avro = bool(has_avro and self._raw) and all(map(has_schema_id, self._raw))
         if self._is_avro and self._translation.registry is None:
             # The keys have their schemas where the values have theirs.
             registry = source.options["registry_of_values"]
@@ -210,10 +211,6 @@ def _object_in(key: bytes) -> dict[str, Any] | None:
     with contextlib.suppress(ValueError):
         return from_json(key) or None if key.startswith(b"{") else None
     return None
-
-
-def _is_framed(data: bytes | None) -> bool:
-    return data is not None and len(data) > 5 and data[0] == 0 and any(data[1:5])
 
 
 def _look(key: bytes) -> str:

@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import suppress
 from copy import copy
 from functools import cached_property
 from typing import Any, NamedTuple
-from uuid import UUID
 
 from pabal.registry_client import RegistryClient, RegistryError
 from pabal.rows.arrow_types import pa, pc
 from pabal.rows.avro_plan import AvroPlan
 from pabal.rows.avro_reading import AvroReader
 from pabal.rows.column_types import Type, structure_of
-from pabal.search.decoding import Part
+from pabal.rows.registry_formats import Part, frame_in
 
 
 class Texts(NamedTuple):
@@ -69,14 +69,10 @@ class AvroTexts:
 
     def _learn(self, prefixes: list[bytes]) -> None:
         for prefix in prefixes:
-            if prefix not in self._seen and (schema_id := _id_in(prefix)):
-                try:
-                    schema = self._registry.schema(schema_id)
-                except RegistryError:
-                    schema = None  # `RowDecoder` reports it for each record.
-                if schema and schema.schema_type == "AVRO":
-                    imports = self._registry.imports(schema.references)
-                    self._schemas[prefix] = self._reader.prepare(schema.text, imports).schema
+            if prefix not in self._seen and (frame := frame_in(prefix)) and frame[0]:
+                with suppress(RegistryError):  # `RowDecoder` reports it for each record.
+                    if self._registry.schema(frame[0]).schema_type == "AVRO":
+                        self._schemas[prefix] = self._reader.reading_of(frame[0]).schema
                 self._seen.add(prefix)
         if len(self._plans) == len(self._schemas):
             return
@@ -90,9 +86,3 @@ class AvroTexts:
     @cached_property
     def _reader(self) -> AvroReader:
         return AvroReader(registry=self._registry)  # It needs fastavro.
-
-
-def _id_in(prefix: bytes) -> int | UUID | None:
-    if len(prefix) == 17:
-        return UUID(bytes=prefix[1:])
-    return int.from_bytes(prefix, "big") if len(prefix) == 5 and not prefix[0] else None

@@ -14,7 +14,7 @@ from pabal.rows.changes import Headers
 from pabal.rows.column_types import NULL, TEXT, Columns, Type, structure_of
 from pabal.rows.inference import MOST_DIGITS, USUAL_DIGITS
 from pabal.rows.layout import COLUMNS, DESCRIBING, PANDAS, TYPES, Header, layout_of
-from pabal.tables.decoding import SCHEMA_IDS
+from pabal.rows.registry_formats import SCHEMA_IDS
 from pabal.tables.json_columns import json_object, mask_of
 
 Lookalike = tuple[tuple[str, ...], str]  # The path of a field, and "binary" or "duration".

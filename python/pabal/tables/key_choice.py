@@ -9,6 +9,7 @@ from uuid import UUID
 from pabal._core import RecordList
 from pabal.records import Record
 from pabal.rows.keys import is_key
+from pabal.rows.registry_formats import SCHEMA_IDS
 from pabal.search.declarations import layout_if_valid
 from pabal.search.filtering import Sieve, condition_of
 from pabal.search.number_keys import forms_of, number_in
@@ -77,7 +78,7 @@ class _KeySieve(Sieve):
             spelled.insert(0, any_of(tests("starts_with", "{", "[", '"')))
         ways = [*tests("equal", *self._forms), all_of(spelled)]
         if self._rows.has_registry:
-            has_id = call("maybe", call("has_header", value="__key_schema_id"))
+            has_id = call("maybe", call("has_header", value=SCHEMA_IDS["key"]))
             ways += [*tests("starts_with", b"\0", b"\1"), has_id]
         return any_of(ways)
 

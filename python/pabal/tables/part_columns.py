@@ -27,7 +27,7 @@ from pabal.rows.inference import type_of, widened_columns
 from pabal.rows.json_values import to_json
 from pabal.rows.layout import COLUMNS, IS_TEXT
 from pabal.rows.protobuf_types import message_fields, message_type
-from pabal.search.decoding import Part
+from pabal.rows.registry_formats import SCHEMA_IDS, Part
 from pabal.tables.avro_texts import AvroTexts
 from pabal.tables.core_columns import read_json
 from pabal.tables.declarations import (
@@ -40,7 +40,7 @@ from pabal.tables.declarations import (
     mixed_types,
     rows_with,
 )
-from pabal.tables.decoding import SCHEMA_IDS, RowDecoder
+from pabal.tables.decoding import RowDecoder
 from pabal.tables.encoding import as_data
 from pabal.tables.json_columns import JsonColumns, json_object, mask_of
 

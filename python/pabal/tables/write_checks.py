@@ -10,8 +10,8 @@ from pabal._base.notices import warn
 from pabal._base.real_time import since_1970
 from pabal.errors import TopicAuthorizationFailedError
 from pabal.registry_client import RegistryClient, RegistryError, RegistryUnavailableError
+from pabal.rows.registry_formats import SCHEMA_IDS
 from pabal.tables.chunks import Chunk, Recipe
-from pabal.tables.decoding import SCHEMA_IDS
 
 _REGISTRY_SECONDS = 2.0
 _SERIALIZERS = {"AVRO": "Avro", "PROTOBUF": "Protobuf", "JSON": "JsonSchema"}

@@ -20,8 +20,8 @@ from pabal.rows import changes
 from pabal.rows.column_types import NULL
 from pabal.rows.frames import library_of
 from pabal.rows.layout import KEY, KEY_COLUMNS, Layout
+from pabal.rows.registry_formats import SCHEMA_IDS
 from pabal.tables.chunks import Chunk, Recipe, chunks_of_values, milliseconds
-from pabal.tables.decoding import SCHEMA_IDS
 
 
 def chunks_of(data: Any, recipe: Recipe, file_options: Mapping[str, Any]) -> Iterable[Chunk]:
