@@ -61,7 +61,7 @@ def field_type(of: Any) -> Type:
     """Return the type of a field for one of Arrow, without its layout in memory."""
     is_a = pa.types
     if is_a.is_struct(of):
-        if len({one.name for one in of}) < len(of):
+        if len({field.name for field in of}) < len(of):
             raise TypeError(f"two fields of {of} have the same name")
         return structure_of({field.name: field_type(field.type) for field in of})
     if is_a.is_map(of):
@@ -98,7 +98,7 @@ def column_type(column: Any) -> Type:
 def chosen_types(schema: Any) -> Columns:
     """Return the types in the option ``schema``, with `ANY` for text that takes every value."""
     if isinstance(schema, pa.Schema):
-        schema = {one.name: one.type for one in schema}
+        schema = {field.name: field.type for field in schema}
     if not isinstance(schema, Mapping):
         raise TypeError(f"schema must be like {{'cups': int}}, not {schema!r}")
     types = {name: _chosen_type(name, given) for name, given in schema.items()}

@@ -266,7 +266,11 @@ class CsvRows(FileRows):
                 if name in used
             ),
             *(f"line {number} {remark}" for remark, number in self._remarks.items()),
-            *(f"column {name} {one.note}" for name, one in self.columns.items() if one.note),
+            *(
+                f"column {name} {column.note}"
+                for name, column in self.columns.items()
+                if column.note
+            ),
             *([about_nulls] if nulls else ()),
         ]
 

@@ -218,14 +218,14 @@ class Search:
         backwards = self._order == "newest"
         if isinstance(self._start, datetime):
             found = self._reader.offsets(spans, timestamp(self._start) + backwards)
-            cuts = {one: spans[one].stop if at < 0 else at for one, at in found.items()}
+            cuts = {index: spans[index].stop if at < 0 else at for index, at in found.items()}
         else:
-            cuts = {one: self._first_offset(one) + backwards for one in spans}
+            cuts = {index: self._first_offset(index) + backwards for index in spans}
         return {
-            one: range(spans[one].start, min(cut, spans[one].stop))
+            index: range(spans[index].start, min(cut, spans[index].stop))
             if backwards
-            else range(max(cut, spans[one].start), spans[one].stop)
-            for one, cut in cuts.items()
+            else range(max(cut, spans[index].start), spans[index].stop)
+            for index, cut in cuts.items()
         }
 
     def _first_offset(self, partition: int) -> int:

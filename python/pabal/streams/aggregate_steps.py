@@ -60,8 +60,8 @@ def _with_fixed_values(
 
     key = [(name, stored(part)) for name, part in key]
     aggregations = [
-        one if one.argument is None else one._replace(argument=stored(one.argument))
-        for one in aggregations
+        output if output.argument is None else output._replace(argument=stored(output.argument))
+        for output in aggregations
     ]
     if fixed:
         node = node.select("with_columns", list(fixed.items()), keeps_others=True)

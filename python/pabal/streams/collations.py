@@ -135,7 +135,7 @@ def _texts_in(value: Expr, origins: _Origins) -> set[_Text]:
     if value._function == "struct.field":
         return origins.get(str(value._arguments[1]._value), set())
     if value._function == "str.strip_chars":
-        return {one._replace(is_stripped=True) for one in _texts_in(value._arguments[0], origins)}
+        return {text._replace(is_stripped=True) for text in _texts_in(value._arguments[0], origins)}
     kept = value._arguments if value._function in _KEEP_COLLATION else ()
     return {text for one in kept for text in _texts_in(one, origins)}
 

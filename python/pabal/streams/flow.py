@@ -391,7 +391,7 @@ def _with_common_types(nodes: list[Node]) -> list[Node]:
     common = {}
     for name in schemas[0]:
         types = {schema[name] for schema in schemas if name in schema}
-        kinds = {one.kind for one in types}
+        kinds = {given.kind for given in types}
         if len(types) > 1 and "text" in kinds and kinds <= as_text:
             common[name] = Type("text")
         elif len(types) > 1 and kinds in ({"integer"}, {"real"}, {"decimal"}):

@@ -96,7 +96,7 @@ def is_record_key(key: Columns) -> bool:
 
 def right_name(join: Step, name: str) -> str:
     """Return the name that a column of a join has in its right input."""
-    left, right = (one.names for one in join.inputs)
+    left, right = (side.names for side in join.inputs)
     suffix = join.options["suffix"]
     own = name.removesuffix(suffix) if name in left or name not in right else name
     return own if own in right or own == name else right_name(join, own)
@@ -113,9 +113,9 @@ def _keeps_spelling(step: Step, cast: Expr) -> bool:
 def _in_aggregate(step: Step, name: str, fields: tuple[str, ...]) -> Origin:
     if (part := dict(step.options["key"]).get(name)) is not None:
         return origin_of(step.inputs[0], part, *fields)
-    for one in step.options["aggregations"]:
-        if one.name == name and one.function in _PICK_A_VALUE:
-            origin = origin_of(step.inputs[0], one.argument, *fields)
+    for aggregation in step.options["aggregations"]:
+        if aggregation.name == name and aggregation.function in _PICK_A_VALUE:
+            origin = origin_of(step.inputs[0], aggregation.argument, *fields)
             return origin if origin in key_origins(step) else origin.through(step, name)
     return Origin(step, ".".join([name, *fields]), is_computed=True)
 

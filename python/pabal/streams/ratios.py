@@ -26,7 +26,7 @@ def with_null_ratios(step: Step) -> Step:
 
 
 def _guarded(step: Step, value: Expr) -> Expr:
-    rows, arguments = step.inputs[0], [_guarded(step, one) for one in value._arguments]
+    rows, arguments = step.inputs[0], [_guarded(step, operand) for operand in value._arguments]
     if value._function in ("divide", "floor_divide", "modulo"):
         is_aggregate = any(_is_aggregated(rows, name) for name in columns_in(arguments[1]))
         if is_aggregate and rows.type_of(value).kind == "decimal":
@@ -38,4 +38,4 @@ def _is_aggregated(rows: Step, name: str) -> bool:
     step, *_, reads = origin_of(rows, column(name))
     if step.kind == "aggregate" and not reads:
         return step.inputs[0].shape.is_table
-    return any(_is_aggregated(step, one) for one in reads if one in step.names)
+    return any(_is_aggregated(step, read) for read in reads if read in step.names)

@@ -36,7 +36,7 @@ class Step:
     @cached_property
     def names(self) -> list[str]:
         """The names of the columns."""
-        return [one.name for one in self.shape.schema]
+        return [column.name for column in self.shape.schema]
 
     def type_of(self, value: Expr) -> Type:
         """Return the type of an expression over the rows of this step."""

@@ -150,7 +150,7 @@ class Table(Flow[T]):
         join = partial(Join, self._node, other._node, suffix=suffix, name=name)
         match how:
             case "cross":
-                if any(one is not None for one in (on, left_on, right_on)):
+                if any(given is not None for given in (on, left_on, right_on)):
                     raise TypeError("a cross join pairs all rows, so it takes no columns")
                 return Table(table_steps.crossed(join("inner")))
             case "semi" | "anti":

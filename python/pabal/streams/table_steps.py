@@ -84,7 +84,7 @@ def with_aggregates(
     parts = {f"_{index}": part for index, (_, part) in enumerate(key)}
     group = [("_".join(["over", *dict(key)]), functions.struct(**parts))]
     groups = aggregate_step(table, group, labelled("over", dict(key)), aggregations, name=name)
-    results = groups.select("select", key_of(one.name for one in aggregations))
+    results = groups.select("select", key_of(aggregation.name for aggregation in aggregations))
     return looked_up(table, results, group, "inner", name and f"{name}-pairs")
 
 

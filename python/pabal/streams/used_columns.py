@@ -28,7 +28,9 @@ def used_columns(steps: Mapping[Step, list[int]]) -> list[frozenset[str]]:
             used[step] = {(name,) for name in step.names}
         for side, earlier in enumerate(inputs):
             used[earlier] |= _read(step, side, used[step])
-    return [frozenset(path[0] for path in used[one] | _in_options(one, "time")) for one in listed]
+    return [
+        frozenset(path[0] for path in used[step] | _in_options(step, "time")) for step in listed
+    ]
 
 
 def _paths_in(value: Expr, *fields: str) -> set[_Path]:
@@ -39,7 +41,7 @@ def _paths_in(value: Expr, *fields: str) -> set[_Path]:
     if function == "struct.field":
         return _paths_in(arguments[0], str(arguments[1]._value), *fields)
     if function == "struct" and fields:
-        members = (one._arguments[0] for one in arguments if one._value == fields[0])
+        members = (field._arguments[0] for field in arguments if field._value == fields[0])
         return {path for member in members for path in _paths_in(member, *fields[1:])}
     return {path for argument in arguments for path in _paths_in(argument)}
 
@@ -53,17 +55,18 @@ def _read(step: Step, side: int, wanted: set[_Path]) -> set[_Path]:
         return {path for value, rest in values for path in _paths_in(value, *rest)}
     own = _in_options(step, *(["right_key"] if side else ["condition", "key", "left_key"]))
     if step.kind == "aggregate" and step.call is None:
-        for one in step.options["aggregations"]:
-            if one.function in _KEEP_VALUES and one.argument._function == "struct":
-                value, *order = (member._arguments[0] for member in one.argument._arguments)
-                own.update(*(_paths_in(value, *rest) for name, *rest in wanted if name == one.name))
+        for output in step.options["aggregations"]:
+            if output.function in _KEEP_VALUES and output.argument._function == "struct":
+                value, *order = (member._arguments[0] for member in output.argument._arguments)
+                inner = (rest for name, *rest in wanted if name == output.name)
+                own.update(*(_paths_in(value, *rest) for rest in inner))
                 own.update(*map(_paths_in, order))
-            elif one.argument is not None:
-                own |= _paths_in(one.argument)
+            elif output.argument is not None:
+                own |= _paths_in(output.argument)
         return own
     if step.kind.startswith("join"):
-        checks = (one for one in step.options.get("checks", ()) if one.side == side)
-        own.update(*(_paths_in(part) for one in checks for _, part in one.columns))
+        checks = (check for check in step.options.get("checks", ()) if check.side == side)
+        own.update(*(_paths_in(part) for check in checks for _, part in check.columns))
         left = {path for path in wanted if path[0] in step.inputs[0].names}
         return own | (
             {(right_name(step, n), *rest) for n, *rest in wanted - left} if side else left

@@ -123,15 +123,15 @@ class SourceTable:
         newest = self._newest_since(record)
         if name in (newest.columns or ()) and not self._has_other_tables(table):
             return True
-        return name in next((columns for one, columns in newest.rows if one == table), ())
+        return name in next((columns for origin, columns in newest.rows if origin == table), ())
 
     def _had_column(self, table: str, name: str, record: Context) -> bool:
         """Look at the records before this one, and at the first of each other partition."""
         before = dict.fromkeys(self._newest.ends, 1) | {record.partition or 0: record.offset or 0}
         earlier = self._described(before)
         deletes = (dict(one.headers) for one in earlier.sample if one.value is None)
-        listed = ((table_of(None, one), layout_of(one.items()).listed) for one in deletes)
-        return any(one == table and name in has for one, has in (*listed, *earlier.rows))
+        listed = ((table_of(None, own), layout_of(own.items()).listed) for own in deletes)
+        return any(origin == table and name in has for origin, has in (*listed, *earlier.rows))
 
     def _refuse_new_key(self, key: Collection[str], delete: Context) -> None:
         """Stop before a repair's deletes empty the results, unless the old key has come back."""

@@ -27,17 +27,17 @@ def with_earlier_joins(
     if listing.joins_by_key is not None or not listing.stores:
         return keeping(listing.joins_by_key or ())
     used = steps.ordered()
-    earlier = [one for step, one in steps.earlier_joins.items() if step in used]
+    earlier = [join for step, join in steps.earlier_joins.items() if step in used]
     checked = [step.shape.name for step in used if step.options.get("checks")]
-    defined = keeping(checked + [one.step.shape.name for one in earlier if one.is_self_join])
+    defined = keeping(checked + [join.step.shape.name for join in earlier if join.is_self_join])
     if not earlier:
         return defined
     branches = Edit(clients, defined, listing).branches
-    fixed = {topic for one in branches if one.obstacle(clients) for topic in one.sources}
+    fixed = {topic for branch in branches if branch.obstacle(clients) for topic in branch.sources}
     kept = [
-        one.step.shape.name
-        for one in earlier
-        if any(step.options.get("topic") in fixed for step in steps.ordered(one.step))
+        join.step.shape.name
+        for join in earlier
+        if any(step.options.get("topic") in fixed for step in steps.ordered(join.step))
     ]
     return keeping([*defined.joins_by_key, *kept]) if kept else defined
 
@@ -48,9 +48,9 @@ def _by_key(steps: Steps, names: Sequence[str]) -> Ordered:
     def warning(step: Step, inputs: tuple[Step, ...]) -> Step:
         options = dict(step.options)
         if "checks" in options and step.shape.name in names:
-            options["checks"] = [one._replace(only_warns=True) for one in options["checks"]]
+            options["checks"] = [check._replace(only_warns=True) for check in options["checks"]]
         return replace(step, inputs=inputs, options=options)
 
     earlier = steps.earlier_joins.items()
-    kept = {step: one.step for step, one in earlier if one.step.shape.name in names}
+    kept = {step: join.step for step, join in earlier if join.step.shape.name in names}
     return rebuilt(steps.ordered(replaced=kept), warning) if names else steps.ordered()

@@ -110,7 +110,7 @@ class Edit:
             if (obstacle := branch.obstacle(clients)) is None:
                 self.recomputed.append(branch)
             elif listing.stores:
-                unlisted = branch.stores.keys() - {one.name for one in listing.stores}
+                unlisted = branch.stores.keys() - {store.name for store in listing.stores}
                 for name in defined.new_names:
                     if any(store.startswith(name) for store in unlisted):
                         raise ValueError(
