@@ -130,10 +130,37 @@ private:
 
     void put_record(const AvroNode& node, int level) {
         for (std::size_t field = 0; field < node.children.size(); ++field) {
-            put(node.texts[field]);
-            put_node(node.children[field], level + 1);
+            if (node.texts[field].empty()) {
+                skip_node(node.children[field], level + 1);
+            } else {
+                put(node.texts[field]);
+                put_node(node.children[field], level + 1);
+            }
         }
         put(node.texts.back());
+    }
+
+    void skip_node(std::size_t index, int level) {
+        switch (const AvroNode& node = (*nodes_)[index]; node.kind) {
+            case AvroKind::boolean: take<char>(); break;
+            case AvroKind::float32: take<float>(); break;
+            case AvroKind::float64: take<double>(); break;
+            case AvroKind::integer:
+            case AvroKind::date:
+            case AvroKind::time:
+            case AvroKind::timestamp:
+            case AvroKind::timestamptz: take_number(); break;
+            case AvroKind::text:
+            case AvroKind::bytes:
+            case AvroKind::decimal: take_bytes(node.size); break;
+            default: {
+                // The size of their JSON is what bounds the work for nested values.
+                const std::size_t size = json_->size();
+                put_node(index, level);
+                most_bytes_ -= std::min(most_bytes_, json_->size() - size);
+                json_->resize(size);
+            }
+        }
     }
 
     void put_items(const AvroNode& node, int level) {

@@ -37,7 +37,8 @@ enum class AvroKind : std::uint8_t {
 struct AvroNode {
     AvroKind kind = AvroKind::null;
     std::vector<std::size_t> children;
-    // The JSON of each symbol; or that before each field of a record, and after the last.
+    // The JSON of each symbol; or that before each field of a record, and after the last. A field
+    // whose text is empty is left out.
     std::vector<std::string> texts;
     std::int64_t size = -1;  // Bytes of a fixed; -1 if each value has its size before it.
     std::int64_t scale = 0;  // Digits after the point of a decimal, or nanoseconds per unit.

@@ -47,9 +47,27 @@ struct Significand {
     std::string_view digits;
 };
 
+// Returns the number of digits before the point; 0 for a number with a sign, an exponent or a name.
+std::size_t whole_digit_count(std::string_view text) {
+    std::size_t count = text.size();
+    for (std::size_t at = 0; at < text.size(); ++at) {
+        if (text[at] > '9' || text[at] == '-') return 0;
+        if (text[at] == '.') count = at;
+    }
+    return count;
+}
+
 }  // namespace
 
 std::partial_ordering order_of_numbers(std::string_view left, std::string_view right) {
+    // The whole parts decide most comparisons. JSON has no leading zeros.
+    const std::size_t count = whole_digit_count(left), other_count = whole_digit_count(right);
+    if (count > 0 && other_count > 0) {
+        if (count != other_count) return count <=> other_count;
+        for (std::size_t at = 0; at < count; ++at) {
+            if (left[at] != right[at]) return left[at] <=> right[at];
+        }
+    }
     if (left[0] == 'N' || right[0] == 'N') return std::partial_ordering::unordered;
     Significand a(left), b(right);
     if (a.sign != b.sign) return a.sign <=> b.sign;

@@ -53,6 +53,7 @@ struct FilterTerm {
     std::vector<FilterTerm> operands;
     const DeclaredType* type = nullptr;  // Of a constant.
     std::size_t sought = 0;              // Index of a `SoughtName`.
+    bool is_field_of_value = false;
     std::function<bool(std::string_view)> test;
 };
 
@@ -102,6 +103,8 @@ private:
         term->function = function;
         term->text = *written;
         if (from.type.kind == Kind::timestamp) term->type = &timestamp_type_;
+        if (function == member || function == watch || function == if_field)
+            field_names_.push_back(term->text);
         if (function == matches) {
             PABAL_TRY_ASSIGN(term->test, pattern_test(term->text));
         } else if (function == member || function == header || function == has_header) {
@@ -114,13 +117,28 @@ private:
         const std::size_t first_within = sought_.size();
         for (const Expression& argument : from.arguments)
             PABAL_TRY(compile(argument, &term->operands.emplace_back()));
+        term->is_field_of_value = function == member && term->operands[0].function == json &&
+                                  term->operands[0].operands[0].function == decoded_value;
         for (std::size_t index = first_within; function == maybe && index < sought_.size(); ++index)
             unseen_count_ -= !std::exchange(sought_[index].is_seen, true);
         return {};
     }
 
-    JsonValue evaluate(const FilterTerm& term) {
+    // Most operands are constants and fields of the value, which need no recursion.
+    [[gnu::always_inline]] JsonValue evaluate(const FilterTerm& term) {
+        if (term.function == number) return {JsonValue::number, term.text};
         if (term.function < is_null) return start(term);
+        return term.is_field_of_value ? field_of_value(term) : compute(term);
+    }
+
+    JsonValue field_of_value(const FilterTerm& term) {
+        const auto& content = has_registry_ ? record_->decoded_value : record_->value;
+        if (!content || parse(*content).kind != JsonValue::object) return compute(term);
+        const auto found = look_up<JsonValue>(term, members_);
+        return typed_part({.type = record_->declared}, term.text, found.value_or(JsonValue()));
+    }
+
+    JsonValue compute(const FilterTerm& term) {
         if (term.function == if_field) return evaluate(term.operands[has_field(term.text) ? 0 : 1]);
         JsonValue left = evaluate(term.operands[0]);
         if (term.function == fill_null)
@@ -287,6 +305,7 @@ private:
     struct Prefix {
         std::string text;
         std::string name;
+        bool is_read = false;  // The condition has this name.
     };
 
     void read_members(std::string_view object, std::vector<Member>* members) {
@@ -303,6 +322,11 @@ private:
         for (auto prefix = prefixes_.begin(); !cursor->skip('}'); ++prefix) {
             const bool is_as_before = prefix != prefixes_.end() && cursor->skip(prefix->text);
             if (!is_as_before && !read_prefix(cursor, &prefix)) return false;
+            // The other names only serve as hints for one that no record has had.
+            if (!prefix->is_read && unseen_count_ == 0) {
+                if (!cursor->skip_value()) return false;
+                continue;
+            }
             members_.emplace_back(prefix->name, read_json_value(cursor, &arena_));
             if (members_.back().second.kind == JsonValue::undecodable) return false;
         }
@@ -312,10 +336,12 @@ private:
     [[gnu::noinline]] bool read_prefix(JsonCursor* cursor, std::deque<Prefix>::iterator* prefix) {
         const char* const begin = cursor->position();
         JsonString name;
-        if ((!members_.empty() && !cursor->skip(',')) || !cursor->read_name(&name)) return false;
+        const bool is_first = *prefix == prefixes_.begin();
+        if ((!is_first && !cursor->skip(',')) || !cursor->read_name(&name)) return false;
         if (*prefix == prefixes_.end()) *prefix = prefixes_.emplace(prefixes_.end());
         (*prefix)->text = cursor->text_since(begin);
         (*prefix)->name = name.text(&arena_);
+        (*prefix)->is_read = std::ranges::count(field_names_, (*prefix)->name) > 0;
         return true;
     }
 
@@ -365,6 +391,7 @@ private:
     bool reads_headers_;
     FilterTerm root_;
     std::vector<std::string> shared_names_;
+    std::vector<std::string> field_names_;
     std::vector<SoughtName> sought_;
     std::size_t unseen_count_ = 0;
 

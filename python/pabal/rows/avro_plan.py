@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Set
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import reduce
@@ -78,6 +78,18 @@ class AvroPlan:
         self._records: dict[int, Any] = {}
         self.type = self._nodes[self._add(schema)].type
         self.json = _core.AvroJson(self._nodes)
+
+    def json_of_fields(self, names: Set[str]) -> _core.AvroJson:
+        """Return a `json` that leaves out other fields, if the schema is a record with these."""
+        root, *others = self._nodes
+        is_recursive = any(0 in node.children for node in self._nodes)
+        if root.kind != "record" or is_recursive or not names or names - root.type.columns.keys():
+            return self.json
+        joints = chain("{", repeat(","))
+        texts = [
+            f"{next(joints)}{to_json(name)}:" if name in names else "" for name in root.type.columns
+        ]
+        return _core.AvroJson([replace(root, texts=[*texts, "}"]), *others])
 
     def defaults(self) -> Defaults:
         """Return the defaults other than null, as JSON data. Avro's readers ignore invalid ones."""

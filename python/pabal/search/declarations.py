@@ -12,10 +12,11 @@ from pabal.rows.column_types import NULL, TEXT, Field, Type, structure_of
 from pabal.rows.json_values import from_json, to_json
 from pabal.rows.layout import DESCRIBING, Layout, layout_of
 from pabal.rows.protobuf_types import message_type
-from pabal.search.decoding import Decoder, RecordDecoder, framed
-from pabal.search.terms import Term
+from pabal.rows.registry_formats import SCHEMA_IDS, Decoder, framed
+from pabal.search.decoding import RecordDecoder
+from pabal.search.terms import VALUE, Term, parsed
 
-HEADERS = [*DESCRIBING, "__value_schema_id"]
+HEADERS = [*DESCRIBING, SCHEMA_IDS["value"]]
 
 
 def layout_if_valid(record: Record, schema: Type | None = None) -> Layout:
@@ -32,6 +33,7 @@ class Declarations:
     def __init__(self, terms: list[Term], topic: str, decoder: RecordDecoder | None) -> None:
         self._read = _names(terms, "member")
         self._watched = _names(terms, "watch", "if_field")
+        self._outer_fields = _outer_fields(terms)
         self._subject = f"{topic}-value"
         is_needed = self._read or self._watched
         self._decoder = decoder if isinstance(decoder, Decoder) and is_needed else None
@@ -70,7 +72,7 @@ class Declarations:
                 defaults = AvroPlan(latest.schema).defaults()
         plan = AvroPlan(reader.reading_of(schema_id).schema, added=defaults)
         id_bytes = prefix_bytes if data == record.value else 0  # Else the id is in a header.
-        return plan.type, plan.json if self._read else None, id_bytes
+        return plan.type, plan.json_of_fields(self._outer_fields) if self._read else None, id_bytes
 
     def _pruned(self, whole: Type) -> Type:
         fields = (
@@ -79,6 +81,19 @@ class Declarations:
             if name in self._read or name in self._watched or whole.kind == "list"
         )
         return replace(whole, fields=tuple(fields))
+
+
+def _outer_fields(terms: list[Term]) -> set[str]:
+    """Return the fields of the value that the terms read; none if they need it as a whole."""
+    document = parsed(VALUE)
+    wholes = document, *document._arguments
+    readers = [
+        term
+        for term in terms
+        if term != document and any(operand in wholes for operand in term._arguments)
+    ]
+    are_fields = all(term._function == "member" for term in readers)
+    return _names(readers, "member") if are_fields else set()
 
 
 def _names(terms: list[Term], *functions: str) -> set[str]:
