@@ -13,10 +13,10 @@ from pabal._base.positions import parse_time
 from pabal.records import Record
 from pabal.registry_client import RegistryClient
 from pabal.rows.changes import Headers
-from pabal.rows.layout import COLUMNS, IS_TEXT, TYPES, Layout, layout_of
-from pabal.search.decoding import Part, framed
+from pabal.rows.registry_formats import SCHEMA_IDS, Part, framed
 from pabal.serializers import Format, Serializer, serialized, serializer_of
-from pabal.tables.decoding import SCHEMA_IDS, Original
+from pabal.tables.copied_headers import copied_headers
+from pabal.tables.decoding import Original
 from pabal.tables.encoding import as_data, encoded, key_bytes
 from pabal.tables.row import METADATA, Row
 
@@ -170,11 +170,11 @@ def _record(
             return kept["value"], key, moment, own
         if recipe.value_serializer and item is not None:
             value = serialized(recipe.value_serializer, item, recipe.topic, "value")
-            return value, key, moment, own
+            return value, key, moment, copied_headers(own, data)
         value, headers = encoded(data)
         if value is None or b"null" in value:
             recipe.check_nan(index, item, data)
-        return value, key, moment, _merged(own, headers)
+        return value, key, moment, copied_headers(own, data, headers)
     except (TypeError, ValueError, RecursionError) as error:
         kind = TypeError if isinstance(error, TypeError) else ValueError
         raise kind(f"cannot write the row at index {index} to {recipe.topic}: {error}") from error
@@ -208,13 +208,3 @@ def _kept_parts(row: Any, recipe: Recipe) -> tuple[dict[Part, bytes | None], Hea
                 f"JSON: pass {part}_serializer= to choose the format"
             )
     return kept, headers
-
-
-def _merged(own: Headers, new: Headers) -> Headers:
-    """Return the headers of a copied row, with the types of the fields that the caller has set."""
-    if not (own and new) or IS_TEXT in new:
-        return [*own, *(header for header in new if header not in own)]
-    old = layout_of(own)
-    layout = Layout({**old.columns, **layout_of(new).columns}, is_complete=old.is_complete)
-    replaced = (TYPES, COLUMNS) if old.is_complete else (TYPES,)
-    return [*(header for header in own if header[0] not in replaced), *layout.headers()]

@@ -5,21 +5,22 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from pabal._base.notices import warn
 from pabal._base.plurals import counted
 from pabal.records import Record
 from pabal.rows.changes import Headers
+from pabal.rows.inference import type_of
 from pabal.rows.json_values import from_json
 from pabal.rows.layout import IS_TEXT
 from pabal.rows.protobuf_types import message_fields
-from pabal.search.decoding import Decoder, Encoded, Part, framed
+from pabal.rows.registry_formats import Decoder, Encoded, Part, framed
 from pabal.serializers import RegistryUnavailableError, SerializationError, deserializer_of
 from pabal.tables.options import ReadOptions, WaitOptions
 from pabal.tables.row import Row
 from pabal.tables.row_headers import RowHeaders
 
-SCHEMA_IDS = {"key": "__key_schema_id", "value": "__value_schema_id"}  # The names of headers.
 _JSON_STARTS = tuple("{[-0123456789tf \t\r\n\N{BYTE ORDER MARK}")
 
 
@@ -121,25 +122,44 @@ class Original:
     key: bytes | None
     value: bytes | None
     headers: Headers
-    decoder: RowDecoder
+    decoder: RowDecoder | _Pickled
 
     @staticmethod
-    def of(row: object) -> Original | None:
+    def of(row: Row | Record) -> Original | None:
         """Return the original of a row; None if it was plain text or JSON."""
-        return getattr(row, "_original", None)
+        return getattr(row, "_original", None) or getattr(row.headers, "_original", None)
 
     def is_shown_by(self, row: Row, part: Part) -> bool:
         """Return whether the caller has left the key or the value of the row unchanged."""
         stored, shown = self.decoder.decode(self, part), getattr(row, part)
         with suppress(ValueError):  # An array has no truth value.
-            return bool(stored == shown) or repr(stored) == repr(shown)  # NaN equals nothing.
+            is_equal = bool(stored == shown) and type_of(stored) == type_of(shown)  # 1 equals 1.0.
+            return is_equal or repr(stored) == repr(shown)  # NaN equals nothing.
         return False
 
     def __deepcopy__(self, memo: object) -> Original:
         return self
 
-    def __reduce__(self) -> tuple[type, tuple[()]]:
-        return type(None), ()  # A deserializer cannot be pickled.
+    def __reduce__(self) -> tuple[type, tuple[object, ...]]:
+        decode, registry = self.decoder.decode, self.decoder.registry
+        # A client and a URL with a login hold secrets.
+        url = registry if isinstance(registry, str) and "@" not in registry else None
+        pickled = _Pickled(url, decode(self, "key"), decode(self, "value"))
+        return Original, (self.key, self.value, self.headers, pickled)
+
+
+class _Pickled(NamedTuple):
+    """What a decoder has made of one record, since a deserializer cannot be pickled."""
+
+    registry: str | None
+    key: object
+    value: object
+
+    def has_deserializer(self, _part: Part) -> bool:
+        return True
+
+    def decode(self, _record: Encoded, part: Part) -> object:
+        return getattr(self, part)
 
 
 def _has_schema(record: Encoded) -> bool:

@@ -20,9 +20,10 @@ class _Decoded:
     """
 
     __slots__ = ("_original",)
+    headers: RowHeaders
 
     def _keep(self, original: object) -> None:
-        self._original = original
+        self._original = self.headers._original = original
 
 
 @dataclass(slots=True)

@@ -20,7 +20,8 @@ class RowHeaders(list[_Pair]):
     (b'till', True, ('source', b'till'))
     """
 
-    __slots__ = ()
+    __slots__ = ("_original",)  # That of the row, which `dataclasses.replace` would lose.
+    _original: object
 
     @overload
     def get(self, name: str) -> bytes | None: ...
