@@ -9,10 +9,6 @@
 namespace pabal::streams {
 namespace {
 
-// These describe the row of a source record, which a program may have changed. For their meanings,
-// see python/pabal/rows/layout.py and changes.py.
-constexpr std::string_view row_headers[] = {
-    "columns", "pabal.types", "pabal.frame", "pabal.pandas", "key_columns", "unchanged", "before"};
 constexpr std::string_view key_header = "pabal.key";
 
 bool has_header(std::string_view headers, std::string_view name) {
@@ -25,8 +21,7 @@ bool describes_row(std::string_view headers) {
     const auto is_present = [&](std::string_view name) {
         return name.starts_with("pabal.") && has_header(headers, name);
     };
-    return std::ranges::any_of(row_headers, is_present) || is_present(key_header) ||
-           !unchanged_header(headers).empty();
+    return std::ranges::any_of(layout_headers, is_present) || !unchanged_header(headers).empty();
 }
 
 void append_quoted(std::string_view text, std::string* out) {
@@ -169,10 +164,14 @@ std::string ResultHeaders::encoded(std::string_view headers, bool is_described) 
     if (!key_columns_.empty()) added.push_back({"key_columns", key_columns_});
     if (!row_key_.empty()) added.push_back({"row_key", row_key_});
     std::vector<std::string_view> removed;
-    removed.reserve(std::size(row_headers) + 2);
-    if (is_described) removed.assign(std::begin(row_headers), std::end(row_headers));
-    if (!keeps_key_) removed.push_back(key_header);
-    if (!row_key_.empty()) removed.emplace_back("row_key");
+    removed.reserve(layout_headers.size() + 2);
+    if (is_described) removed = {"unchanged", "before"};
+    for (const std::string_view name : layout_headers) {
+        const bool is_outdated = name == key_header  ? !keeps_key_
+                                 : name == "row_key" ? !row_key_.empty()
+                                                     : is_described;
+        if (is_outdated) removed.push_back(name);
+    }
     return columns::changed_headers(headers, removed, added);
 }
 

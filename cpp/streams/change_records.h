@@ -1,6 +1,7 @@
 // What programs read from and write to the headers of change records; see docs/formats.md.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -11,6 +12,11 @@
 #include "streams/program.h"
 
 namespace pabal::streams {
+
+// The headers that describe a row and its key; python/pabal/rows/layout.py reads them.
+inline constexpr auto layout_headers =
+    std::to_array<std::string_view>({"columns", "pabal.types", "pabal.frame", "pabal.pandas",
+                                     "pabal.key", "key_columns", "row_key"});
 
 // The values of the column "@change".
 enum ChangeKind : std::int64_t { no_change, logged_change, snapshot_change };

@@ -4,6 +4,7 @@ import copy
 import math
 import pickle
 from collections.abc import Callable
+from dataclasses import replace
 from datetime import date
 from decimal import Decimal
 from typing import Any
@@ -110,7 +111,14 @@ def sales(topic: Topic, avro: Avro) -> Topic:
 
 @pytest.mark.parametrize(
     "rows_of",
-    [Topic.head, Topic.wait_for, iter, lambda topic: copy.deepcopy(topic.read("cups > 0"))],
+    [
+        Topic.head,
+        Topic.wait_for,
+        iter,
+        lambda topic: copy.deepcopy(topic.read("cups > 0")),
+        lambda topic: pickle.loads(pickle.dumps(topic.read())),
+        lambda topic: [replace(row, topic="other") for row in topic],
+    ],
 )
 def test_copied_rows_keep_their_bytes(sales: Topic, wide: Topic, rows_of: Any) -> None:
     wide.write(rows_of(sales), partition=0)
@@ -131,6 +139,62 @@ def test_a_changed_row_is_written_as_it_is_now(sales: Topic, wide: Topic) -> Non
     with pytest.warns(RuntimeWarning, match="changed values lose their schema"):
         wide.write(rows)
     assert wide.read().values == [{"cups": 9, "heat": 0.5}]
+
+
+def test_an_equal_value_of_another_type_is_a_change(sales: Topic, wide: Topic) -> None:
+    rows = pickle.loads(pickle.dumps(sales.tail(1)))
+    rows[0].value["cups"] = 2.0
+    with pytest.warns(RuntimeWarning, match="changed values lose their schema"):
+        wide.write(rows)
+    assert wide.to_arrow()["cups"].type == pa.float64()
+
+
+@pytest.mark.parametrize("new", [1000, 0.1 + 0.2, "next week", [True], Decimal("1.234")], ids=str)
+def test_an_edited_field_has_the_type_of_its_value(topic: Topic, wide: Topic, new: Any) -> None:
+    day, small = [date(2026, 1, 1)], pa.array([1], pa.int8())
+    size = pa.DictionaryArray.from_arrays([0], ["S"], ordered=True)
+    edited = {"day": day, "small": small, "size": size, "photo": [b"1"], "days": [day]}
+    topic.write(pa.table({**edited, "kept": day}))
+    (row,) = topic.read()
+    row.value |= dict.fromkeys(edited, new)
+    wide.write([row])
+    expected = {**dict.fromkeys(edited, new), "kept": day[0]}
+    assert wide.to_arrow(metadata=False).to_pylist() == [expected]
+
+
+def test_a_copy_lists_the_columns_that_it_has(topic: Topic, wide: Topic) -> None:
+    topic.write({"a": 1, "b": 2}, headers={"columns": '{"a":"int16","b":"int16"}'})
+    topic.write(["7"])
+    listed, text = topic.read()
+    wide.write([replace(listed, value={"a": 1, "c": "x"}), replace(text, value=7)], partition=0)
+    listed, number = wide.read()
+    assert (listed.headers["columns"], number.value) == (b'{"a":"int16","c":"text"}', 7)
+
+
+def test_a_filter_reads_avro_behind_the_fields_that_it_skips(topic: Topic, avro: Avro) -> None:
+    fixed, tags = {"type": "fixed", "name": "Two", "size": 2}, {"type": "array", "items": "string"}
+    types = [
+        "boolean",
+        "float",
+        "double",
+        DATE,
+        "string",
+        fixed,
+        ["null", tags],
+        record("In", n="int"),
+    ]
+    values = [True, 0.5, 0.5, date(2026, 1, 1), "tea", b"ab", ["x"], {"n": 1}]
+    rows = [dict(zip("abcdefgh", values, strict=True), n=n) for n in range(3)]
+    schema = record("Wide", **dict(zip("abcdefgh", types, strict=True)), n="int")
+    topic.write(rows, value_serializer=avro(schema))
+    for where in ("n == 1", "n == h.n", "a and n == 1", 'n == 1 and "2026" in value'):
+        assert [row["n"] for row in topic.read(where)] == [1]
+
+
+def test_latest_compares_keys_across_their_schemas(topic: Topic, avro: Avro) -> None:
+    for kind in ("int", "long"):
+        topic.write([kind], keys=[{"id": 1}], key_serializer=avro(record("Key", id=kind)))
+    assert topic.read(latest=True).values == ["long"]
 
 
 def test_a_copy_without_the_registry_warns(cluster: Cluster, sales: Topic, wide: Topic) -> None:

@@ -10,9 +10,11 @@
 #include "bindings/streams/descriptions.h"
 #include "bindings/streams/expression_object.h"
 #include "bindings/streams/locked.h"
+#include "bindings/streams/record_examples.h"
 #include "bindings/value_error.h"
 #include "columns/avro_json.h"
 #include "columns/record_filter.h"
+#include "streams/change_records.h"
 
 namespace py = pybind11;
 
@@ -31,7 +33,8 @@ public:
         : filter_(
               or_value_error(columns::RecordFilter::of(expression_from(condition), has_registry))),
           types_(std::move(header_names)),
-          describe_(std::move(describe)) {}
+          describe_(std::move(describe)),
+          is_optional_(expression_from(condition).function == "maybe") {}
 
     bool matches(const py::object& record, Part key, Part value) {
         const auto [batch, parts] = record_parts(record);
@@ -75,6 +78,7 @@ private:
     }
 
     bool takes(const SlicedRecord& record) override {
+        if (is_optional_ && skips_judging()) return true;
         const client::FetchedBatch& batch = *record.slice->batch;
         const auto& declared = types_.of(batch, record.parts, [&] {
             const Locked locked;
@@ -82,7 +86,16 @@ private:
         });
         const Verdict verdict = judge(batch, record.parts, {}, {}, declared);
         encoded_count_ += verdict == Verdict::encoded;
+        dropped_in_round_ += verdict == Verdict::no;
         return verdict == Verdict::yes || verdict == Verdict::encoded;
+    }
+
+    // Judging a record costs about half of what dropping it saves. So the first records of each
+    // round show whether that pays for the others.
+    bool skips_judging() {
+        constexpr int round_records = 4096, trial_records = 64;
+        if (++seen_in_round_ == round_records) seen_in_round_ = dropped_in_round_ = 0;
+        return seen_in_round_ > trial_records && 2 * dropped_in_round_ < seen_in_round_;
     }
 
     Verdict judge(const client::FetchedBatch& batch, const client::RecordParts& parts, Part key,
@@ -112,6 +125,9 @@ private:
     Descriptions<Description> types_;
     std::string json_;
     py::object describe_;
+    const bool is_optional_;  // The caller judges the records again.
+    std::int64_t seen_in_round_ = 0;
+    std::int64_t dropped_in_round_ = 0;
     std::int64_t encoded_count_ = 0;
     std::vector<std::pair<std::string_view, Part>> headers_;
     std::int64_t incomparable_count_ = 0;
@@ -121,6 +137,8 @@ private:
 }  // namespace
 
 void bind_filter(py::module_& module) {
+    module.attr("LAYOUT_HEADERS") = py::tuple(py::cast(streams::layout_headers));
+    bind_record_examples(module);
     py::class_<FilteringSieve, RecordSieve>(module, "FilteringSieve")
         .def(py::init<py::handle, bool, std::vector<std::string>, py::object>())
         .def_property_readonly("encoded_count", &FilteringSieve::encoded_count)

@@ -53,9 +53,9 @@ public:
         return keyless;
     }
 
-    // Returns the offsets without those of tombstones, and the number of keys for which timestamps
-    // could not decide. The higher partition wins then, since added partitions are higher.
-    std::pair<OffsetSet, std::size_t> result() const {
+    // Returns the offsets, and the number of keys for which timestamps could not decide. The higher
+    // partition wins then, since added partitions are higher.
+    std::pair<OffsetSet, std::size_t> result(bool keeps_tombstones) const {
         OffsetSet offsets;
         std::size_t tie_count = 0;
         keys_.for_each([&](const streams::Slot* slot) {
@@ -69,7 +69,7 @@ public:
                 if (!is_tied || other.partition > newest.partition) newest = other;
             }
             tie_count += is_tied ? 1 : 0;
-            if (newest.value_size >= 0)
+            if (keeps_tombstones || newest.value_size >= 0)
                 offsets.by_partition[newest.partition].push_back(newest.offset);
         });
         for (auto& entry : offsets.by_partition) {
@@ -135,7 +135,7 @@ void bind_newest_records(py::module_& module) {
     py::class_<NewestRecords>(module, "NewestRecords")
         .def(py::init<std::vector<std::string>, py::object>())
         .def("add", &NewestRecords::add)
-        .def("result", &NewestRecords::result);
+        .def("result", &NewestRecords::result, py::arg("keeps_tombstones"));
 }
 
 }  // namespace pabal::bindings

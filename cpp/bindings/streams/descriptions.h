@@ -25,17 +25,20 @@ public:
     explicit Descriptions(std::vector<std::string> header_names)
         : header_names_(std::move(header_names)) {}
 
-    // Returns the result of `describe()` for the first record like this. Valid until the next call.
+    // Returns the result of `describe()` for the first record like this, and of this `variant`.
+    // Valid until the next call.
     template <class Describe>
-    const T& of(const client::FetchedBatch& batch, const client::RecordParts& parts,
-                Describe describe) {
+    T& of(const client::FetchedBatch& batch, const client::RecordParts& parts, Describe describe,
+          std::string_view variant = {}) {
         const std::uint8_t* end = parts.headers;
         client::for_each_header(parts, batch.records.end(), [&](auto, auto, auto data, auto size) {
             end = data + std::max(size, 0);
         });
         const std::string_view headers = as_text({parts.headers, end});
         const std::string_view id = schema_id(text_of_part(parts.value, parts.value_size));
-        if (last_ != nullptr && headers == last_headers_ && id == last_id_) return *last_;
+        if (last_ != nullptr && headers == last_headers_ && id == last_id_ &&
+            variant == last_variant_)
+            return *last_;
         last_ = nullptr;
         last_headers_ = headers;
         description_ = last_id_ = id;
@@ -46,6 +49,8 @@ public:
                 description_ += as_text({begin, after});
             begin = after;
         });
+        last_variant_ = variant;
+        description_ += variant;
         auto found = known_.find(description_);
         if (found == known_.end()) {
             if (known_.size() == most_descriptions) known_.clear();
@@ -68,9 +73,10 @@ private:
     std::map<std::string, T> known_;
     std::string description_;
     // Most records have exactly the headers of the one before.
-    const T* last_ = nullptr;
+    T* last_ = nullptr;
     std::string last_headers_;
     std::string last_id_;
+    std::string last_variant_;
 };
 
 }  // namespace pabal::bindings

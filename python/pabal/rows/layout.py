@@ -18,12 +18,12 @@ from pabal.rows.json_values import from_json, to_json
 # The names of the headers. cpp/streams/change_records.cc writes them for the results of programs.
 COLUMNS: Final = "columns"  # A JSON object of all columns, each with its `Type.name`.
 TYPES: Final = "pabal.types"  # The types of some columns, in all detail; see `arrow_names`.
-FRAME: Final = "pabal.frame"  # Empty; see `Layout.is_of_frame`.
+FRAME: Final = "pabal.frame"  # See `Layout.is_of_frame`, and tables/frame_marks.py.
 PANDAS: Final = "pabal.pandas"  # The index and the dtypes of a pandas frame.
 KEY: Final = "pabal.key"  # A JSON object of the key's fields, with null for a type as in the row.
 KEY_COLUMNS: Final = "key_columns"  # A JSON array of the columns that the key of a table holds.
 ROW_KEY: Final = "row_key"  # A JSON array of the columns that identify a row, if the key does not.
-DESCRIBING: Final = frozenset({COLUMNS, TYPES, FRAME, PANDAS, KEY, KEY_COLUMNS, ROW_KEY})
+DESCRIBING: Final = frozenset(_core.LAYOUT_HEADERS)  # All of these.
 IS_TEXT: Final = (TYPES, b'"string"')  # Of a plain text that would be taken for a number.
 
 Header = tuple[str, bytes | None]

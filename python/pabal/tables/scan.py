@@ -15,22 +15,19 @@ from pabal._base.duration import seconds
 from pabal._base.notices import warn
 from pabal._base.plurals import counted
 from pabal._base.positions import ALL_TIMES, bounds, times_between
-from pabal._core import NewestRecords, OffsetSet, RecordList
+from pabal._core import OffsetSet, RecordList
 from pabal._requests import Client
 from pabal.display import progress_line
 from pabal.errors import OffsetOutOfRangeError, PabalError
 from pabal.records import ArrowBatch, Record
-from pabal.rows.keys import row_identity
-from pabal.rows.layout import DESCRIBING
-from pabal.search.declarations import layout_if_valid
 from pabal.search.filtering import Sieve
 from pabal.search.merging import Merge, Room
 from pabal.search.reader import Reader, Window
 from pabal.search.terms import Term
-from pabal.serializers import SerializationError
 from pabal.tables.bookmarks import Bookmark, checked_offsets
-from pabal.tables.decoding import Misfits, RowDecoder
+from pabal.tables.decoding import RowDecoder
 from pabal.tables.key_choice import sieve_for
+from pabal.tables.newest import newest_offsets
 from pabal.tables.options import Condition, ReadOptions, check_options
 from pabal.tables.row import Row
 
@@ -113,6 +110,10 @@ class Scan:
                 yield record
         self.rest = {partition: span.stop for partition, span in self.ranges.items()}
 
+    def lists(self) -> Generator[RecordList, None, None]:
+        """Yield the same records as they are fetched, those of each partition in order."""
+        return self._chosen()
+
     def batches(
         self, decoder: RowDecoder, kept: Callable[[], int]
     ) -> Generator[ArrowBatch, None, None]:
@@ -184,19 +185,13 @@ class Scan:
         sieve = sieve_for(self.topic, None if callable(self.where) else self.where, self.options)
         if self._is_latest and self.offsets is None:
             self.offsets = self._latest_offsets()
-        yield from self._pass(sieve, is_merged=is_merged, backwards=backwards)
-        if self.offsets and (lost := len(self.offsets) - sieve.admitted_count):
-            self._warn(f"lost {counted(lost, 'record')} to compaction or retention: read again")
+        yield from self._pass(sieve, self.offsets, is_merged=is_merged, backwards=backwards)
 
     def _latest_offsets(self) -> OffsetSet:
-        misfits = Misfits(self.options.get("on_error", "raise"))
-        newest = NewestRecords(list(DESCRIBING), _identifier)
-        reason = "is null, so latest=True cannot tell which record it replaces"
-        with closing(self._pass(sieve_for(self.topic, None, self.options))) as lists:
-            for record in chain.from_iterable(map(newest.add, lists)):
-                misfits.add(self.topic, record.partition, record.offset, "key", reason)
-        misfits.report()
-        offsets, tie_count = newest.result()
+        offsets, tie_count = newest_offsets(
+            lambda left: self._pass(sieve_for(self.topic, None, self.options), left),
+            RowDecoder(self.options),
+        )
         if tie_count:
             self._warn(
                 f"for {counted(tie_count, 'key')}, the last records in two partitions have the "
@@ -205,26 +200,34 @@ class Scan:
         return offsets
 
     def _pass(
-        self, sieve: Sieve, *, is_merged: bool = False, backwards: bool = False
+        self,
+        sieve: Sieve,
+        offsets: OffsetSet | None,
+        *,
+        is_merged: bool = False,
+        backwards: bool = False,
     ) -> Generator[RecordList, None, None]:
-        sieve.restrict(self._times, self.offsets)
+        sieve.restrict(self._times, offsets)
         with self._reading(sieve) as (reader, advance):
             ranges = self.ranges
             self.rest = {partition: span.start for partition, span in ranges.items()}
-            if self.offsets is not None:
-                ranges = {index: range(*ends) for index, ends in self.offsets.extents().items()}
+            if offsets is not None:
+                ranges = {index: range(*ends) for index, ends in offsets.extents().items()}
             if is_merged:
                 merge = Merge(reader, ranges, Room(math.inf, math.inf), backwards=backwards)
                 for records in merge.lists():
                     advance(merge.fraction())
                     yield records
-                return
-            windows = [Window(index, at.start, at.stop) for index, at in ranges.items() if at]
-            total = sum(map(len, ranges.values()))
-            with closing(reader.read(windows, is_sequential=self.is_sequential)) as polls:
-                for sifted, _ in polls:
-                    advance(1 - sum(window.stop - window.position for window in windows) / total)
-                    yield from (run.records for run in sifted)
+            else:
+                windows = [Window(index, at.start, at.stop) for index, at in ranges.items() if at]
+                total = sum(map(len, ranges.values()))
+                with closing(reader.read(windows, is_sequential=self.is_sequential)) as polls:
+                    for sifted, _ in polls:
+                        unread = sum(window.stop - window.position for window in windows)
+                        advance(1 - unread / total)
+                        yield from (run.records for run in sifted)
+        if offsets and (lost := len(offsets) - sieve.admitted_count):
+            self._warn(f"lost {counted(lost, 'record')} to compaction or retention: read again")
 
     @contextmanager
     def _reading(self, sieve: Sieve) -> Iterator[tuple[Reader, Callable[[float], None]]]:
@@ -279,20 +282,6 @@ class Scan:
     def _warn(self, *notes: str) -> None:
         for note in notes:
             warn(f"reading {self.topic}: {note}")
-
-
-def _identifier(record: Record) -> Callable[[Record], bytes | None] | None:
-    """Return what identifies the rows of such records, unless their keys do."""
-    return _identity if layout_if_valid(record).row_key else None
-
-
-def _identity(record: Record) -> bytes | None:
-    try:
-        return row_identity(record.key, record.value, record.headers)
-    except (ValueError, LookupError) as error:
-        reason = f"does not tell latest=True which row it replaces: {error}"
-        position = record.partition, record.offset
-        raise SerializationError(record.topic, "value", reason, *position) from None
 
 
 def _partitions(options: ReadOptions) -> list[int] | None:
