@@ -63,24 +63,68 @@ def test_a_lazy_frame_equals_the_frame(wide: Topic) -> None:
     assert_frame_equal(wide.scan_polars(**options).collect(), wide.to_polars(**options))
 
 
+MANY = pl.select(n=pl.int_range(300))
+
+
 @pytest.mark.usefixtures("decoded")
-@pytest.mark.parametrize("odd", [{"n": 0.5}, {"n": 1, "late": True}], ids=str)
-def test_a_column_that_the_samples_miss_fails_one_query(topic: Topic, odd: Any) -> None:
-    for rows in (pl.select(n=pl.int_range(50)), odd, pl.select(n=pl.int_range(500))):
+@pytest.mark.parametrize(
+    "odd",
+    [
+        {"n": 0.5},
+        {"n": 1, "late": True},
+        pl.select(late=7),
+        MANY.with_columns(late=7),
+        MANY.select(n=pl.when(N > 200).then(0.5)),
+    ],
+)
+def test_a_query_knows_a_column_that_only_the_middle_has(topic: Topic, odd: Any) -> None:
+    for rows in (MANY, odd, MANY, MANY, MANY):
         topic.write(rows)
-    with pytest.raises(ValueError, match="run the query again"):
-        pa.table(topic)
     assert pa.table(topic).equals(topic.to_arrow())
+    assert_frame_equal(topic.scan_polars(metadata=False).collect(), topic.to_polars(metadata=False))
+
+
+def test_declared_columns_are_found_without_the_values(topic: Topic, decoded: list[int]) -> None:
+    for name, count in (("n", 100), ("late", 1), ("n", 900)):
+        topic.write([{name: 7}] * count, headers={"columns": f'{{"{name}":"int32"}}'})
+    query = duckdb.sql("select sum(late) from topic")
+    assert sum(decoded) < 100
+    assert query.fetchall() == [(7,)]
 
 
 @pytest.mark.usefixtures("decoded")
-def test_a_lazy_frame_does_not_lose_a_column_in_silence(topic: Topic) -> None:
-    for rows in (pl.select(n=pl.int_range(50)), {"late": 7}, pl.select(n=pl.int_range(500))):
-        topic.write(rows)
+def test_only_the_ends_of_a_whole_frame_are_fetched(
+    topic: Topic, wide: Topic, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("pabal.tables.frame_writing.CHUNK_ROWS", 300)
+    wide.write(pl.select(n=pl.int_range(1000)), key="n")
+    monkeypatch.delattr("pabal.tables.examples.RecordExamples")
+    assert wide.scan_polars(metadata=False).collect_schema() == {"n": pl.Int64}
+    rows = wide.read()
+    rows[333].value["late"] = 7
+    topic.write(rows)
+    assert duckdb.sql("select sum(late) from topic").fetchall() == [(7,)]
+
+
+@pytest.mark.usefixtures("decoded")
+def test_a_field_that_its_record_does_not_declare_is_not_lost_in_silence(topic: Topic) -> None:
+    rows = [{"n": 1}] * 100
+    topic.write([*rows, {"late": 7}, *rows], headers={"columns": '{"n":"int64"}'})
     assert topic.scan_polars(sample=False).select(pl.sum("late")).collect().item() == 7
+    lazy = topic.scan_polars()
     with pytest.warns(RuntimeWarning, match="field 'late' that the query lacks: .*sample=False"):
-        topic.scan_polars().drop("key").collect()
+        lazy.drop("key").collect()
+    with pytest.raises(Exception, match="adds or changes the column 'late'"):
+        lazy.collect()
     assert "late" in topic.scan_polars().collect_schema()
+
+
+@pytest.mark.parametrize("where", [N < 9000, N > 9000, N != 5000])
+def test_a_lazy_filter_is_exact_where_the_core_stops_judging(topic: Topic, where: pl.Expr) -> None:
+    topic.write(frame := pl.select(n=pl.int_range(10_000)))
+    assert_frame_equal(
+        topic.scan_polars(metadata=False).filter(where).collect(), frame.filter(where)
+    )
 
 
 def test_an_open_stream_keeps_its_types(topic: Topic) -> None:

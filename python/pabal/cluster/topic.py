@@ -460,7 +460,7 @@ class Topic(TopicHandle):
 
         Its columns are fixed now, and each query reads up to the end that the topic has then.
         It takes neither ``limit``, ``group`` nor ``positions``. If the records declare their
-        columns, these come from a few records, or with ``sample=False`` from all.
+        columns, only a few values are parsed for that, or with ``sample=False`` all.
 
         Examples
         --------

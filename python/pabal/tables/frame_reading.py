@@ -16,6 +16,7 @@ from pabal._base.arguments import flag, items
 from pabal._base.guesses import did_you_mean
 from pabal._base.libraries import library
 from pabal._base.notices import warn
+from pabal.records import Record
 from pabal.rows.arrow_types import arrow_type, chosen_types, pa, pc
 from pabal.rows.changes import Headers
 from pabal.rows.column_types import ANY, NULL, Columns, Type, structure_of
@@ -149,12 +150,12 @@ class FrameReader:
         _, positions, matches = self._judged_runs(scan, len, _same)
         restrict(scan, positions.filter(matches))
 
-    def learn(self, scan: Scan) -> None:
-        """Make the columns fit these records, without keeping them.
+    def learn(self, scan: Scan, examples: Sequence[Record] = ()) -> None:
+        """Make the columns fit the records of a scan, or only some examples, without keeping them.
 
         A field of several types becomes text, so that it does not block queries of the others.
         """
-        for _ in self._decode(scan, takes_text=scan.options.get("on_error") != "skip"):
+        for _ in self._decode(scan, examples, takes_text=scan.options.get("on_error") != "skip"):
             pass
         self._complete_types(scan)
 
@@ -244,12 +245,14 @@ class FrameReader:
         return self._keys.knowledge, self._values.knowledge
 
     def _decode(
-        self, scan: Scan | HeldRows, *, takes_text: bool = False
+        self, scan: Scan | HeldRows, examples: Sequence[Record] = (), *, takes_text: bool = False
     ) -> Generator[_Decoded, None, None]:
         """Yield the records that fit, batch by batch."""
         self._decoder.misfits.clear()
         kept = 0
-        if isinstance(scan, HeldRows):
+        if examples:
+            batches = (batch for batch in [batch_of(examples)])
+        elif isinstance(scan, HeldRows):
             batches = scan.batches()
         else:
             batches = scan.batches(self._decoder, lambda: kept)

@@ -17,6 +17,7 @@ from pabal.rows.json_values import to_json
 from pabal.rows.layout import PANDAS, Layout
 from pabal.tables.chunks import CHUNK_ROWS, Chunk, Recipe, chunks_of_values, timestamps_of
 from pabal.tables.core_columns import write_json
+from pabal.tables.frame_marks import marked
 from pabal.tables.pandas_frames import MOST_CATEGORY_LETTERS, from_pandas, python_values
 
 
@@ -28,7 +29,13 @@ def chunks_of_frame(frame: Any, recipe: Recipe) -> Iterator[Chunk]:
     if recipe.value_serializer:
         rows = (row for batch in _batches(frame) for row in python_values(batch.to_struct_array()))
         yield from chunks_of_values(rows, recipe)
-        return
+    else:
+        yield from marked(_typed_chunks(frame, recipe, notes))
+
+
+def _typed_chunks(
+    frame: Any, recipe: Recipe, notes: dict[str, Any]
+) -> Iterator[tuple[Chunk, Columns]]:
     for batch in _batches(frame):
         types = _types(batch)
         recipe.check_fields(types)
@@ -41,7 +48,7 @@ def chunks_of_frame(frame: Any, recipe: Recipe) -> Iterator[Chunk]:
         ]
         times = None if recipe.timestamp is None else _timestamps(batch, recipe.timestamp)
         values = write_json(batch, types) if types else [b"{}"] * len(batch)
-        yield Chunk(values, _keys(batch, recipe), times, headers)
+        yield Chunk(values, _keys(batch, recipe), times, headers), types
 
 
 def _batches(frame: Any) -> Iterator[Any]:

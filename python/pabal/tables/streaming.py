@@ -1,7 +1,7 @@
 """A topic as an Arrow stream for DuckDB, or as a lazy frame of Polars.
 
-Both state their columns before their first row. If the records declare them, samples are enough to
-learn them. Otherwise a first pass examines all records that are new since the last query.
+Both state their columns before their first row. A first pass learns them from the records that are
+new since the last query. If these declare their columns, it parses only a few `examples`.
 """
 
 from __future__ import annotations
@@ -13,17 +13,13 @@ from typing import Any
 
 from pabal._base.libraries import library
 from pabal._base.notices import warn
-from pabal.records import Record
 from pabal.rows.arrow_types import pa
-from pabal.rows.column_types import ANY, NULL, VARIANT, Type, structure_of
-from pabal.search.declarations import layout_if_valid
-from pabal.search.decoding import framed
+from pabal.tables.examples import examples_of, is_fixed
 from pabal.tables.frame_reading import FrameReader
 from pabal.tables.polars_filter import precondition
 from pabal.tables.scan import Scan
 
-_FEW_RECORDS = 50_000  # Reading so many costs little more than the samples.
-_SAMPLE_RECORDS = 16  # At the start, in the middle and at the end of each partition.
+_FEW_RECORDS = 50_000  # Reading so many costs little more than finding examples.
 _THOROUGH = "a new scan_polars(sample=False)"
 
 
@@ -52,7 +48,10 @@ class TopicStreams:
             }
             if any(new.values()) or not self._learned:
                 may_sample = self._trusts_samples and sum(map(len, new.values())) > _FEW_RECORDS
-                if not (sample and may_sample and _learn_from_samples(reader, scan.within(new))):
+                examples = examples_of(scan.within(new)) if sample and may_sample else None
+                if examples:
+                    reader.learn(scan, examples)
+                if not (examples and is_fixed(reader.row_type)):
                     reader.learn(scan.within(new))
             self._learned = {index: span.stop for index, span in scan.ranges.items() if span}
             return reader.copy_for(scan)
@@ -111,32 +110,3 @@ class TopicStreams:
         except ValueError:
             self._trusts_samples, self._source = False, None
             raise
-
-
-def _learn_from_samples(reader: FrameReader, scan: Scan) -> bool:
-    """Return whether the samples declare all their columns, and agree about them."""
-    found = set()
-    for halves in range(3):
-        ranges = {
-            partition: span[max(0, len(span) - _SAMPLE_RECORDS) * halves // 2 :][:_SAMPLE_RECORDS]
-            for partition, span in scan.ranges.items()
-        }
-        sample = [record for record in scan.within(ranges).records() if record.value is not None]
-        if not sample or not all(_declares_all(record, scan) for record in sample):
-            return False
-        reader.learn(scan.within(ranges))
-        found.add(reader.row_type)
-    return len(found) == 1 and _is_fixed(reader.row_type)
-
-
-def _declares_all(record: Record, scan: Scan) -> bool:
-    layout = layout_if_valid(record)
-    if layout.is_complete or layout.is_of_frame:
-        return ANY not in layout.columns.values() and _is_fixed(structure_of(layout.columns))
-    return bool(scan.options.get("registry") and framed(record, "value"))
-
-
-def _is_fixed(kind: Type) -> bool:
-    """Return whether a column has the same type in a frame, whatever its values are."""
-    is_open = kind in (NULL, VARIANT, Type("decimal"))
-    return not is_open and all(_is_fixed(field.type) for field in kind.fields)

@@ -29,6 +29,7 @@ from pabal.rows.inference import OF_CLASS
 from pabal.rows.json_values import from_json
 from pabal.rows.layout import Layout
 from pabal.tables.chunks import CHUNK_ROWS, Chunk, Recipe, chunks_of_values, timestamps_of
+from pabal.tables.frame_marks import marked
 
 _JSON_SUFFIXES = (".json", ".jsonl", ".ndjson")
 _NAMES: dict[object, str] = {
@@ -89,7 +90,8 @@ def _chunks_of_csv(
         rows = map(from_json, chain.from_iterable(batches))
         yield from chunks_of_values(rows, recipe, headers)
     else:
-        yield from (_chunk(values, types, recipe, headers) for values in batches if values)
+        chunks = (_chunk(values, types, recipe, headers) for values in batches if values)
+        yield from marked((chunk, types) for chunk in chunks)
 
 
 def _chunk(values: list[bytes], types: Columns, recipe: Recipe, headers: Headers) -> Chunk:
