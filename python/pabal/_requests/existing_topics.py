@@ -57,10 +57,17 @@ def create(
     # A mistake in the arguments must not cost the records. Brokers check only those of a new name.
     with suppress(errors.TopicAuthorizationFailedError, errors.TopicAlreadyExistsError):
         new(f"{name[:240]}-new", validate_only=True)
-    topics.delete(client, name)
     for _ in attempts(client):
-        if not topics.describe_each(client, [name]).found:
-            break
+        old = topics.describe_each(client, [name]).found.get(name)
+        with suppress(errors.UnknownTopicOrPartitionError):
+            topics.delete(client, name)
+        for _ in attempts(client):
+            now = topics.describe_each(client, [name]).found.get(name)
+            if not old or not now or now.id != old.id:
+                break
+        # A running producer brings the topic back when it asks for metadata.
+        with suppress(errors.TopicAlreadyExistsError):
+            return new(name)
     return new(name)
 
 
