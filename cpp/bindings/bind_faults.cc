@@ -1,5 +1,7 @@
 #include <pybind11/stl.h>
 
+#include <chrono>
+
 #include "bindings/module.h"
 #include "bindings/released.h"
 #include "bindings/waiting.h"
@@ -28,6 +30,12 @@ double seconds_of(Duration time) {
     return static_cast<double>(time.to_nanoseconds()) / 1e9;
 }
 
+// Returns the seconds from 1970 to the zero of the logs' clock.
+double clock_origin(const FaultFile& file) {
+    const std::chrono::duration<double> now = std::chrono::system_clock::now().time_since_epoch();
+    return now.count() - seconds_of(file.log_end().time - Instant());
+}
+
 Fault fault_of(const std::string& effect, const std::string& text, const py::dict& fields) {
     Fault fault;
     fault.effect =
@@ -47,6 +55,8 @@ Fault fault_of(const std::string& effect, const std::string& text, const py::dic
     read("client_id", &fault.client_id);
     read("broker", &fault.broker);
     read("selects_nodes", &fault.selects_nodes);
+    read("process_group", &fault.process_group);
+    read("from_records", &fault.from_records);
     read("skip", &fault.skip);
     read("times", &fault.times);
     read("error", &error);
@@ -78,25 +88,44 @@ py::list list_faults(const FaultFile& file) {
     return listed;
 }
 
-py::tuple logged_since(const FaultFile& file, FaultFile::Mark start) {
+py::tuple logged_since(const FaultFile& file, FaultFile::Mark start, bool with_waiting) {
+    if (with_waiting) start.time = Instant();
     FaultFile::Logged logged;
     {
         const Released released;
         logged = file.logged_since(start);
     }
-    const Instant now = file.log_end().time;
+    const double origin = clock_origin(file);
     py::list listed;
     for (const broker::LoggedRequest& one : logged.requests) {
         py::list partitions;
         for (const auto& each : one.partitions)
             partitions.append(py::make_tuple(each.topic, each.index, each.offset));
-        listed.append(py::make_tuple(seconds_of(now - one.received), seconds_of(one.duration),
-                                     one.broker, one.api, one.version, one.client_id, one.groups,
-                                     one.transactional_id, one.topics, partitions, one.record_count,
-                                     one.aborts, static_cast<int>(one.error),
-                                     one.was_dropped ? "dropped" : name_of(one.effect)));
+        listed.append(py::make_tuple(
+            origin + seconds_of(one.received - Instant()), seconds_of(one.duration), one.broker,
+            one.api, one.version, one.client_id, one.groups, one.transactional_id, one.topics,
+            partitions, one.record_count, one.aborts, static_cast<int>(one.error),
+            one.was_dropped ? "dropped" : name_of(one.effect), one.process.id, one.delivered,
+            one.is_idempotent));
     }
     return py::make_tuple(listed, logged.is_complete);
+}
+
+py::tuple facts_since(const FaultFile& file, std::uint64_t start) {
+    // In the order of ClientFact::Kind.
+    static const std::vector<std::string> kinds = {"member",  "transactional", "uncommitted",
+                                                   "fetched", "written",       "inspected"};
+    const FaultFile::Facts facts = file.facts_since(start);
+    const double origin = clock_origin(file);
+    py::list listed;
+    for (const auto& [position, fact] : facts.by_position) {
+        listed.append(py::make_tuple(origin + seconds_of(fact.time - Instant()), position,
+                                     kinds.at(static_cast<std::size_t>(fact.kind)), fact.process.id,
+                                     fact.process.group, fact.client_id, fact.name, fact.member,
+                                     fact.topics, fact.pattern, fact.topic_id.value().text(),
+                                     fact.partition, fact.offset));
+    }
+    return py::make_tuple(listed, facts.is_complete, facts.next);
 }
 
 }  // namespace
@@ -118,6 +147,9 @@ void bind_faults(py::module_& module) {
         .def("log_start", &FaultFile::log_start)
         .def("start_log", &FaultFile::start_log)
         .def("logged_since", &logged_since)
+        .def("facts_since", &facts_since)
+        .def("facts_end", &FaultFile::facts_end)
+        .def("identify_processes", &FaultFile::identify_processes)
         .def("set_listener", &FaultFile::set_listener)
         .def("forget_connections", &FaultFile::forget_connections);
 }

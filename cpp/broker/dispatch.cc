@@ -85,7 +85,7 @@ io::Task<Dispatch::Answer> Dispatch::handle(Call* call) {
     const Duration taken = account(*call, answered.reply.size());
     if (call->note) {
         FaultHook* hook = context_->faults;
-        hook->log_produce(*call, taken);
+        hook->log_produce(call, taken);
         if (!hook->faults().empty()) co_await hook->send_back(&call->request, &answered);
     }
     co_return answered;

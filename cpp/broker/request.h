@@ -14,6 +14,7 @@
 #include "broker/affinity.h"
 #include "broker/append_lane.h"
 #include "broker/early_refusals.h"
+#include "broker/faults/client_fact.h"
 #include "broker/first_heartbeat.h"
 #include "broker/gathering.h"
 #include "group/consumer/last_heartbeat.h"
@@ -53,6 +54,7 @@ struct Peer {
     std::function<bool()> is_closed = [] { return false; };
     // The client id of an application, which faults may select. Only FaultHook sets it.
     std::optional<std::string> application;
+    ClientTrace trace;  // Only FaultHook uses it.
 
     // Clients that use librdkafka contain "rdkafka" in their name or version.
     bool is_librdkafka() const {

@@ -16,13 +16,20 @@ auto fields_of(SameStruct<broker::Fault> auto& one) {
     return std::tie(one.id, one.effect, one.text, one.api, one.topic, one.partition, one.group,
                     one.transactional_id, one.client_id, one.broker, one.selects_nodes, one.skip,
                     one.times, one.error, one.fails_whole_request, one.is_carried_out, one.delay,
-                    one.records, one.senders, one.receivers, one.is_one_way);
+                    one.records, one.senders, one.receivers, one.is_one_way, one.process_group,
+                    one.from_records);
 }
 
 auto fields_of(SameStruct<broker::LoggedRequest> auto& one) {
     return std::tie(one.received, one.duration, one.broker, one.api, one.version, one.client_id,
                     one.groups, one.transactional_id, one.topics, one.partitions, one.record_count,
-                    one.aborts, one.error, one.effect, one.was_dropped);
+                    one.aborts, one.error, one.effect, one.was_dropped, one.process, one.delivered,
+                    one.is_idempotent);
+}
+
+auto fields_of(SameStruct<broker::ClientFact> auto& fact) {
+    return std::tie(fact.kind, fact.name, fact.topic_id, fact.partition, fact.offset, fact.member,
+                    fact.topics, fact.pattern, fact.time, fact.process, fact.client_id);
 }
 
 // Passes the bytes of `value` to `take`. A string or vector has its size before its elements.
@@ -106,6 +113,18 @@ void encode_request(const broker::LoggedRequest& request, void* into) {
 
 broker::LoggedRequest decode_request(ByteView bytes) {
     return value_of<broker::LoggedRequest>(bytes);
+}
+
+std::size_t encoded_size(const broker::ClientFact& fact) {
+    return size_of_value(fact);
+}
+
+void encode_fact(const broker::ClientFact& fact, void* into) {
+    write_value(fact, into);
+}
+
+broker::ClientFact decode_fact(ByteView bytes) {
+    return value_of<broker::ClientFact>(bytes);
 }
 
 }  // namespace pabal::embedded

@@ -1,5 +1,5 @@
-// The bytes of faults and logged requests in a FaultFile. The file ends with its cluster, so the
-// format has no versions.
+// The bytes of faults, logged requests and facts in a FaultFile. The file ends with its cluster, so
+// the format has no versions.
 #pragma once
 
 #include <cstddef>
@@ -18,5 +18,9 @@ std::size_t encoded_size(const broker::LoggedRequest& request);
 // `into` has room for `encoded_size(request)` bytes.
 void encode_request(const broker::LoggedRequest& request, void* into);
 broker::LoggedRequest decode_request(ByteView bytes);
+
+std::size_t encoded_size(const broker::ClientFact& fact);
+void encode_fact(const broker::ClientFact& fact, void* into);
+broker::ClientFact decode_fact(ByteView bytes);
 
 }  // namespace pabal::embedded

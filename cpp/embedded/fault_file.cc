@@ -6,14 +6,15 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <atomic>
 #include <cerrno>
 #include <cstring>
 
 #include "broker/faults/subjects.h"
 #include "embedded/fault_codec.h"
+#include "embedded/shared_ring.h"
 #include "os/shard.h"
+#include "os/socket_owner.h"
 #include "os/system_error.h"
 
 namespace pabal::embedded {
@@ -21,23 +22,9 @@ namespace {
 
 using broker::Fault;
 
-constexpr std::uint64_t file_format = 0x3174'6c75'6166'6270;  // "pbfault1"
+constexpr std::uint64_t file_format = 0x3274'6c75'6166'6270;  // "pbfault2"
 constexpr std::size_t table_bytes = 256 << 10;
 constexpr std::size_t counts_size = 8192;
-constexpr std::size_t log_words = 1 << 20;  // 8 MiB: about 100,000 requests.
-constexpr std::size_t word_bytes = sizeof(std::uint64_t);
-constexpr std::size_t line_words = 8;  // Of a cache line.
-constexpr std::size_t small_entry_words = 64;
-
-// Marks an entry of the log as complete. Its position is part of it, so that neither an older entry
-// nor the content of another is taken for one.
-std::uint64_t seal_of(std::uint64_t position) {
-    return position ^ file_format;
-}
-
-std::size_t words_for(std::size_t bytes) {
-    return (bytes + word_bytes - 1) / word_bytes;
-}
 
 Error unusable(const std::string& name, const std::string& why) {
     return Error{ErrorCode::invalid_config, "cannot use " + name + " for faults: " + why};
@@ -59,9 +46,6 @@ struct FaultFile::Content {
     Counts& counts_of(std::int32_t fault) {
         return counts[static_cast<std::size_t>(fault) % counts_size];
     }
-    std::atomic<std::uint64_t>& log_word(std::uint64_t position) {
-        return log[position % log_words];
-    }
 
     std::uint64_t format;
     std::int32_t last_id;
@@ -69,13 +53,13 @@ struct FaultFile::Content {
     // killed leaves a valid table behind.
     std::atomic<std::uint64_t> version;
     Mark log_start;
-    alignas(64) std::atomic<std::uint64_t> log_end;
+    std::atomic<std::int32_t> test_process;  // 0 until it asks for the processes of clients.
     Table tables[2];
     Counts counts[counts_size];
     // By port: 0 for none, node + 1 for a listener, and its negative for a connection.
     std::atomic<std::int64_t> ports[1 << 16];
-    // Each entry has its seal, its size in bytes, and its content.
-    std::atomic<std::uint64_t> log[log_words];
+    SharedRing requests;
+    SharedRing facts;
 };
 
 Result<std::shared_ptr<FaultFile>> FaultFile::open(const std::string& path) {
@@ -190,28 +174,12 @@ const broker::Subjects& FaultFile::subjects_of(std::int16_t api) const {
 }
 
 void FaultFile::log(const broker::LoggedRequest& request) {
-    const std::size_t size_bytes = encoded_size(request);
-    const std::size_t size = words_for(size_bytes);
-    std::array<std::uint64_t, small_entry_words> small;
-    std::vector<std::uint64_t> large(size > small.size() ? size : 0);
-    std::uint64_t* words = large.empty() ? small.data() : large.data();
-    words[size - 1] = 0;
-    encode_request(request, words);
-
-    Content& content = *content_;
-    // An entry that is larger than the log overwrites its own start, and so counts as lost.
-    const std::uint64_t position = content.log_end.fetch_add(2 + size);
-    content.log_word(position + 1).store(size_bytes, std::memory_order_relaxed);
-    for (std::size_t index = 0; index < size; ++index)
-        content.log_word(position + 2 + index).store(words[index], std::memory_order_relaxed);
-    content.log_word(position).store(seal_of(position), std::memory_order_release);
-    // The log is larger than the caches, so the next entry would wait for memory.
-    for (const std::size_t ahead : {line_words, 2 * line_words})
-        __builtin_prefetch(&content.log_word(position + 2 + size + ahead), 1);
+    content_->requests.append(encoded_size(request),
+                              [&](void* into) { encode_request(request, into); });
 }
 
 FaultFile::Mark FaultFile::log_end() const {
-    return {content_->log_end, os::Shard::steady_now()};
+    return {content_->requests.end(), os::Shard::steady_now()};
 }
 
 FaultFile::Mark FaultFile::log_start() const {
@@ -223,34 +191,43 @@ void FaultFile::start_log() {
 }
 
 FaultFile::Logged FaultFile::logged_since(Mark start) const {
-    std::uint64_t position = start.position;
     Logged logged;
-    const auto is_overwritten = [&] {
-        const std::uint64_t end = content_->log_end;
-        if (end - position <= log_words) return false;
-        logged.is_complete = false;
-        position = end - log_words;
-        return true;
-    };
-    for (const std::uint64_t end = content_->log_end; position < end;) {
-        if (is_overwritten()) continue;
-        // Without a seal, this word is within an entry, or its broker has not finished it.
-        const bool is_sealed = content_->log_word(position) == seal_of(position);
-        const std::size_t size_bytes = content_->log_word(position + 1);
-        if (!is_sealed || size_bytes > log_words * word_bytes) {
-            ++position;
-            continue;
-        }
-        std::vector<std::uint64_t> words(words_for(size_bytes));
-        for (std::size_t index = 0; index < words.size(); ++index)
-            words[index] = content_->log_word(position + 2 + index);
-        if (is_overwritten()) continue;
-        const ByteView bytes(reinterpret_cast<const std::uint8_t*>(words.data()), size_bytes);
+    const auto take = [&](std::uint64_t, ByteView bytes) {
         broker::LoggedRequest request = decode_request(bytes);
         if (request.received >= start.time) logged.requests.push_back(std::move(request));
-        position += 2 + words.size();
-    }
+    };
+    logged.is_complete = content_->requests.read(start.position, take).is_complete;
     return logged;
+}
+
+// --- facts
+
+void FaultFile::note(const broker::ClientFact& fact) {
+    content_->facts.append(encoded_size(fact), [&](void* into) { encode_fact(fact, into); });
+}
+
+FaultFile::Facts FaultFile::facts_since(std::uint64_t position) const {
+    std::map<std::uint64_t, broker::ClientFact> facts;
+    const auto reading = content_->facts.read(
+        position, [&](std::uint64_t at, ByteView bytes) { facts[at] = decode_fact(bytes); });
+    return {std::move(facts), reading.is_complete, reading.next};
+}
+
+std::uint64_t FaultFile::facts_end() const {
+    return content_->facts.end();
+}
+
+void FaultFile::identify_processes() {
+    content_->test_process = getpid();
+}
+
+broker::ClientProcess FaultFile::process_at(std::uint16_t port) const {
+    if (content_->test_process == 0) return {};
+    const auto is_wanted = [&](std::uint16_t own, std::uint16_t peer) {
+        return own == port && content_->ports[peer] > 0;
+    };
+    const std::int32_t id = os::socket_owner(is_wanted, content_->test_process);
+    return {id, id == 0 ? 0 : std::max(getpgid(id), 0)};
 }
 
 // --- ports

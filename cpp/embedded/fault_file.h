@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -39,7 +40,7 @@ public:
     // The counts of a fault stay for a while after it was removed.
     std::int64_t count(std::int32_t fault) override;
     void confirm(std::int32_t fault) override;
-    std::int64_t counted(std::int32_t fault) const;
+    std::int64_t counted(std::int32_t fault) const override;
     std::int64_t confirmed(std::int32_t fault) const;
 
     // --- the log, which overwrites its oldest entries
@@ -61,6 +62,20 @@ public:
         bool is_complete = true;                      // False if some were overwritten.
     };
     Logged logged_since(Mark start) const;
+
+    // --- the facts about clients, in a log of their own
+
+    void note(const broker::ClientFact& fact) override;
+    struct Facts {
+        std::map<std::uint64_t, broker::ClientFact> by_position;
+        bool is_complete = true;
+        std::uint64_t next = 0;  // Reading on from here misses no fact, but may repeat some.
+    };
+    Facts facts_since(std::uint64_t position) const;
+    std::uint64_t facts_end() const;
+    // Lets the brokers find the process of each new connection. The caller's is the likeliest.
+    void identify_processes();
+    broker::ClientProcess process_at(std::uint16_t port) const override;
 
     // --- the ports of the nodes, by which they recognize each other's connections
 

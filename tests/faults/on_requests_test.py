@@ -388,3 +388,16 @@ def test_short_fetches_split_batches_and_deliver_each_record_once(cluster, compr
     assert [(one.offsets["orders", 0], one.fault) for one in fetches] == [
         (offset, "shortened") for offset in (0, 2, 5, 7)
     ]
+
+
+def test_a_fault_can_count_from_the_first_fetch_with_records(cluster):
+    with pytest.raises(ValueError, match="pass skip=1"):
+        cluster.before("Fetch", do=print, from_records=True)
+    with cluster.consumer("orders", auto_offset_reset="earliest", fetch_max_wait_ms=20) as consumer:
+        cluster.shorten_fetches(2, times=1, from_records=True)
+        with cluster.delay_response("Fetch", 3600, skip=1, from_records=True) as later:
+            cluster.wait_until(lambda: consumer.poll(0.01) or len(cluster.requests("Fetch")) > 2)
+            with cluster.producer(linger_ms=1000) as producer:
+                producer.send_many("orders", [b"tea"] * 5, partition=0)
+            assert len(consumer.poll(60)) == 2
+            cluster.wait_until(lambda: not consumer.poll(0.01) and later.fired)

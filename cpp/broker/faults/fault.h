@@ -49,10 +49,14 @@ struct Fault {
     std::string transactional_id;
     std::string client_id;
     std::int32_t broker = -1;
-    bool selects_nodes = false;  // Otherwise, requests of brokers and controllers are spared.
+    std::int32_t process_group = -1;  // Of the client.
+    bool selects_nodes = false;       // Otherwise, requests of brokers and controllers are spared.
     // Of the selected requests of all brokers, the first `skip` pass, and the next `times` are hit.
     std::int64_t skip = 0;
     std::int64_t times = -1;
+    // The first selected request is the first Fetch whose response has selected records, even if it
+    // has arrived before the fault was set.
+    bool from_records = false;
 
     ErrorCode error = ErrorCode::none;
     bool fails_whole_request = false;  // Otherwise only its selected groups, topics or partitions.

@@ -4,6 +4,7 @@
 #include <ranges>
 
 #include "broker/connections.h"
+#include "broker/faults/fact_finder.h"
 #include "broker/faults/logged_request.h"
 #include "broker/faults/short_fetch.h"
 #include "broker/fenced_producer.h"
@@ -29,6 +30,10 @@ bool is_node_client(std::string_view id) {
            (id.starts_with("broker-") && id.find("-fetcher-") != id.npos);
 }
 
+bool ends_request(const Fault& fault) {
+    return fault.effect == FaultEffect::fail || fault.effect == FaultEffect::lose_response;
+}
+
 }  // namespace
 
 const std::vector<Fault>& FaultHook::faults() {
@@ -50,8 +55,13 @@ io::Task<Dispatch::Answer> FaultHook::run(Dispatch::Call* call) {
             return is_selected ? run_with_faults(call) : context_->dispatch->handle(call);
         }
         // A forwarded request has passed the hook of the client's broker.
-        if (peer.is_forwarded || request.client_id == cluster_client_id)
+        if (peer.is_forwarded) return context_->dispatch->handle(call);
+        if (request.client_id == cluster_client_id) {
+            if (!faults().empty()) FactFinder(context_, shared_, call).note_inspection(version_);
             return context_->dispatch->handle(call);
+        }
+        if (const auto address = io::parse_address(peer.address); address && !peer.application)
+            peer.trace.process = shared_->process_at(address->port);
         peer.application = request.client_id;
     }
     const bool is_produce = wire::ApiKey{request.api_key} == wire::ApiKey::produce;
@@ -60,9 +70,11 @@ io::Task<Dispatch::Answer> FaultHook::run(Dispatch::Call* call) {
     return context_->dispatch->handle(call);
 }
 
-void FaultHook::log_produce(const Dispatch::Call& call, Duration taken) {
-    call.note->describe(*context_, call.request, *call.exchange, &last_produce_);
+void FaultHook::log_produce(Dispatch::Call* call, Duration taken) {
+    call->note->describe(*context_, call->request, *call->exchange, &last_produce_);
     last_produce_.duration = taken;
+    if (last_produce_.process.id != 0)
+        FactFinder(context_, shared_, call).note_response(last_produce_);
     shared_->log(last_produce_);
 }
 
@@ -70,6 +82,8 @@ io::Task<Dispatch::Answer> FaultHook::run_with_faults(Dispatch::Call* call) {
     const RequestContext* request = &call->request;
     const Subjects& subjects = shared_->subjects_of(request->api_key);
     LoggedRequest logged = describe_request(*context_, *request, subjects, *call->exchange);
+    FactFinder facts(context_, shared_, call);
+    if (request->peer->application) facts.note_request();
     Plan plan;
     if (!faults().empty()) {
         bool arrived = co_await cross_line(request, request->received);
@@ -93,6 +107,8 @@ io::Task<Dispatch::Answer> FaultHook::run_with_faults(Dispatch::Call* call) {
     } else {
         answer = co_await context_->dispatch->handle(call);
     }
+    if (wire::ApiKey{request->api_key} == wire::ApiKey::fetch)
+        begin_at_records(call, logged, &plan, &answer);
     if (plan.shortening) logged.effect = FaultEffect::shorten_fetch;
     if (!plan.holds.empty()) logged.effect = FaultEffect::hold;
     if (!plan.delays.empty()) logged.effect = FaultEffect::delay_response;
@@ -100,6 +116,7 @@ io::Task<Dispatch::Answer> FaultHook::run_with_faults(Dispatch::Call* call) {
     if (plan.ending) logged.effect = plan.ending->effect;
     add_outcome(*context_, subjects, *call->exchange, &logged);
     if (logged.error == ErrorCode::none) logged.error = request->first_error;
+    if (request->peer->application) facts.note_response(logged);
     if (request->peer->application || logged.effect != FaultEffect::none) shared_->log(logged);
 
     for (const auto& [fault, delay] : plan.delays) {
@@ -120,28 +137,56 @@ void FaultHook::add_faults(Dispatch::Call* call, bool holds, Plan* plan) {
         if (fault.api != call->request.api_key || !selects_client(fault, *call->request.peer))
             continue;
         if ((fault.effect == FaultEffect::hold) != holds) continue;
-        const bool ends =
-            fault.effect == FaultEffect::fail || fault.effect == FaultEffect::lose_response;
-        if (ends && plan->ending) continue;
+        if (fault.from_records && shared_->counted(fault.id) == 0) continue;
+        if (ends_request(fault) && plan->ending) continue;
         if (fault.effect == FaultEffect::shorten_fetch && plan->shortening) continue;
         if (fetch) {
             context_->fetch_sessions.name_partitions(call->request.peer->principal.text,
                                                      &std::exchange(fetch, nullptr)->request);
         }
-        if (!selects_any(fault, call)) continue;
-        const std::int64_t hit_count = shared_->count(fault.id) - fault.skip;
-        if (hit_count < 0 || (fault.times >= 0 && hit_count >= fault.times)) continue;
-        if (ends) plan->ending = fault;
-        if (fault.effect == FaultEffect::shorten_fetch) plan->shortening = fault;
-        if (fault.effect == FaultEffect::hold) plan->holds.push_back(fault.id);
-        if (fault.effect == FaultEffect::delay_response)
-            plan->delays.emplace_back(fault.id, fault.delay);
+        if (selects_any(fault, call)) count(fault, plan);
+    }
+}
+
+void FaultHook::count(const Fault& fault, Plan* plan) {
+    const std::int64_t hit_count = shared_->count(fault.id) - fault.skip;
+    if (hit_count < 0 || (fault.times >= 0 && hit_count >= fault.times)) return;
+    if (ends_request(fault)) plan->ending = fault;
+    if (fault.effect == FaultEffect::shorten_fetch) plan->shortening = fault;
+    if (fault.effect == FaultEffect::hold) plan->holds.push_back(fault.id);
+    if (fault.effect == FaultEffect::delay_response)
+        plan->delays.emplace_back(fault.id, fault.delay);
+}
+
+void FaultHook::begin_at_records(Dispatch::Call* call, const LoggedRequest& logged, Plan* plan,
+                                 Dispatch::Answer* answer) {
+    for (const Fault& fault : faults()) {
+        if (!fault.from_records || shared_->counted(fault.id) > 0) continue;
+        if (!selects_client(fault, *call->request.peer) || call->request.peer->is_closed())
+            continue;
+        // A session leaves out the offsets that have not changed. There, whole batches are new.
+        FetchOffsets offsets;
+        shared_->subjects_of(logged.api).visit_response(*call->exchange, [&](const Subject& part) {
+            if (part.has_records() && selects(fault, part))
+                offsets[{std::string(topic_of(*context_, part)), part.partition}] = Offset(0);
+        });
+        if (offsets.empty()) continue;
+        count(fault, plan);
+        if (!plan->shortening || plan->shortening->id != fault.id) continue;
+        for (const auto& named : logged.partitions) {
+            const std::string& topic = logged.topics[static_cast<std::size_t>(named.topic)];
+            const auto from = offsets.find({topic, named.index});
+            if (from != offsets.end()) from->second = Offset(named.offset);
+        }
+        shorten(call, offsets, fault.records);
+        *answer = context_->dispatch->answer(*call);
     }
 }
 
 bool FaultHook::selects_client(const Fault& fault, const Peer& peer) const {
     if (fault.broker >= 0 && fault.broker != context_->broker_id.value()) return false;
     if (!peer.application) return fault.selects_nodes && fault.client_id.empty();
+    if (fault.process_group >= 0 && fault.process_group != peer.trace.process.group) return false;
     return matches(fault.client_id, *peer.application);
 }
 

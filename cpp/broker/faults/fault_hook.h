@@ -28,7 +28,7 @@ public:
 
     io::Task<Dispatch::Answer> run(Dispatch::Call* call);
     // Logs a handled call that has a note.
-    void log_produce(const Dispatch::Call& call, Duration taken);
+    void log_produce(Dispatch::Call* call, Duration taken);
     // Lets a response cross the line to its client, and drops it if the line is cut for good.
     io::Task<void> send_back(const RequestContext* request, Dispatch::Answer* answer);
     // Reads the table if it has changed, and wakes the requests that wait for a fault to end.
@@ -52,6 +52,11 @@ private:
     io::Task<Dispatch::Answer> run_with_faults(Dispatch::Call* call);
     // Adds the faults that hit the request: those that hold it, or the others.
     void add_faults(Dispatch::Call* call, bool holds, Plan* plan);
+    // Counts a selected request, and adds the fault if that is one which it hits.
+    void count(const Fault& fault, Plan* plan);
+    // Adds and applies the faults that begin with the records of this handled Fetch.
+    void begin_at_records(Dispatch::Call* call, const LoggedRequest& logged, Plan* plan,
+                          Dispatch::Answer* answer);
     bool selects_client(const Fault& fault, const Peer& peer) const;
     bool selects(const Fault& fault, const Subject& subject) const;
     bool selects_any(const Fault& fault, Dispatch::Call* call) const;

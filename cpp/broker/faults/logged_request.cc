@@ -42,10 +42,14 @@ LoggedRequest describe_request(const Context& context, const RequestContext& req
     logged.api = request.api_key;
     logged.version = static_cast<std::int16_t>(request.version);
     logged.client_id = request.client_id;
-    subjects.visit_request(exchange, [&](const Subject& subject) {
-        add_subject(context, subject, &logged);
-        if (subject.records) logged.record_count += record_count_of(*subject.records);
-    });
+    logged.process = request.peer->trace.process;
+    subjects.visit_request(exchange,
+                           [&](const Subject& subject) { add_subject(context, subject, &logged); });
+    if (wire::ApiKey{request.api_key} == wire::ApiKey::produce) {
+        const ProduceNote note(exchange);
+        logged.record_count = note.record_count;
+        logged.is_idempotent = note.is_idempotent;
+    }
     if (const auto* end = exchange.messages<wire::EndTxnRequest, wire::EndTxnResponse>())
         logged.aborts = !end->request.committed;
     return logged;
@@ -61,6 +65,7 @@ void add_outcome(const Context& context, const Subjects& subjects, Exchange& exc
     const auto add = [&](const Subject& subject) {
         if (logged->error == ErrorCode::none) logged->error = subject.error;
         if (names_more) add_subject(context, subject, logged);
+        if (subject.has_records()) add_name(topic_of(context, subject), &logged->delivered);
     };
     subjects.visit_response(exchange, std::ref(add));
     logged->duration = context.clock.now() - logged->received;

@@ -8,6 +8,7 @@
 
 #include "base/error_code.h"
 #include "base/time.h"
+#include "broker/faults/client_fact.h"
 #include "broker/faults/fault.h"
 
 namespace pabal::broker {
@@ -31,12 +32,15 @@ struct LoggedRequest {
     std::int16_t api = 0;
     std::int16_t version = 0;
     std::string client_id;
+    ClientProcess process;
     std::vector<std::string> groups;
     std::string transactional_id;
     std::vector<std::string> topics;
     std::vector<Partition> partitions;
-    std::int64_t record_count = 0;  // Of Produce.
-    bool aborts = false;            // Of EndTxn.
+    std::vector<std::string> delivered;  // The topics of which the response has records.
+    std::int64_t record_count = 0;       // Of Produce.
+    bool is_idempotent = false;          // Of Produce.
+    bool aborts = false;                 // Of EndTxn.
     ErrorCode error = ErrorCode::none;
     FaultEffect effect = FaultEffect::none;  // Of a fault that hit it.
     bool was_dropped = false;                // Its connection closed while a fault held it.

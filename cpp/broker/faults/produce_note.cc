@@ -21,22 +21,25 @@ void update_name(std::string_view name, std::string* text) {
     if (*text != name) *text = name;
 }
 
-}  // namespace
-
-std::int64_t record_count_of(const Rope& records) {
+// A malformed batch adds nothing.
+void add_batch(const Rope& records, ProduceNote* note) {
     // A frame is contiguous, so the batch is one slice.
     const Bytes* bytes = records.empty() ? nullptr : std::get_if<Bytes>(records.pieces().data());
-    if (bytes == nullptr) return 0;
+    if (bytes == nullptr) return;
     const auto batch = record::RecordBatchView::parse(bytes->view());
-    return batch.ok() ? std::max(batch->record_count(), 0) : 0;
+    if (!batch.ok()) return;
+    note->record_count += std::max(batch->record_count(), 0);
+    note->is_idempotent = batch->has_producer_id();
 }
+
+}  // namespace
 
 ProduceNote::ProduceNote(Exchange& exchange) {
     const wire::ProduceRequest& request = produce_of(exchange).request;
     if (request.transactional_id) transactional_id = *request.transactional_id;
     for (const auto& topic : request.topic_data) {
         for (const auto& partition : topic.partition_data)
-            if (partition.records) record_count += record_count_of(*partition.records);
+            if (partition.records) add_batch(*partition.records, this);
     }
 }
 
@@ -47,6 +50,8 @@ void ProduceNote::describe(const Context& context, const RequestContext& request
     logged->api = request.api_key;
     logged->version = static_cast<std::int16_t>(request.version);
     logged->record_count = record_count;
+    logged->is_idempotent = is_idempotent;
+    logged->process = request.peer->trace.process;
     logged->error = ErrorCode::none;
     logged->partitions.clear();
     update_name(request.client_id, &logged->client_id);

@@ -5,8 +5,6 @@
 #include <cstdint>
 #include <string>
 
-#include "base/rope.h"
-
 namespace pabal::broker {
 
 struct Context;
@@ -25,9 +23,7 @@ struct ProduceNote {
 
     std::string transactional_id;
     std::int64_t record_count = 0;
+    bool is_idempotent = false;
 };
-
-// Returns the number of records in a partition's batch; 0 if the batch is malformed.
-std::int64_t record_count_of(const Rope& records);
 
 }  // namespace pabal::broker

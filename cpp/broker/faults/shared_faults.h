@@ -1,6 +1,7 @@
 // What the brokers of a cluster share with the test that disturbs them: the table of faults, a
-// count for each, and a log of the requests of applications. A node has it only if it was started
-// with it. All functions may be called from any shard, and none of them waits.
+// count for each, and logs of the requests of applications and of facts about them. A node has it
+// only if it was started with it. All functions may be called from any shard, and none of them
+// waits for another process.
 #pragma once
 
 #include <cstdint>
@@ -21,9 +22,13 @@ public:
     virtual std::optional<std::vector<Fault>> faults_after(std::uint64_t* version) const = 0;
     // Counts something that the fault selected, and returns the count before it.
     virtual std::int64_t count(std::int32_t fault) = 0;
+    virtual std::int64_t counted(std::int32_t fault) const = 0;
     // Says that this broker has carried out a fault that is carried out once.
     virtual void confirm(std::int32_t fault) = 0;
     virtual void log(const LoggedRequest& request) = 0;
+    virtual void note(const ClientFact& fact) = 0;
+    // Returns the process that has connected from this port, if the test has asked for processes.
+    virtual ClientProcess process_at(std::uint16_t port) const = 0;
     // Returns Subjects::of(api). That code is large, and so the simulator does not link it.
     virtual const Subjects& subjects_of(std::int16_t api) const = 0;
 };

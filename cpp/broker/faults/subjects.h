@@ -24,6 +24,8 @@ struct Subject {
     std::int64_t offset = -1;
     const Rope* records = nullptr;
     ErrorCode error = ErrorCode::none;  // That of the outermost part that has one.
+
+    bool has_records() const { return records != nullptr && !records->empty(); }
 };
 
 // The subjects of one API's messages.

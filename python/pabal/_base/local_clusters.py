@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import weakref
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Protocol, runtime_checkable
 
@@ -31,6 +31,18 @@ class FetchWatch(Protocol):
     def close(self) -> None: ...
 
 
+class KnownClients(Protocol):
+    """What the brokers have noted of groups; see ``faults/clients.py``."""
+
+    awaited: set[str]
+
+    def subscription(
+        self, group: str, present: Collection[str], topics: Callable[[], Iterable[str]]
+    ) -> set[str]: ...
+    def is_written_by(self, topic: str, group: str) -> bool: ...
+    def first_offset(self, group: str, topic_id: str, partition: int) -> int | None: ...
+
+
 class LocalCluster(Protocol):
     """What the lower layers need of the parts of a cluster."""
 
@@ -40,6 +52,10 @@ class LocalCluster(Protocol):
 
     @property
     def cluster_id(self) -> str: ...
+    @property
+    def clients(self) -> KnownClients: ...
+    @property
+    def has_shortcuts(self) -> bool: ...
     @property
     def data_dir(self) -> Path: ...
     @property

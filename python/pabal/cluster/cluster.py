@@ -897,7 +897,7 @@ class Cluster:
         """The requests of applications that the brokers have answered, in the order of arrival.
 
         They begin with the cluster or with `clear_requests`, and under pytest with the test. The
-        requests of the cluster's own methods and of brokers are left out. About the last 100,000
+        requests of the cluster's own methods and of brokers are left out. About the last 70,000
         are kept; this warns if earlier ones are missing.
 
         Parameters
@@ -1121,6 +1121,8 @@ class Cluster:
             Select only requests for this partition, or to this broker.
         skip : int, optional
             How many selected requests pass before the first one is hit.
+        from_records : bool, optional
+            For a Fetch: count from the first one that returns records, even if it already waits.
 
         Raises
         ------

@@ -9,13 +9,15 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
+from functools import partial
 
-from pabal import _core, _requests, errors
+from pabal import _requests, errors
 from pabal._base.arguments import INT32
 from pabal._requests import Client
 from pabal.descriptions import GroupDescription, GroupMember, TopicPartition
 from pabal.faults.catalog import request_kind
 from pabal.faults.requests import Request, read_requests
+from pabal.faults.table import FaultTable
 from pabal.waits.groups import other_groups
 from pabal.waits.loop import NotYet
 
@@ -26,10 +28,10 @@ _JOINING = ("FindCoordinator", "JoinGroup")
 
 
 class FetchCounters:
-    """The `FetchWatch` of one wait. Only fetches after it has seen an assignment count."""
+    """The `FetchWatch` of one wait. Only fetches after the present assignment count."""
 
-    def __init__(self, file: _core.FaultFile) -> None:
-        self._file = file
+    def __init__(self, table: FaultTable) -> None:
+        self._file, self._clients = table.file, table.clients
         self._members: tuple[GroupMember, ...] = ()
         self._counters: dict[TopicPartition, int] = {}
         self._fetched: set[TopicPartition] = set()
@@ -42,6 +44,7 @@ class FetchCounters:
             self.close()
             self._members, self._fetched = group.members, set()
         readers = {place: name for place, name in _readers(group).items() if place in places}
+        self._fetched |= self._begun(client, group, places - self._fetched)
         for place in places - self._fetched:
             if place not in self._counters:
                 if len(self._counters) < _MOST_COUNTERS:
@@ -54,6 +57,16 @@ class FetchCounters:
             _check_other_groups(client, group.id, readers, requests)
             _check_earlier_readers(client, group.id, readers, requests)
         return places - self._fetched
+
+    def _begun(
+        self, client: Client, group: GroupDescription, partitions: set[TopicPartition]
+    ) -> set[TopicPartition]:
+        """Those whose first fetch the brokers have noted, which saves the wait for the next."""
+        if len(group.members) > 1 or not partitions:
+            return set()
+        topics = _requests.topics.describe_each(client, {topic for topic, _ in partitions}).all()
+        has_fetched = partial(self._clients.has_fetched, group.id, group.members[0].id)
+        return {at for at in partitions if has_fetched(topics[at.topic].id, at.partition)}
 
     def close(self) -> None:
         """Remove the counters."""

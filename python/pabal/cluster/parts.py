@@ -125,8 +125,9 @@ class Parts:
         if brokers > 1 and self.stored_id is None:
             self.stored_id = new_cluster_id()
         self._world = _core.World()
-        self._fault_file = nameless_file()
-        self.fault_table = FaultTable(self._fault_file, lambda: self.brokers, self._wake_brokers)
+        self.fault_file = nameless_file()
+        self.fault_table = FaultTable(self.fault_file, lambda: self.brokers, self.wake_brokers)
+        self.clients = self.fault_table.clients
         self.network = BrokerNetwork(self.fault_table, lambda: self.brokers)
         self.clock = Clock(self._world, lambda: self.brokers, self._check_threads)
         self._admin_client: Client | None = None
@@ -186,7 +187,7 @@ class Parts:
         self.check_open()
         if self._isolation == "process":
             arguments = ("--no-initial-controllers",) if joins else ()
-            faults = self._fault_file.fileno()
+            faults = self.fault_file.fileno()
             return ServerProcess(dict(properties), self.stored_id, arguments, faults=faults)
         report_crashes()
         is_temporary, file = self._directory.is_temporary, self.fault_table.file
@@ -194,7 +195,8 @@ class Parts:
             dict(properties), self._world, is_temporary, self.stored_id, joins, file
         )
 
-    def _wake_brokers(self) -> None:
+    def wake_brokers(self) -> None:
+        """Make the brokers read the table of faults again."""
         for broker in self.brokers:
             broker._apply_faults()
 
@@ -229,6 +231,11 @@ class Parts:
     def connect_to(self, broker_id: int) -> Client:
         """A new such connection, whose first request goes to this broker."""
         return self._connect(self.broker(broker_id)._internal_address)
+
+    @property
+    def has_shortcuts(self) -> bool:
+        """Whether clients may learn more than Kafka would tell them; see ``like_kafka``."""
+        return self.properties.get("pabal.shortcuts.enable", "true").lower() != "false"
 
     def is_among(self, servers: str) -> bool:
         """Whether a client with these bootstrap servers connects to this cluster."""
@@ -270,7 +277,7 @@ class Parts:
 
     def watch_fetches(self) -> FetchCounters:
         """Counters of fetches for one wait, which closes them."""
-        return FetchCounters(self.fault_table.file)
+        return FetchCounters(self.fault_table)
 
     @property
     def registry_url(self) -> str | None:
@@ -370,7 +377,7 @@ class Parts:
                 broker._listeners.release()
             if self.timeline is not None:
                 self.timeline._close()  # It reads the directory.
-            self._fault_file.close()
+            self.fault_file.close()
             self.logins.remove_client_files()
             self._directory.remove()
         raise_crashes(self.brokers)
@@ -387,7 +394,7 @@ class Parts:
             broker.kill()
             broker._listeners.release()
         self.end_faults()
-        self._fault_file.close()
+        self.fault_file.close()
         self.logins.remove_client_files()
         self._directory.remove()
 

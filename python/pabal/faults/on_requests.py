@@ -14,7 +14,7 @@ from pabal._base.real_time import is_true_by
 from pabal.faults.background import Background
 from pabal.faults.catalog import ErrorChoice, RequestKind, error_of, request_kind, short_name
 from pabal.faults.fault import Fault, call_text
-from pabal.faults.requests import Requests, read_requests
+from pabal.faults.requests import Requests, read_requests, trace_requests
 from pabal.faults.target import FaultTarget, client_fields, pattern
 
 if TYPE_CHECKING:
@@ -55,6 +55,7 @@ class Selection(TypedDict, total=False):
     client_id: str | None
     broker: int | None
     skip: int | None
+    from_records: bool | None
 
 
 def fail(
@@ -105,7 +106,7 @@ def shorten_fetches(
     target: FaultTarget, records: int, times: int | None = None, **selection: Unpack[Selection]
 ) -> Fault:
     """Answer each Fetch with at most this many records of a partition, even of one batch."""
-    most = whole(records, "records", 1, INT32)
+    most = whole(records, "records", 0, INT32)
     text = call_text("shorten_fetches", most, times=times, **selection)
     return _on_requests(
         target, "shorten_fetch", text, request_kind("Fetch"), times, selection, records=most
@@ -133,7 +134,7 @@ def after(
 
     def is_carried_out() -> bool:
         # A fault fires when the request arrives, and the log has it once it is handled.
-        requests, _ = read_requests(file, start)
+        requests, _ = trace_requests(file, start, with_waiting=bool(selection.get("from_records")))
         same = [one for one in requests if one.name == kind.name]
         return any(one.fault for one in same[selection.get("skip") or 0 :])
 
@@ -197,6 +198,11 @@ def _on_requests(
         **_subjects(kind, selection),
         **fields,
     }
+    if row["from_records"] and effect in ("fail", "hold") and not row["skip"]:
+        raise ValueError(
+            f"{text} cannot hit the first fetch with records, which is known only once it is "
+            "handled: pass skip=1 for the next one, or use after()"
+        )
     start = table.file.log_end()
 
     def explain() -> str:
@@ -221,6 +227,7 @@ def _subjects(kind: RequestKind, selection: Selection) -> dict[str, Any]:
     """The checked fields of a fault that select by the content of a request, and ``skip``."""
     given: dict[str, Any] = {name: one for name, one in selection.items() if one is not None}
     possible = [*kind.subjects.split(), "client_id", "broker"]
+    possible += ["from_records"] if kind.name == "Fetch" else []
     for name in given.keys() - {*possible, "skip"}:
         problem = ValueError if name in Selection.__annotations__ else TypeError
         raise problem(
@@ -236,4 +243,5 @@ def _subjects(kind: RequestKind, selection: Selection) -> dict[str, Any]:
         "group": pattern(given.get("group"), "group"),
         "transactional_id": pattern(given.get("transactional_id"), "transactional_id"),
         "skip": whole(given.get("skip", 0), "skip"),
+        "from_records": flag(given.get("from_records", False), "from_records"),
     }

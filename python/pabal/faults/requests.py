@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from pabal import errors
 from pabal._base.notices import warn
 from pabal._base.plurals import counted
-from pabal._base.real_time import since_1970
 from pabal.display import html_table, printable, text_table
 from pabal.faults.catalog import REQUESTS, request_kind, short_name
 from pabal.faults.target import FaultTarget, is_selected, known_broker, pattern
@@ -16,7 +15,14 @@ from pabal.faults.target import FaultTarget, is_selected, known_broker, pattern
 if TYPE_CHECKING:
     from pabal import _core
 
-__all__ = ["Request", "Requests", "read_requests", "select_requests"]
+__all__ = [
+    "Request",
+    "Requests",
+    "TracedRequest",
+    "read_requests",
+    "select_requests",
+    "trace_requests",
+]
 
 _COLUMNS = ("time", "took", "broker", "client", "request", "subject", "outcome")
 _PARTITIONS_SHOWN = 4
@@ -103,6 +109,14 @@ class Request(NamedTuple):
         return "ok" if self.error is None else short_name(self.error)
 
 
+class TracedRequest(Request):
+    """A request with what only the search needs. ``delivered`` has the topics that gave records."""
+
+    process = 0  # If it is unknown.
+    delivered: tuple[str, ...] = ()
+    is_idempotent = False
+
+
 class Requests(list[Request]):
     """A list of requests in the order of their arrival, which shows itself as a table.
 
@@ -167,13 +181,25 @@ def _subject(request: Request) -> str:
 
 def read_requests(file: _core.FaultFile, start: _core.LogMark) -> tuple[Requests, bool]:
     """The requests since a position of the log, and whether none of them was overwritten."""
-    now = since_1970()
-    entries, is_complete = file.logged_since(start)
-    requests = (
-        Request(
+    requests, is_complete = trace_requests(file, start, with_waiting=False)
+    return Requests(map(Request._make, requests)), is_complete
+
+
+def trace_requests(
+    file: _core.FaultFile, start: _core.LogMark, *, with_waiting: bool
+) -> tuple[list[TracedRequest], bool]:
+    """The same in more detail; ``with_waiting``, also those that had arrived but not ended."""
+    entries, is_complete = file.logged_since(start, with_waiting)
+    requests = []
+    for entry in sorted(entries, key=lambda entry: entry[0]):
+        (
+            time, duration, broker, api, version, client_id, groups, transactional_id, topics,
+            partitions, records, aborts, error, effect, process, delivered, is_idempotent,
+        ) = entry  # fmt: skip
+        request = TracedRequest(
             REQUESTS[api].name,
             version,
-            now - age,
+            time,
             duration,
             broker,
             client_id,
@@ -186,12 +212,10 @@ def read_requests(file: _core.FaultFile, start: _core.LogMark) -> tuple[Requests
             errors.error_class(error) if error else None,
             _FAULTS.get(effect),
         )
-        for (
-            age, duration, broker, api, version, client_id, groups, transactional_id, topics,
-            partitions, records, aborts, error, effect,
-        ) in sorted(entries, key=lambda entry: -entry[0])
-    )  # fmt: skip
-    return Requests(requests), is_complete
+        request.process, request.is_idempotent = process, is_idempotent
+        request.delivered = _distinct(delivered)
+        requests.append(request)
+    return requests, is_complete
 
 
 def _distinct(names: Iterable[str]) -> tuple[str, ...]:

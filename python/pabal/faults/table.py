@@ -12,6 +12,7 @@ from typing import IO, Any, Protocol
 
 from pabal import _core
 from pabal._base.real_time import is_true_by, monotonic
+from pabal.faults.clients import Clients
 from pabal.faults.fault import Fault, Row
 
 __all__ = ["FaultBroker", "FaultTable", "nameless_file"]
@@ -54,6 +55,7 @@ class FaultTable:
         wake_brokers: Callable[[], None],
     ) -> None:
         self.file = _core.FaultFile(opened.fileno(), str(opened.name))
+        self.clients = Clients(self.file)
         self._pid = os.getpid()
         self._brokers = brokers
         self._wake_brokers = wake_brokers  # Makes them read the file again.
@@ -121,4 +123,5 @@ class FaultTable:
     def start_anew(self) -> None:
         """Forget the requests so far, and the faults that have ended."""
         self.file.start_log()
+        self.clients.start_anew()
         self.recent = deque(self._active, _MOST_RECENT)
