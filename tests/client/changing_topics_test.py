@@ -135,3 +135,14 @@ def test_consumers_notice_that_an_unclean_election_truncated_the_log() -> None:
             strict.resume(place)
             with pytest.raises(errors.OffsetOutOfRangeError, match="truncated to offset 2"):
                 strict.poll(PATIENCE)
+
+
+@pytest.mark.parametrize(("like_kafka", "count"), [(False, 4), (True, 1)])
+def test_like_kafka_leaves_new_partitions_to_the_metadata(like_kafka: bool, count: int) -> None:
+    with pabal.Cluster(like_kafka=like_kafka) as own, own.admin() as admin:
+        admin.create_topic("orders", partitions=1)
+        with own.producer() as producer:
+            producer.send("orders", b"tea").result(PATIENCE)
+            admin.create_partitions("orders", 4)
+            sent = [producer.send("orders", b"tea", key=str(key)) for key in range(50)]
+            assert len({future.result(PATIENCE).partition for future in sent}) == count

@@ -1,7 +1,8 @@
 """Tells the clients of this process when it changes a topic of a `pabal.Cluster`.
 
 Kafka's clients learn of a change by an error, or after ``metadata_max_age_ms``. That is too late
-for an experiment, which changes a topic in one line and uses it in the next.
+for an experiment, which changes a topic in one line and uses it in the next. ``like_kafka``
+turns this off.
 """
 
 from __future__ import annotations
@@ -65,7 +66,7 @@ class Audience(NamedTuple):
         # keyrefs() is a copy, so other threads may open clients meanwhile.
         users = [one for ref in followers.keyrefs() if (one := ref()) and one.uses(topic)]
         for cluster in list(open_clusters) if users else ():
-            if cluster.is_among(servers):
+            if cluster.has_shortcuts and cluster.is_among(servers):
                 clients = [one for one in users if cluster.is_among(followers.get(one, ""))]
                 return cls(cluster, clients) if clients else None
         return None
