@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import html
 from collections.abc import Callable, Iterable
-from functools import partial
 from typing import TYPE_CHECKING
 
 from pabal import _requests
@@ -28,7 +27,7 @@ from pabal.errors import PabalError
 from pabal.reset import Place, new_offsets
 from pabal.waits.awaited import awaited
 from pabal.waits.groups import Commits, Named, final_commits, topic_names, until_listening
-from pabal.waits.loop import NotYet, Wait
+from pabal.waits.loop import NotYet, Wait, local_cluster
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -209,8 +208,8 @@ class Group(Connected):
         Parameters
         ----------
         *topics : str or Topic
-            Only these, with at least one record in each. By default, the topics in which the group
-            has an assignment or a committed offset.
+            Only these, with at least one record in each. By default, the topics to which the group
+            subscribes or in which it has committed, except for its own changelogs.
 
         Raises
         ------
@@ -226,8 +225,11 @@ class Group(Connected):
         """
         __tracebackhide__ = True
         wait = Wait(self._admin, "group.wait_until_committed", timeout)
-        look = partial(final_commits, group_id=self._id, topics=topic_names(topics))
-        wait.until(look, f"group {self._id} did not commit all records")
+        names = topic_names(topics)
+        wait.until(
+            lambda client: final_commits(client, self._id, names, wait.cluster),
+            f"group {self._id} did not commit all records",
+        ).warn_of_omission()
 
     @property
     def aio(self) -> AsyncGroupWaits:
@@ -409,10 +411,11 @@ def share_text(partition: SharePartition) -> str:
     return ", ".join(f"{name} {cell}" for name, cell in figures if cell != _UNKNOWN)
 
 
-def final_commits_of(group: Group, timeout: float) -> Commits:
+def final_commits_of(group: Group, topics: list[str], timeout: float) -> Commits:
     """Look once for the wait of a topic, which may belong to another cluster."""
+    client = group._admin().within(timeout)
     try:
-        return final_commits(group._admin().within(timeout), group.id)
+        return final_commits(client, group.id, topics, local_cluster(client))
     except NotYet as reason:
         raise NotYet(f"group {group.id} did not commit all records: {reason}") from None
 

@@ -6,7 +6,7 @@ import asyncio
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, nullcontext
 from functools import partial
 
 import aiokafka
@@ -198,3 +198,57 @@ def test_the_fetches_of_a_consumer_without_a_group_do_not_count(
         other.assign([confluent_kafka.TopicPartition(pabal_topic.name, at, 0) for at in range(3)])
         pabal_cluster.wait_until(lambda: pabal_cluster.requests("Fetch"))
         check_listening(of_confluent, pabal_cluster, pabal_topic, "ListOffsets")
+
+
+@contextmanager
+def subscriber(
+    cluster: Cluster, topics: list[str], protocol: str = "classic"
+) -> Iterator[confluent_kafka.Consumer]:
+    """A member of the group kitchen that has committed the record in orders, and no other."""
+    settings = {"group.id": "kitchen", "group.protocol": protocol, "enable.auto.commit": False}
+    settings |= {"bootstrap.servers": cluster.bootstrap_servers, "auto.offset.reset": "earliest"}
+    cluster.create_topic("orders").write(["tea"])
+    with closing(confluent_kafka.Consumer({**settings, "fetch.wait.max.ms": 20})) as consumer:
+        consumer.subscribe(topics)
+        order = next(record for record in consumer.consume(2, 60) if record.topic() == "orders")
+        consumer.commit(order, asynchronous=False)
+        yield consumer
+
+
+@pytest.mark.parametrize(
+    ("protocol", "topics"), [("classic", ["orders", "refunds"]), ("consumer", ["^(orders|ref.*)"])]
+)
+def test_a_subscription_counts_in_any_state(
+    pabal_cluster: Cluster, pabal_topic: Topic, protocol: str, topics: list[str]
+) -> None:
+    pabal_cluster.create_topic("refunds").write(["tea"])
+    with subscriber(pabal_cluster, topics, protocol) as consumer:
+        for change in (bool, partial(pabal_cluster.rebalance, "kitchen"), consumer.close):
+            change()
+            with pytest.raises(TimeoutError, match=r"refunds-0 has no commit.*inputs="):
+                pabal_topic.assert_count(0, after="kitchen", timeout=0)
+            pabal_topic.assert_count(0, after="kitchen", inputs=["orders"])
+
+
+@pytest.mark.parametrize(
+    ("name", "is_input"), [("changelog__kitchen--orders", False), ("menu-changelog", True)]
+)
+def test_its_own_changelog_is_no_input(pabal_cluster: Cluster, name: str, is_input: bool) -> None:
+    pabal_cluster.create_topic(name, compact=True).write([{"id": 1}], key="id")
+    outcome = pytest.raises(TimeoutError, match=name) if is_input else nullcontext()
+    with subscriber(pabal_cluster, ["orders", name]), outcome:
+        pabal_cluster.group("kitchen").wait_until_committed(timeout=0)
+
+
+def test_skipped_input_does_not_pass_in_silence(pabal_cluster: Cluster, pabal_topic: Topic) -> None:
+    (orders := pabal_cluster.create_topic("orders")).write(["tea"])
+    settings = {"group": "late", "auto_offset_reset": "latest", "fetch_max_wait_ms": 20}
+    with pabal_cluster.consumer(orders, **settings) as consumer:
+        pabal_cluster.wait_until(lambda: consumer.poll(0.01) or pabal_cluster.requests("Fetch"))
+        consumer.commit({("orders", 0): 1})
+        with pytest.raises(TimeoutError, match=r"fetched no record.*orders-0 at offset 1"):
+            pabal_topic.assert_count(0, after="late", timeout=0)
+        orders.write(["mate"])
+        consumer.commit({("orders", 0): 2})
+        with pytest.warns(RuntimeWarning, match="has skipped input"):
+            pabal_topic.assert_count(0, after="late")

@@ -67,7 +67,7 @@ def test_a_failure_shows_what_was_there(pabal_topic: Topic) -> None:
     with pytest.raises(AssertionError, match=r"(?s)should have 0 matching records.*mate"):
         pabal_topic.assert_count(0, key="bob", timeout=HOUR)
     with pytest.warns(RuntimeWarning, match="has the field 'failure'"):
-        pabal_topic.assert_count(0, "failure == 'late'")
+        pabal_topic.assert_count(0, "failure is not None and failure == 'late'")
     with pytest.raises(ValueError, match="did you mean 'drink'"):
         pabal_topic.assert_count(0, "drnk == 'tea'", key="ann", key_deserializer=bytes.decode)
     with pytest.raises(ValueError, match="did you mean 'drink'"):
@@ -235,3 +235,19 @@ def test_output_after_the_commit_is_reported(
     meanwhile(pabal_cluster, lambda: bills.write(["3"]))
     with pytest.warns(RuntimeWarning, match="more may follow"):
         bills.assert_count(1, after=orders.name)
+
+
+@pytest.mark.parametrize(
+    ("value", "where"),
+    [
+        ({"status": "failed"}, "status == failed"),
+        ({"payload": {"status": "failed"}}, "status == 'failed'"),
+        (b"\0\0\0\0\1\x0cfailed", "status == 'failed'"),
+        ({"amount": "many"}, "amount > 100"),
+    ],
+)
+def test_a_blind_filter_proves_nothing(pabal_topic: Topic, value: object, where: str) -> None:
+    pabal_topic.assert_count(0, where)
+    pabal_topic.write([value])
+    with pytest.raises(ValueError, match="could judge no record"):
+        pabal_topic.assert_count(0, where)

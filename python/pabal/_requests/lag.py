@@ -146,14 +146,16 @@ def of_group(
     *,
     with_work: bool = True,
     leaderless: set[TopicPartition] | None = None,
+    subscribed: Iterable[str] = (),
 ) -> tuple[GroupPartition, ...]:
     """Return a group's position in each partition of its topics that it reads or has to read.
 
     A partition without a leader is an error, or else is left out and added to ``leaderless``.
+    The ``subscribed`` topics count even without an assignment or a commit.
     """
     client = client.within()
     read = group_offsets.starts if group.type == "share" else group_offsets.committed
-    stored = read(client, group.id)
+    stored = {TopicPartition(topic, 0): _NO_OFFSET for topic in subscribed} | read(client, group.id)
     gone = errors.UnknownTopicOrPartitionError  # Offsets and assignments outlast a topic.
     described = topics.describe_each(client, _topics(group, stored)).all(gone)
     unread = Unread(client, [group], {group.id: stored}, described)

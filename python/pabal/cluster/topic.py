@@ -15,6 +15,7 @@ from pabal._base.arguments import (
     LOG_START,
     TopicHandle,
     flag,
+    items,
     text,
     topic_name,
     whole,
@@ -32,6 +33,7 @@ from pabal.display import html_table
 from pabal.errors import InvalidPartitionsError, PabalError
 from pabal.group import Group, group_of
 from pabal.waits.awaited import awaited
+from pabal.waits.groups import topic_names
 from pabal.waits.loop import Wait
 
 if TYPE_CHECKING:
@@ -650,6 +652,7 @@ class Topic(TopicHandle):
         where: Condition = None,
         *,
         after: str | Group | None = None,
+        inputs: Iterable[str | Topic] = (),
         timeout: Duration = 30.0,
         **options: Unpack[WaitOptions],
     ) -> Rows:
@@ -662,6 +665,8 @@ class Topic(TopicHandle):
         after : str or Group, optional
             The application's group. The records are counted once it has committed all its input.
             Leave it out only if the application has finished and flushed its producer.
+        inputs : list of str or Topic
+            The topics that ``after`` has to commit; by default as in `Group.wait_until_committed`.
         where, timeout, **options
             As for `wait_for`.
 
@@ -672,7 +677,7 @@ class Topic(TopicHandle):
         TimeoutError
             If there are too few in time, or the group does not commit.
         ValueError
-            If ``count`` is 0 and the filter names a field that the records spell differently.
+            If ``count`` is 0 and the filter could judge no record, or names a field that none has.
 
         Examples
         --------
@@ -688,8 +693,10 @@ class Topic(TopicHandle):
         wait = Wait(self._admin, "topic.assert_count", timeout)
         if after is not None and not isinstance(after, Group):
             after = group_of(self._admin, text(after, "after, a group or its id,"))
+        if (names := topic_names(items(inputs, "inputs"))) and after is None:
+            raise TypeError("inputs are the topics of a group: name that in after=")
         with closing(self._arrivals(where, options)) as arrivals:
-            return arrivals.exactly(count, wait, after)
+            return arrivals.exactly(count, wait, after, names)
 
     @property
     def aio(self) -> AsyncTopic:

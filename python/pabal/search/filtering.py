@@ -56,6 +56,7 @@ class Sieve:
         condition = all_of(conditions if where is None else [*conditions, condition_of(where)])
         terms = list(walk(condition))
         self._functions = {term._function for term in terms}
+        self._asks_for_absence = _asks_for_absence(condition)
         from pabal.search.declarations import HEADERS, Declarations  # They load the formats.
         from pabal.search.decoding import decoder_for
 
@@ -150,6 +151,22 @@ class Sieve:
         """Return the findings about names that no record has, though some have a similar one."""
         return [note for note, has_similar in self._unseen().items() if has_similar]
 
+    def blindness(self, record_count: int) -> str:
+        """Return why none of so many records could have matched; nothing if some could."""
+        undecoded_count, incomparable_count, notes = self.findings()
+        if self._filter is None or not record_count:
+            return ""
+        if max(undecoded_count + incomparable_count, self._failure_count) >= record_count:
+            return notes[0]
+        fields = [name for is_header, name, _ in self._filter.findings()[2] if not is_header]
+        if not fields or self._asks_for_absence:
+            return ""
+        name = fields[0].decode(errors="replace")
+        return (
+            f"No record has the field {name!r}: a text needs quotes, and a nested field its path. "
+            f'For an optional field, begin with "{name} is not None and".'
+        )
+
     def _unseen(self) -> dict[str, bool]:
         if self._filter is None:
             return {}
@@ -162,6 +179,14 @@ class Sieve:
             kind = "header" if is_header else "field"
             notes[f"No record that was read has the {kind} {sought!r}{hint}"] = bool(near)
         return notes
+
+
+def _asks_for_absence(condition: Term) -> bool:
+    """Whether the user has compared with None. Each comparison of two fields does so, too."""
+    terms = list(walk(condition))
+    fallbacks = (term._arguments[1] for term in terms if term._function == "fill_null")
+    implied = {id(term) for fallback in fallbacks for term in walk(fallback)}
+    return any(term._function == "is_null" and id(term) not in implied for term in terms)
 
 
 def _records(count: int) -> str:

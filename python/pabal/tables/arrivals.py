@@ -91,7 +91,7 @@ class Arrivals:
 
         return wait.until(look, f"{self._topic} did not get {counted(count, self._noun)}", _PAUSE)
 
-    def exactly(self, count: int, wait: Wait, after: Group | None) -> Rows:
+    def exactly(self, count: int, wait: Wait, after: Group | None, inputs: list[str]) -> Rows:
         """Return the matches once there are so many, and no transaction or input may add more."""
         __tracebackhide__ = True
         expected = counted(count, self._noun)
@@ -104,7 +104,7 @@ class Arrivals:
             before = self._catch_up(client)
             commits, busy = None, None
             try:
-                commits = None if after is None else final_commits_of(after, client.left)
+                commits = None if after is None else final_commits_of(after, inputs, client.left)
             except NotYet as reason:
                 busy = reason
             self._note_open_transactions(client)
@@ -121,6 +121,13 @@ class Arrivals:
                     f"the filter for {self._topic} seems misspelled. {doubts[0]} "
                     "If the name is right, pass a function of a row as where="
                 )
+            if not count and (cause := self._sieve.blindness(self._other_count)):
+                raise ValueError(
+                    f"the filter could judge no record of {self._topic}. {cause} "
+                    "If that is expected, pass a function of a row as where="
+                )
+            if commits:
+                commits.warn_of_omission()
             if commits and commits == premature:
                 warn(
                     f"{self._topic} got records after the group's last commit, so more may follow: "

@@ -4,22 +4,34 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from contextlib import ExitStack, closing
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 from pabal import _requests, errors
 from pabal._base.arguments import topic_name
 from pabal._base.guesses import did_you_mean
-from pabal._base.local_clusters import FetchWatch
+from pabal._base.local_clusters import FetchWatch, LocalCluster
+from pabal._base.notices import warn
 from pabal._base.plurals import counted
 from pabal._requests import Client
 from pabal.descriptions import GroupDescription, GroupListing, GroupPartition, TopicPartition
+from pabal.waits import inputs
 from pabal.waits.loop import NotYet, Wait
 
 __all__ = ["Commits", "Named", "final_commits", "other_groups", "topic_names", "until_listening"]
 
-Commits = dict[TopicPartition, int]
-
 _PARTITIONS_SHOWN = 8
+
+
+class Commits(NamedTuple):
+    """The offsets of a group that has no input left, and a sentence on what it skipped."""
+
+    offsets: dict[TopicPartition, int]
+    omission: str = ""
+
+    def warn_of_omission(self) -> None:
+        """Call this when the wait passes."""
+        if self.omission:
+            warn(self.omission)
 
 
 class Named(Protocol):
@@ -59,6 +71,8 @@ def until_listening(wait: Wait, group_id: str, topics: Sequence[str], members: i
 
     with ExitStack() as stack:
         wait.until(look, f"group {group_id} did not listen")
+    if wait.cluster is not None:
+        wait.cluster.clients.awaited.add(group_id)
 
 
 def _assigned(
@@ -81,14 +95,31 @@ def _assigned(
     return places
 
 
-def final_commits(client: Client, group_id: str, topics: Sequence[str] = ()) -> Commits:
+def final_commits(
+    client: Client, group_id: str, topics: Sequence[str], cluster: LocalCluster | None
+) -> Commits:
     """Return the committed offsets; raise `NotYet` if there are none, or records follow them."""
-    group = _described(client, group_id)
-    partitions = _requests.lag.of_group(client, group, with_work=False)
-    partitions = tuple(one for one in partitions if not topics or one.topic in topics)
+    group, known = _described(client, group_id), cluster.clients if cluster else None
     state = f"it is {group.state} with {counted(len(group.members), 'member')}"
-    if wrong := [one for one in partitions if not _is_at_end(one)]:
-        raise NotYet(f"{state}; {_listed(map(_position, wrong))}")
+    subscribed = set(topics)
+    if known and not topics:
+        present = [member.id for member in group.members]
+        subscribed = known.subscription(group_id, present, client.topic_ids)
+    if not subscribed and group.state not in ("Stable", "Empty"):
+        raise NotYet(f"{state}, so its topics are not known")
+    partitions = _requests.lag.of_group(client, group, with_work=False, subscribed=subscribed)
+    partitions = tuple(one for one in partitions if not topics or one.topic in topics)
+    begun = {one.topic for one in partitions if one.committed is not None}
+    untouched = {one.topic for one in partitions if not _is_at_end(one)} - begun - set(topics)
+    own = inputs.changelogs(client, group_id, untouched, known)
+    if wrong := [one for one in partitions if not _is_at_end(one) and one.topic not in own]:
+        hint = ""
+        if begun and untouched - own:
+            hint = (
+                f"; if {min(untouched - own)} is no input, name those that are: "
+                "wait_until_committed(TOPIC), or assert_count(inputs=[TOPIC])"
+            )
+        raise NotYet(f"{state}; {_listed(map(_position, wrong))}{hint}")
     commits = {
         TopicPartition(one.topic, one.partition): one.committed
         for one in partitions
@@ -99,7 +130,16 @@ def final_commits(client: Client, group_id: str, topics: Sequence[str] = ()) -> 
     if not read or not read.issuperset(topics):
         unread = ", ".join(name for name in topics if name not in read) or "any topic"
         raise NotYet(f"{state}, and has committed no record of {unread}")
-    return commits
+    if not known or not (skipped := inputs.skipped(client, group_id, commits, known)):
+        return Commits(commits)
+    starts = (f"{topic}-{index} at offset {gap.stop}" for (topic, index), gap in skipped.items())
+    omission = (
+        f"group {group_id} has skipped input: it began to read {_listed(starts)}. Call "
+        "wait_until_listening() before you write, or set auto.offset.reset=earliest"
+    )
+    if all(at in skipped and skipped[at].stop >= offset for at, offset in commits.items()):
+        raise NotYet(f"it has fetched no record; {omission}")
+    return Commits(commits, "" if group_id in known.awaited else omission)
 
 
 def _is_at_end(one: GroupPartition) -> bool:

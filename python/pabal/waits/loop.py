@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 import threading
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from contextvars import ContextVar
 from typing import TypeVar
 
@@ -14,7 +15,7 @@ from pabal._base.local_clusters import LocalCluster, open_clusters
 from pabal._base.real_time import attempts, monotonic, time_until
 from pabal._requests import Client
 
-__all__ = ["NotYet", "Wait", "cancellation", "first_failure"]
+__all__ = ["NotYet", "Wait", "cancellation", "first_failure", "local_cluster"]
 
 T = TypeVar("T")
 
@@ -51,7 +52,7 @@ class Wait:
         self._admin = admin
         self._timeout = seconds(timeout, "timeout")
         self._deadline = monotonic() + self._timeout
-        self._cluster_id: str | None = None
+        self._is_located = False
         self.cluster: LocalCluster | None = None
         self._hint = ""
         if _is_in_task():
@@ -87,16 +88,19 @@ class Wait:
 
     def _client(self) -> Client:
         client = self._admin().within(max(_LOOK_SECONDS, 0 if self.cluster else self.left))
-        if self._cluster_id is None:
-            self._cluster_id = _requests.cluster.describe(client).cluster_id
-            self.cluster = next(filter(self._is_mine, list(open_clusters)), None)
+        if not self._is_located:
+            self.cluster, self._is_located = local_cluster(client), True
         return client
 
-    def _is_mine(self, cluster: LocalCluster) -> bool:
-        try:
-            return cluster.cluster_id == self._cluster_id
-        except RuntimeError:  # None of its brokers is running.
-            return False
+
+def local_cluster(client: Client) -> LocalCluster | None:
+    """Return the cluster of a client, if this process has started it."""
+    wanted = _requests.cluster.describe(client).cluster_id
+    for cluster in list(open_clusters):
+        with suppress(RuntimeError):  # None of its brokers is running.
+            if cluster.cluster_id == wanted:
+                return cluster
+    return None
 
 
 def first_failure(checks: Iterable[Callable[[], None]]) -> Exception | None:
