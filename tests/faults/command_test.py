@@ -3,12 +3,15 @@
 import json
 import os
 import subprocess
+import sys
 
 import pytest
 
 import pabal
+from pabal.cluster.cluster import parts_of
 from pabal.cluster.process import server_program
 from pabal.command.cli import main
+from pabal.command.fault_socket import serving_faults
 
 
 @pytest.fixture
@@ -92,3 +95,23 @@ def test_the_server_leaves_another_file_alone(tmp_path):
     )
     assert (done.returncode, path.read_text()) == (2, "my notes")
     assert "neither empty nor a file of faults" in done.stderr
+
+
+@pytest.mark.parametrize("security", [None, pabal.Security(users=["alice"])])
+def test_the_cluster_of_pabal_run_takes_faults(run, monkeypatch, security):
+    assert "pabal run --faults" in run("fault list", fails=True)
+    with pabal.Cluster(security=security) as cluster, serving_faults(parts_of(cluster)) as path:
+        monkeypatch.setenv("PABAL_FAULT_SOCKET", path)
+        fault = run("fault fail Produce NotEnoughReplicas --times 1")
+        with cluster.producer() as producer:
+            producer.send("orders", b"tea").result()
+            assert run("fault disconnect")["connections"] > 0
+        assert run(f"fault end {fault['id']}") == [{**fault, "fired": 1}]
+        assert "no group cooks" in run("fault expel cooks", fails=True)
+    assert "cannot reach the cluster" in run("fault list", fails=True)
+
+
+def test_pabal_run_passes_its_socket_on():
+    command = [sys.executable, "-m", "pabal"]
+    words = [*command, "run", "--faults", "--", *command, "fault", "fill-disk"]
+    assert "fault 1 is set" in subprocess.check_output(words, text=True)

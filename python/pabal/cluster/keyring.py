@@ -55,9 +55,9 @@ class Keyring:
         self._token_key = directory / "delegation-token-key"
         if not self._token_key.exists():
             write_private(self._token_key, secrets.token_hex())
-        own = settings_for("java", self.own_login(""))
-        del own["bootstrap.servers"]
-        self.own_credentials = _core.Credentials(own)
+        self.own_settings = settings_for("java", self.own_login(""))
+        del self.own_settings["bootstrap.servers"]
+        self.own_credentials = _core.Credentials(self.own_settings)
 
     @staticmethod
     def check_arguments(security: object, config: Mapping[str, str]) -> None:

@@ -1,16 +1,19 @@
-"""``pabal fault``: sets and ends faults on a cluster of ``pabal cluster up --faults``."""
+"""``pabal fault``: sets and ends faults on a local cluster that was started with ``--faults``."""
 
 from __future__ import annotations
 
+import os
+import socket
 from argparse import Namespace
-from collections.abc import Callable
-from contextlib import nullcontext
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, nullcontext
 from functools import cached_property
 from typing import Any
 
 from pabal._base.plurals import counted
 from pabal._requests import Client
 from pabal.command.background import BackgroundCluster, locked
+from pabal.command.fault_socket import VARIABLE, RunTarget
 from pabal.command.parser import CommandParser, count, node_id, offset, partition, seconds
 from pabal.command.terminal import print_json, print_table
 from pabal.errors import PabalError
@@ -18,6 +21,7 @@ from pabal.faults import Fault, Request, on_coordinators, on_network, on_request
 from pabal.faults.catalog import short_name
 from pabal.faults.requests import select_requests
 from pabal.faults.table import FaultTable
+from pabal.faults.target import FaultTarget
 
 __all__ = ["add_options"]
 
@@ -28,7 +32,10 @@ class _Target:
     has_chosen_id = False
 
     def __init__(self, name: str) -> None:
-        self._cluster = BackgroundCluster.load(name)
+        try:
+            self._cluster = BackgroundCluster.load(name)
+        except PabalError as error:
+            raise PabalError(f"{error}; under pabal run, write pabal run --faults") from None
         self.brokers = self._cluster.brokers
         if not self._cluster.accepts_faults:
             raise PabalError(
@@ -56,13 +63,24 @@ class _Target:
     def connect_to(self, broker_id: int) -> Client:
         return self._cluster.connect(self._cluster.broker(broker_id))
 
-    def fault(self, number: int) -> Fault:
-        """The fault with this id."""
-        faults = {fault.id: fault for fault in self.fault_table.active()}
-        if number not in faults:
-            known = f", only {', '.join(map(str, faults))}" if faults else ""
-            raise PabalError(f"cluster {self._cluster.name} has no fault {number}{known}")
-        return faults[number]
+
+@contextmanager
+def _opened(name: str | None, *, writes: bool) -> Iterator[FaultTarget]:
+    if name is None and (path := os.environ.get(VARIABLE)):
+        with socket.socket(socket.AF_UNIX) as connection:
+            yield RunTarget(connection, path)
+    else:
+        # The table has one writer at a time, and no broker may be starting when it gets a signal.
+        with locked() if writes else nullcontext():
+            yield _Target(name or "default")
+
+
+def _fault(cluster: FaultTarget, number: int) -> Fault:
+    faults = {fault.id: fault for fault in cluster.fault_table.active()}
+    if number not in faults:
+        known = f", only {', '.join(map(str, faults))}" if faults else ""
+        raise PabalError(f"the cluster has no fault {number}{known}")
+    return faults[number]
 
 
 def _brokers(text: str) -> list[int]:
@@ -137,7 +155,7 @@ def add_options(parser: CommandParser) -> None:
         command = parser.add_command(name.replace("_", "-"), text)
         command.add_result_options(lambda options: _run(run, name, options))
         command.add_argument(
-            "--cluster", default="default", metavar="CLUSTER", help="default: default"
+            "--cluster", metavar="CLUSTER", help="default: that of pabal run --faults, or default"
         )
         for word in arguments.split():
             spelled = word.replace("_", "-") if word.startswith("--") else word
@@ -160,15 +178,14 @@ def add_options(parser: CommandParser) -> None:
 
 def _run(run: Callable[..., int], name: str, options: Namespace) -> int:
     given = {key: one for key, one in vars(options).items() if key in _OPTIONS and one is not None}
-    # The table has one writer at a time, and no broker may be starting when it gets a signal.
-    with nullcontext() if name in ("list", "requests") else locked():
+    with _opened(options.cluster, writes=name not in ("list", "requests")) as cluster:
         try:
-            return run(_Target(options.cluster), name, options, given)
+            return run(cluster, name, options, given)
         except (ValueError, TypeError, IndexError, RuntimeError) as error:
             raise PabalError(str(error)) from error
 
 
-def _call(cluster: _Target, method: str, options: Namespace, given: dict[str, Any]) -> int:
+def _call(cluster: FaultTarget, method: str, options: Namespace, given: dict[str, Any]) -> int:
     limit = {"timeout": options.timeout} if method in _WAITING else {}
     module = next(
         one for one in (on_requests, on_network, on_coordinators) if method in one.__all__
@@ -201,13 +218,13 @@ def _print(faults: list[Fault], options: Namespace) -> None:
         print_table(("ID", "FIRED", "FAULT"), rows)
 
 
-def _list(cluster: _Target, _name: str, options: Namespace, _given: object) -> int:
+def _list(cluster: FaultTarget, _name: str, options: Namespace, _given: object) -> int:
     _print(cluster.fault_table.active(), options)
     return 0
 
 
-def _end(cluster: _Target, _name: str, options: Namespace, _given: object) -> int:
-    faults = [cluster.fault(number) for number in options.ids]
+def _end(cluster: FaultTarget, _name: str, options: Namespace, _given: object) -> int:
+    faults = [_fault(cluster, number) for number in options.ids]
     for fault in faults:
         fault.end()
     _print(faults, options)
@@ -216,14 +233,16 @@ def _end(cluster: _Target, _name: str, options: Namespace, _given: object) -> in
     return 0
 
 
-def _heal(cluster: _Target, _name: str, options: Namespace, _given: object) -> int:
+def _heal(cluster: FaultTarget, _name: str, options: Namespace, _given: object) -> int:
     faults = cluster.fault_table.active()
     cluster.fault_table.end_all()
     _print(faults, options)
     return 0
 
 
-def _print_requests(cluster: _Target, _name: str, options: Namespace, given: dict[str, Any]) -> int:
+def _print_requests(
+    cluster: FaultTarget, _name: str, options: Namespace, given: dict[str, Any]
+) -> int:
     requests = select_requests(cluster, options.names, **given)
     if options.clear:
         cluster.fault_table.file.start_log()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import sys
 from argparse import REMAINDER, Namespace
+from contextlib import ExitStack
 
 from pabal.cluster.cluster import Cluster, parts_of
 from pabal.command.connection import user_errors
@@ -16,6 +17,7 @@ from pabal.command.equipment import (
     security_for,
     variables_for,
 )
+from pabal.command.fault_socket import VARIABLE, serving_faults
 from pabal.command.foreground import NotStarted, run_in_foreground
 from pabal.command.parser import CommandParser, broker_count, port, settings_in
 from pabal.errors import PabalError
@@ -39,6 +41,7 @@ def add_options(parser: CommandParser) -> None:
     )
     add_equipment_options(parser)
     parser.add_argument("--registry-port", type=port, metavar="PORT", help="default: a free one")
+    parser.add_argument("--faults", action="store_true", help="let the command call pabal fault")
     add_variable_option(parser)
     parser.add_argument(
         "words", nargs=REMAINDER, metavar="COMMAND", help="a program and its arguments"
@@ -59,13 +62,15 @@ def _run(options: Namespace) -> int:
             security=security_for(passwords, tls=options.tls),
             like_kafka=options.like_kafka,
         )
-    with cluster:
+    with cluster, ExitStack() as stack:
         create_topics(parts_of(cluster).admin(), options.topic)
         registry_url = None
         if options.registry or options.registry_port is not None:
             registry_url = cluster.registry(port=options.registry_port or 0).url
         settings = cluster.client_settings(next(iter(passwords), None), "librdkafka")
         environment = os.environ | variables_for(options, settings, registry_url)
+        if options.faults:
+            environment[VARIABLE] = stack.enter_context(serving_faults(parts_of(cluster)))
         try:
             return run_in_foreground(command, environment)
         except NotStarted as error:
