@@ -25,6 +25,8 @@ from benchmarks.targets import Brokers, pinned_pabal
 from benchmarks.workload import Workload
 
 EXAMPLES = Path(__file__).parents[1] / "docs" / "examples" / "bugs"
+PLANTED = Path(__file__).parents[1] / "tests" / "faults" / "planted"
+SERVICES = {"copies": "delivery_error_only_logged", "adds up": "cache_kept_for_a_lost_partition"}
 # Many short turns, because the speed of a shared machine changes by more than the hook costs.
 TURNS, WARM_UP_TURNS, TURN_SECONDS = 40, 4, 0.03
 
@@ -41,16 +43,23 @@ def setting(report: Report) -> None:
         report.add(f"set and end a fault, {isolation}, ms", "pabal", statistics.mean(taken), "≤ 1")
 
 
+def search_seconds(folder: Path, name: str) -> float:
+    """The elapsed time of the search of a corrected application: its rounds mostly wait."""
+    with tempfile.NamedTemporaryFile() as results:
+        options = ["-k", f"{name} and corrected", f"--junitxml={results.name}"]
+        command = [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", *options]
+        environment = {**os.environ, "PYTHONDONTWRITEBYTECODE": "1"}
+        subprocess.run(command, cwd=folder, env=environment, capture_output=True, check=True)
+        return float(ElementTree.parse(results.name).getroot()[0].attrib["time"])
+
+
 def searching(report: Report) -> None:
-    """Measures the corrected applications of the manual, in elapsed time: rounds mostly wait."""
+    """Measures the applications of the manual, and two services in child processes."""
     for name in ("payment", "order", "sale"):
-        with tempfile.NamedTemporaryFile() as results:
-            options = ["-k", f"{name} and corrected", f"--junitxml={results.name}"]
-            command = [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", *options]
-            environment = {**os.environ, "PYTHONDONTWRITEBYTECODE": "1"}
-            subprocess.run(command, cwd=EXAMPLES, env=environment, capture_output=True, check=True)
-            seconds = float(ElementTree.parse(results.name).getroot()[0].attrib["time"])
-        report.add(f"twenty rounds, {name}s, s", "pabal", seconds, "≤ 40")
+        report.add(f"twenty rounds, {name}s, s", "pabal", search_seconds(EXAMPLES, name), "≤ 40")
+    for work, name in SERVICES.items():
+        seconds = search_seconds(PLANTED, name)
+        report.add(f"default search, a service that {work}, s", "pabal", seconds, "≤ 60")
 
 
 def microseconds(clients: Clients) -> float:

@@ -9,6 +9,7 @@ Pytest loads the plugin if pabal is installed. A cluster starts when the first t
 ``pabal_cluster_factory``         creates clusters for one test, which may kill and close them
 ``pabal_registry``                a schema registry for one test
 ``pabal_application``             runs a command or function as a child process for one test
+``pabal_application_factory``     the same for fixtures of a class, module or session
 ``pabal_worker``                  runs connectors for one test
 ``pabal_streams``                 runs a `pabal.Streams` in memory, on virtual time
 ``pabal_secure_cluster``          a cluster for one test, with TLS, users and ACLs
@@ -78,6 +79,7 @@ __all__ = [
     "LinkedClusters",
     "TopicFactory",
     "pabal_application",
+    "pabal_application_factory",
     "pabal_async_cluster_factory",
     "pabal_async_topic_factory",
     "pabal_cluster",
@@ -280,6 +282,9 @@ def pytest_runtest_makereport(
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, None]:
     """End a test whose application has failed."""
+    if "pabal_application_factory" in getattr(item, "fixturenames", ()):
+        # That fixture also looks after the applications of wider fixtures.
+        vars(item)["_request"].getfixturevalue("pabal_application")
     applications = _applications(item)
     with nullcontext() if applications is None else applications.supervising():
         yield
@@ -354,7 +359,8 @@ def pabal_topic_factory(
     """A function that creates topics in ``pabal_cluster`` and deletes them after the test.
 
     Name the topic if the tested program expects a certain name, as in
-    ``pabal_topic_factory("orders", partitions=3)``. By default the name is unique.
+    ``pabal_topic_factory("orders", partitions=3)``. By default the name is unique. The topic is
+    empty: it replaces one that an earlier test has left, or that a running client has brought back.
     """
     used = _used(request)
     used.topics.clear()  # Of an earlier run of the same test.
@@ -366,9 +372,19 @@ def pabal_topic_factory(
         replication_factor: int | None = None,
         config: Mapping[str, object] | None = None,
     ) -> Topic:
+        from pabal.errors import TopicAlreadyExistsError
+
+        is_kept = name is not None and _shared(request.config).has_records_in(name)
+        if (is_kept or name in used.topics) and name in pabal_cluster.topics():
+            owner = "a wider fixture" if is_kept else "this test"
+            raise TopicAlreadyExistsError(
+                f"topic {name} already exists, and belongs to {owner}: "
+                f"use pabal_cluster.topic({name!r})"
+            )
         defaults = {} if "pabal_topic" in request.fixturenames else _marked(request, "pabal_topic")
         topic = pabal_cluster.create_topic(
             _unique_name(f"{request.node.name[:60]}-{len(used.topics)}") if name is None else name,
+            replace=True,
             **_overridden(
                 defaults,
                 partitions=partitions,
@@ -417,17 +433,36 @@ def pabal_application(
 ) -> Iterator[Applications]:
     """Starts a command or a function as a child process: ``pabal_application(["./billing"])``.
 
-    The child finds the cluster in ``KAFKA_BOOTSTRAP_SERVERS``, and is killed after the test. With
-    ``@pytest.mark.pabal_faults``, it is also killed at exact requests, and started again.
+    The child finds the cluster in ``KAFKA_BOOTSTRAP_SERVERS``, and is stopped after the test. With
+    ``@pytest.mark.pabal_faults``, it is also killed and deployed anew at exact requests.
     """
     from pabal.fixtures.applications import Applications
 
     # Depending on the topic factory ends the children before the test's topics are deleted.
-    applications = Applications(pabal_cluster)
+    has_wider = "pabal_application_factory" in request.fixturenames
+    wider = _shared(request.config).applications if has_wider else None
+    applications = Applications(pabal_cluster, wider)
     if "pabal_application" not in request.node.fixturenames:
         # The hooks look there, and pytest leaves out what getfixturevalue returns.
         request.node.funcargs["pabal_application"] = applications
     yield applications
+    applications.close()
+
+
+@pytest.fixture(scope="session")
+def pabal_application_factory(
+    request: pytest.FixtureRequest, pabal_cluster: Cluster
+) -> Iterator[Applications]:
+    """Like ``pabal_application``, for fixtures of any scope: ``with pabal_application_factory(…)``.
+
+    The child ends with the block, or else with the session. It starts anew for a ``fresh`` test.
+    """
+    from pabal.fixtures.applications import Applications
+
+    shared = _shared(request.config)
+    applications = shared.applications = Applications(pabal_cluster, is_of_test=False)
+    yield applications
+    shared.applications = None
     applications.close()
 
 

@@ -13,7 +13,9 @@ import pytest
 
 PLANTED = Path(__file__).with_name("planted")
 EXAMPLES = Path(__file__).parents[2] / "docs" / "examples" / "bugs"
-BUGS = re.findall(r"(?:confluent|kafka_python|aiokafka)\.(\w+)", (PLANTED / "pairs.py").read_text())
+BUGS = re.findall(
+    r"(?:confluent|kafka_python|aiokafka|services)\.(\w+)[,)]", (PLANTED / "pairs.py").read_text()
+)
 TRIES_ALL = bool(os.environ.get("PABAL_ALL_BUGS"))
 QUICK = ["commit_before_delivery"]
 

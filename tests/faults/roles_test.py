@@ -1,60 +1,64 @@
-"""Which clients the search takes for the application, wherever their code is."""
+"""Which clients the search takes for the application, by their requests alone."""
+
+import os
 
 import pytest
 
-import pabal
-from pabal.faults.client_calls import Calls
+from pabal.faults.requests import TracedRequest
 from pabal.faults.roles import Activity, roles_of
 
-CLIENTS = """
-def send(servers, topic):
-    with pabal.Producer(bootstrap_servers=servers, client_id="shop") as producer:
-        producer.send(topic, b"tea")
 
-def receive(servers, topic):
-    with pabal.Consumer(topic, bootstrap_servers=servers, group=f"of-{topic}") as consumer:
-        list(consumer.read())
+def requests_of(story, run):
+    """Each word is ``ACTION.TOPIC``, with traits after further dots."""
+    sent = {
+        "send": ["Produce"],
+        "read": ["Fetch"],
+        "join": ["JoinGroup", "Fetch"],
+        "check": ["JoinGroup", "Fetch", "OffsetCommit", "LeaveGroup"],
+        "commit": ["JoinGroup", "Fetch", "OffsetCommit", "OffsetCommit"],
+    }
+    requests = []
+    for action, topic, *traits in (word.split(".") for word in story.split()):
+        for name in sent[action]:
+            time, client = len(requests), "pabal" if "pabal" in traits else "shop"
+            group = f"of-{topic}{run if 'random' in traits else ''}"
+            groups = () if name in ("Produce", "Fetch") else (group,)
+            subjects = ((topic,), groups, None, {(topic, 0): time})
+            request = TracedRequest(name, 0, time, 0, 0, client, *subjects, 1, False, None, None)
+            request.process = os.getpid() + ("child" in traits)
+            request.is_idempotent = "idempotent" in traits
+            request.delivered = (topic,) if name == "Fetch" and "empty" not in traits else ()
+            requests.append(request)
+    return requests
 
-def commit(servers, topic):
-    with pabal.Consumer(topic, bootstrap_servers=servers, group=f"of-{topic}") as consumer:
-        list(consumer.read())
-        consumer.commit()
-"""
 
-
-@pytest.mark.pabal(fresh=True)
 @pytest.mark.parametrize(
     ("story", "given", "expected"),
     [
-        ("app.send.a test_it.receive.a", {}, "application test"),
-        ("app.send.a helpers.commit.a", {}, "application test"),
-        ("test_it.send.a app.receive.a", {}, "test application"),
-        ("helpers.send.a test_it.receive.a", {}, "test application"),
-        ("test_it.send.a conftest.receive.a", {}, "application test"),
-        ("test_it.send.a test_it.commit.a", {}, "test application"),
-        ("test_it.send.a test_it.receive.a", {}, "application unclear"),
-        ("app.send.a app.receive.a", {}, "application application"),
-        ("test_it.send.a app.receive.a", {"disturb": ["a"]}, "application application"),
-        ("app.send.a app.receive.a", {"spare": ["of-*"]}, "application spared"),
-        (
-            "test_it.send.a app.commit.a app.send.b test_it.receive.b",
-            {},
-            "test application application test",
-        ),
-        (
-            "app.send.a test_it.receive.a app.send.b test_it.receive.b",
-            {},
-            "application test application test",
-        ),
+        ("send.a", {}, "application"),
+        ("send.a.child commit.a", {}, "application test"),
+        ("send.a read.a.child", {}, "test application"),
+        ("send.a.child read.a.child", {}, "application application"),
+        ("send.a commit.a.random", {}, "test application"),
+        ("send.a join.a", {}, "test application"),
+        ("send.a.pabal.idempotent read.a", {}, "test application"),
+        ("send.a read.a.pabal", {}, "application test"),
+        ("send.a check.a.random", {}, "unclear unclear"),
+        ("send.a.idempotent check.a", {}, "unclear unclear"),
+        ("send.a read.a", {}, "unclear application"),
+        ("send.a commit.a", {"disturb": ["a"]}, "application application"),
+        ("send.a.idempotent join.a", {"disturb": ["of-a"]}, "test application"),
+        ("send.a.idempotent read.a", {"spare": ["a"]}, "spared application"),
+        ("send.a join.a", {"spare": ["of-*"]}, "application spared"),
+        ("send.a join.a send.b check.b", {}, "test application application test"),
+        ("read.b.empty send.a commit.a", {}, "application test application"),
+        ("send.a check.a.random send.b check.b.random", {}, "unclear unclear unclear unclear"),
     ],
 )
-def test_the_role_of_each_call(pabal_cluster, tmp_path, story, given, expected):
-    calls, activities = Calls(tmp_path / "test_it.py"), []
-    for module, function, topic in (one.split(".") for one in story.split()):
-        names = {"pabal": pabal}
-        exec(compile(CLIENTS, tmp_path / f"{module}.py", "exec"), names)
-        with calls.watching():
-            names[function](pabal_cluster.bootstrap_servers, topic)
-        activities.append(Activity("writing" if function == "send" else "reading", topic))
-    roles = roles_of(pabal_cluster.requests(), lambda: calls, **given)
-    assert [roles[one] for one in activities] == expected.split()
+def test_the_role_of_each_client(story, given, expected):
+    roles = roles_of(requests_of(story, 1), requests_of(story, 2), **given)
+    words = [word.split(".") for word in story.split()]
+    activities = [
+        Activity("writing" if word[0] == "send" else "reading", word[1]) for word in words
+    ]
+    assert [roles[activity] for activity in activities] == expected.split()

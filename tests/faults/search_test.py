@@ -11,7 +11,7 @@ import pytest
 
 from pabal.faults import scenarios
 from pabal.faults.scenarios import Mishap
-from pabal.faults.search import plans, search
+from pabal.faults.search import default_rounds, plans, search
 from pabal.faults.steps import step
 from pabal.fixtures import failure_pages, fault_verdict
 
@@ -44,6 +44,7 @@ def run(pytester, monkeypatch):
     every = scenarios.mishaps_of
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     monkeypatch.setattr(fault_verdict, "_SHORTENING_SECONDS", 1e6)
+    monkeypatch.setattr(fault_verdict, "_CONTROLS", 1)
 
     def running(source, *arguments, only=lambda mishap: mishap.rank != "slow"):
         monkeypatch.setattr(
@@ -141,7 +142,7 @@ def test_each_round_has_its_own_fixtures_and_a_fresh_cluster(run):
 
 def test_a_seed_repeats_its_rounds_and_the_command_line_wins(run):
     source = """
-        @pytest.mark.pabal_faults(rounds=5)
+        @pytest.mark.pabal_faults(rounds=2)
         def test_it(pabal_cluster):
             with open("rounds", "a") as file:
                 print(pabal_cluster.faults(), file=file)
@@ -154,7 +155,8 @@ def test_a_seed_repeats_its_rounds_and_the_command_line_wins(run):
         os.remove("rounds")
         return lines
 
-    assert rounds() == rounds() != rounds("--pabal-seed=1")
+    assert (first := rounds()) == rounds()
+    assert any(rounds(f"--pabal-seed={seed}") != first for seed in range(2, 9))
     assert rounds("--pabal-rounds=0") == ["[]"]
 
 
@@ -258,31 +260,14 @@ def test_skips_and_wrong_markers_are_reported_as_usual(run):
     )
 
 
-@pytest.mark.parametrize(
-    "application",
-    [
-        "consumer.poll(timeout=10)",  # In the test's function, as the writing is not.
-        "total(consumer)",
-    ],
-)
-def test_a_consumer_is_the_application_if_the_code_that_feeds_it_calls_it(run, application):
-    result = run(
-        f"""
-        def total(consumer):
-            consumer.poll(timeout=10)
-
+def test_the_summary_says_how_to_settle_an_unclear_role(run):
+    run("""
         @pytest.mark.pabal_faults(rounds=1)
         def test_it(pabal_cluster):
-            with pabal_cluster.producer(client_id="shop") as producer:
-                producer.send("orders", b"tea")
-            settings = {{"group": "g", "auto_offset_reset": "earliest"}}
-            with pabal_cluster.consumer("orders", **settings) as consumer:
-                {application}
-        """,
-        "-rP",
-    )
-    role = "reading" if application.startswith("total") else "writing"
-    result.stdout.fnmatch_lines([f"The test passed 1 round. The search disturbed: {role} orders;*"])
+            publish(pabal_cluster, "orders", idempotent=True)
+            with pabal_cluster.consumer("orders", group="g") as consumer:
+                list(consumer.read())
+        """).stdout.fnmatch_lines(["*group g (role unclear*disturb=?'g'?)", "*disturb=?'orders'?)"])
 
 
 @pytest.mark.parametrize(
@@ -431,7 +416,7 @@ def test_the_summary_names_what_was_not_disturbed(run):
     result.stdout.fnmatch_lines(
         ["*::test_partly", "*writing menu (spared)", "*writing orders: Produce (not reached*"]
     )
-    result.stdout.no_fnmatch_line("*test_wholly*")
+    result.stdout.fnmatch_lines(["*test_wholly", "  not tried: * of * faults*"], consecutive=True)
 
 
 def test_each_writer_of_a_topic_is_disturbed(run):
@@ -501,38 +486,27 @@ def test_an_abort_without_a_retry_is_found_in_kafka_python(run):
     result.stdout.fnmatch_lines(["The test fails under 1 fault*", "FAILED *test_it[[]1[]]*"])
 
 
-@pytest.mark.parametrize(
-    ("call", "outcome"),
-    [
-        ("bill()", "failed"),
-        ("asyncio.run(main())", "failed"),
-        ("asyncio.run(asyncio.to_thread(bill))", "passed"),
-        ("asyncio.run(beside())", "passed"),
-    ],
-)
-def test_a_wait_in_vain_is_a_stop_only_if_the_test_cannot_see_one(run, monkeypatch, call, outcome):
-    monkeypatch.setattr(fault_verdict, "_WAITING_SECONDS", -1e6)  # Every round counts as a wait.
+@pytest.mark.parametrize(("first", "outcome"), [("pass", "failed"), ("bills.count()", "passed")])
+def test_a_wait_in_vain_is_a_stop_only_if_it_began_before_the_error(run, first, outcome):
     source = f"""
-        import asyncio, contextlib
+        import contextlib
 
         @pytest.mark.pabal_faults(rounds=1)
         def test_it(pabal_cluster):
-            done = []
-
-            def bill():
-                with contextlib.suppress(pabal.errors.PabalError):
-                    with pabal_cluster.producer(transactional_id="bill") as producer:
-                        with producer.transaction():
-                            producer.send("bills", b"3.50")
-                    done.append(True)
-
-            async def main():
-                bill()
-
-            async def beside():
-                await asyncio.wait([asyncio.create_task(main())])
-
-            {call}
-            assert done
+            bills, timeout = pabal_cluster.create_topic("bills"), 0
+            {first}
+            with contextlib.suppress(pabal.errors.PabalError):
+                with pabal_cluster.producer(transactional_id="bill") as producer:
+                    with producer.transaction():
+                        producer.send("bills", b"3.50")
+                timeout = 30
+            bills.wait_for(1, timeout=timeout)
         """
     run(source, only=having("time_out_transaction")).assert_outcomes(**{outcome: 1})
+
+
+def test_each_request_of_a_sweep_comes_before_rarer_faults_and_pairs():
+    swept = Mishap("telling", 25, [step("lose_response", "Produce")], sweeps=True)
+    mishaps = [Mishap("other", 9, [step("fail", "Fetch")]), swept]
+    first = islice(plans(mishaps, 0), default_rounds(mishaps))
+    assert set(map(tuple, first)) == {tuple(swept.at(skip)) for skip in range(25)}

@@ -84,10 +84,7 @@ def test_a_missing_record_is_no_stop_however_it_is_noticed(
 
 
 @pytest.mark.parametrize(("ending", "outcome"), [("pass", "failed"), ("exit(1)", "passed")])
-def test_a_child_that_still_runs_has_not_stopped(
-    search: Search, monkeypatch: pytest.MonkeyPatch, ending: str, outcome: str
-) -> None:
-    monkeypatch.setattr(fault_verdict, "_WAITING_SECONDS", -1e6)  # Every round counts as a wait.
+def test_a_child_that_still_runs_has_not_stopped(search: Search, ending: str, outcome: str) -> None:
     source = f"""
         import sys
 
@@ -190,3 +187,70 @@ def test_an_application_from_getfixturevalue_is_crashed(search: Search) -> None:
             assert ordering.starts == 1
         """
     search("crash", source).stdout.fnmatch_lines(["The test fails under*", "*application.crash*"])
+
+
+@pytest.mark.parametrize(
+    ("body", "outcome"),
+    [
+        ("send(pabal_cluster); orders.assert_count(1, timeout=0)", "failed"),
+        ("assert send(pabal_cluster); orders.assert_count(1)", "passed"),  # It has told its caller.
+        ("copy(commits_anyway=True); assert orders.count() == 1", "failed"),
+        ("copy(commits_anyway=False); assert orders.count() == 1", "passed"),
+    ],
+)
+def test_a_write_that_fails_for_good_may_stop_a_program_but_not_get_lost(
+    search: Search, body: str, outcome: str
+) -> None:
+    source = f"""
+        @pytest.mark.pabal_faults(rounds=1)
+        def test_it(pabal_cluster, pabal_topic, pabal_topic_factory):
+            def copy(commits_anyway):
+                pabal_topic.write(["tea"])
+                with pabal_cluster.consumer(pabal_topic, group="g", enable_auto_commit=False) as me:
+                    if list(me.read()) and (send(pabal_cluster) or commits_anyway):
+                        me.commit()
+
+            orders = pabal_topic_factory("orders")
+            {body}
+        """
+    result = search("UnknownServer", source)
+    result.assert_outcomes(**{outcome: 1})
+    if outcome == "failed":
+        result.stdout.fnmatch_lines(["*_ test_it _*", "What happened:"], consecutive=True)
+        story = "* s  a write of 1 record to orders was answered with UnknownServer"
+        result.stdout.fnmatch_lines(
+            [story, "*the test failed*", "    pabal_cluster.fail(*", "*- pabal -*"]
+        )
+
+
+def test_a_member_that_a_fixture_has_started_is_expelled_and_its_death_is_named(
+    search: Search,
+) -> None:
+    source = """
+        import sys
+
+        BOOKS = '''
+        import os, confluent_kafka
+        settings = {"group.id": "books", "auto.offset.reset": "earliest", "enable.auto.commit": 0}
+        settings |= {"bootstrap.servers": os.environ["KAFKA_BOOTSTRAP_SERVERS"]}
+        consumer = confluent_kafka.Consumer({**settings, "fetch.wait.max.ms": 20})
+        consumer.subscribe(["orders"])
+        while True:
+            consumer.commit(consumer.poll(), asynchronous=False)
+        '''
+
+        @pytest.fixture
+        def orders(pabal_cluster, pabal_topic_factory, pabal_application):
+            orders = pabal_topic_factory("orders")
+            pabal_application([sys.executable, "-c", BOOKS], restarts=1)
+            pabal_cluster.group("books").wait_until_listening()
+            return orders
+
+        @pytest.mark.pabal_faults(rounds=1)
+        def test_it(pabal_cluster, orders):
+            orders.write(["tea"])
+            pabal_cluster.group("books").wait_until_committed()
+        """
+    result = search("group='books', do=lambda: .expel", source)
+    result.assert_outcomes(passed=1)
+    result.stdout.fnmatch_lines(["*KafkaException*UNKNOWN_MEMBER*", "*in 1 round, first*expel*"])

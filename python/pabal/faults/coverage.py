@@ -4,19 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
+from pabal._base.plurals import counted
+from pabal.faults.roles import JOINS
 from pabal.faults.scenarios import Mishap, is_gentle
 from pabal.faults.steps import Step
 from pabal.faults.traffic import Traffic, listed
 
 __all__ = ["Coverage"]
 
-_REASONS = {
-    "spared": "spared",
-    "test": "taken for the test's own, so at most delayed briefly",
-    "unclear": "role unclear, so only delayed",
-}
 # Clients send these by the clock or to set a connection up, so a round need not have any.
-_OCCASIONAL = ("Heartbeat", "Metadata", "ApiVersions", "GetTelemetrySubscriptions")
+_OCCASIONAL = (*JOINS, "Heartbeat", "Metadata", "ApiVersions", "GetTelemetrySubscriptions")
 
 
 class Coverage:
@@ -25,11 +22,28 @@ class Coverage:
     def __init__(self, traffic: Sequence[Traffic], mishaps: Sequence[Mishap]) -> None:
         self._traffic = traffic
         self._aims = {one.aim for one in mishaps}
+        self._mishaps = mishaps
         self._fired: set[Step] = set()
 
     def add(self, fired: Iterable[Step]) -> None:
         """Count the faults that have fired in a round."""
         self._fired.update(fired)
+
+    def untried(self) -> str:
+        """How many faults have not fired, counting each at each of its places; empty for none."""
+        kinds = {
+            tuple(tuple(mishap.at(place)) for place in range(mishap.places))
+            for mishap in self._mishaps
+            if mishap.rank != "gentle"
+        }
+        plans = {plan for kind in kinds for plan in kind}
+        if not (left := {plan for plan in plans if plan[-1] not in self._fired}):
+            return ""
+        whole = counted(sum(map(left.issuperset, kinds)), "kind")
+        return (
+            f"{len(left)} of {len(plans)} faults, among them {whole} at no request; "
+            f"rounds={len(plans) + 1} sets each"
+        )
 
     def _hits(self, traffic: Traffic) -> list[Step]:
         return [one for one in self._fired if traffic.is_hit_by(one)]
@@ -38,9 +52,30 @@ class Coverage:
         hit = [
             one for one in self._traffic if self._hits(one) and one.activity.kind != "the client"
         ]
-        text = listed(one for one in hit if one.role == "application") or "nothing"
-        others = listed(one for one in hit if one.role != "application")
+        text = (
+            listed(one for one in hit if one in self._aims or one.role == "application")
+            or "nothing"
+        )
+        others = listed(one for one in hit if one not in self._aims and one.role != "application")
         return f"The search disturbed: {text}{others and '; only by delays: '}{others}."
+
+    def _reason(self, traffic: Traffic) -> str:
+        """What a client that may be the test's was left out of, and how to change that."""
+        if traffic.role == "spared":
+            return "spared"
+        kind, name = traffic.activity
+        if kind == "the transactions of":
+            return "they write the test's input"
+        if (kind, traffic.role) == ("reading", "test"):  # Its group has the line with the argument.
+            return "taken for the test's own"
+        argument = f"{'spare' if kind == 'reading' else 'disturb'}=[{name!r}]"
+        if traffic.role == "test":
+            left_out = "taken for the test's own, so at most delayed briefly"
+        elif kind == "writing":
+            left_out = "role unclear, so no write failed for good"
+        else:
+            left_out = "role unclear, so no long pause and no rebalance"
+        return f"{left_out}; if it is the application's, pass {argument}"
 
     def gaps(self) -> Iterator[str]:
         """A line for each reason why something was not disturbed."""
@@ -51,7 +86,9 @@ class Coverage:
             if not one.is_selectable and one.role in ("application", "unclear"):
                 by_reason.setdefault("give random names different prefixes", []).append(one)
             elif one.role != "application" and one.activity.kind != "the client":
-                by_reason.setdefault(_REASONS[one.role], []).append(one)
+                by_reason.setdefault(self._reason(one), []).append(one)
+            elif one.request == "Fetch" and not one.has_records:
+                by_reason.setdefault("it got no record in the body of the test", []).append(one)
             elif one.request == "ShareFetch":
                 by_reason.setdefault("a share group, so only delayed briefly", []).append(one)
             elif not hits and one.request not in _OCCASIONAL:

@@ -1,30 +1,29 @@
-"""Tells what the application does from what its test does, by a run without faults.
+"""Tells what the application does from what its test does, by the requests of runs without faults.
 
 A test writes the application's input and reads its output, and seldom does so with care. A fault
 there would duplicate input or repeat output, and blame a correct application. Handles such as
-`pabal.Topic` are not in the log of requests at all. Other clients get their roles from the way of
-the records, and from the code that calls them, but never from times or intervals.
+`pabal.Topic` are not in the log of requests at all. Other clients get their roles from their
+process and from the way of the records, never from their code or from intervals.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
-from itertools import product
+import math
+import os
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Sequence
 from typing import Literal, NamedTuple
 
 from pabal.faults.catalog import request_kind
-from pabal.faults.client_calls import Caller, Calls
-from pabal.faults.requests import Request
+from pabal.faults.requests import Request, TracedRequest
 from pabal.faults.target import is_selected
 
-__all__ = ["Activity", "Flow", "Role", "activities_of", "roles_of", "unknown_names"]
+__all__ = ["JOINS", "Activity", "Role", "activities_of", "roles_of", "unknown_names"]
 
 Role = Literal["application", "unclear", "test", "spared"]
 
-_PABALS_OWN = "pabal"  # The client id of pabal's producer, with which a test may write input.
-_IN_ANOTHER_PROCESS = Caller("", -10)
-# What a reader's closeness to the test is lowered by.
-_FOR_COMMITTING, _FOR_LISTENING = 3, 1
+JOINS = ("JoinGroup", "ConsumerGroupHeartbeat")
+_PABALS_OWN = "pabal"  # The client id of `cluster.producer()` and `cluster.consumer()`.
 
 
 class Activity(NamedTuple):
@@ -51,75 +50,67 @@ def activities_of(request: Request) -> list[Activity]:
     return [Activity("the client", request.client_id)]
 
 
-class Flow:
-    """The way of the records in one run.
+class _Flow:
+    """The way of the records in one run: the requests of each topic and of each group."""
 
-    Attributes
-    ----------
-    written, fetched : dict of str to int
-        The topics, each with the position of its first such request.
-    groups : dict of str to set of str
-        The topics that each group reads.
-    """
+    def __init__(self, requests: Sequence[TracedRequest]) -> None:
+        self.writes: dict[str, list[TracedRequest]] = {}
+        self.fetches: dict[str, list[TracedRequest]] = {}
+        self.of_group: dict[str, list[TracedRequest]] = defaultdict(list)
+        self.inputs: dict[str, set[str]] = defaultdict(set)  # Of each group.
+        self._delivered: dict[str, float] = {}  # When a reader first got records.
+        for request in requests:
+            if request.name in ("Produce", "Fetch", "ShareFetch"):
+                by_topic = self.writes if request.name == "Produce" else self.fetches
+                for topic in request.topics:
+                    by_topic.setdefault(topic, []).append(request)
+            for topic in request.delivered:
+                self._delivered.setdefault(topic, request.time + request.duration)
+            if request.group:
+                self.of_group[request.group].append(request)
+                self.inputs[request.group].update(request.topics)
 
-    def __init__(self, requests: Sequence[Request]) -> None:
-        self._requests = requests
-        self.written: dict[str, int] = {}
-        self.fetched: dict[str, int] = {}
-        self.groups: dict[str, set[str]] = {}
-        for at, one in enumerate(requests):
-            for topic in one.topics if one.name in ("Produce", "Fetch", "ShareFetch") else ():
-                (self.written if one.name == "Produce" else self.fetched).setdefault(topic, at)
-            if one.group:
-                self.groups.setdefault(one.group, set()).update(one.topics)
-        known = {topic for topics in self.groups.values() for topic in topics}
-        for group, topics in self.groups.items():
-            if not topics:  # Its members keep their offsets elsewhere.
-                clients = {one.client_id for one in requests if one.group == group}
-                own = {topic for topic in self.fetched if self._senders("Fetch", topic) & clients}
-                topics.update(own - known or own)
+    def groups(self, topic: str) -> list[str]:
+        return [group for group, topics in self.inputs.items() if topic in topics]
 
-    def _senders(self, request: str, topic: str | None = None) -> set[str]:
-        same = (one for one in self._requests if one.name == request)
-        return {one.client_id for one in same if topic in (None, *one.topics)}
+    def sent(self, topic: str, *names: str) -> list[TracedRequest]:
+        """These requests of the groups that read a topic."""
+        requests = (request for group in self.groups(topic) for request in self.of_group[group])
+        return [request for request in requests if request.name in names]
 
-    def _sources(self, topic: str) -> list[str]:
-        """The topics whose records may have led to the first write of this one."""
-        start = self.written.get(topic, -1)
-        siblings = {one for read in self.groups.values() if topic in read for one in read}
+    def sources(self, topic: str) -> list[str]:
+        """The topics whose reader had records, and had not left, at the first write of this one."""
+        start = self.writes[topic][0].time
+        siblings = {other for group in self.groups(topic) for other in self.inputs[group]}
         return [
             other
-            for other, at in self.fetched.items()
-            if other not in (topic, *siblings) and max(at, self.written.get(other, -1)) < start
+            for other, time in self._delivered.items()
+            if other not in (topic, *siblings) and time < start < self._left(other)
         ]
 
-    def is_derived(self, topic: str) -> bool:
-        """Whether a topic is first written after another one was read."""
-        return bool(self._sources(topic))
+    def _left(self, topic: str) -> float:
+        return max((leave.time for leave in self.sent(topic, "LeaveGroup")), default=math.inf)
 
-    def is_processed(self, topic: str) -> bool:
-        """Whether reading a topic leads to writing another one."""
-        return any(topic in self._sources(other) for other in self.written)
-
-    def is_written_by_pabal(self, topic: str) -> bool:
-        """Whether only pabal's idempotent producer has written a topic."""
-        return self._senders("Produce", topic) <= {_PABALS_OWN} & self._senders("InitProducerId")
-
-    def is_read_by_a_group(self, topic: str) -> bool:
-        """Whether a reader of a topic has a group."""
-        return any(topic in read for read in self.groups.values())
+    def commits_as_it_reads(self, topic: str) -> bool:
+        """Whether a partition gets several commits, and not only the one of ``close()``."""
+        commits = {
+            commit for sent in self.sent(topic, "OffsetCommit") for commit in sent.offsets.items()
+        }
+        counts = Counter(partition for partition, offset in commits if offset)
+        return max(counts.values(), default=0) > 1 or bool(self.sent(topic, "TxnOffsetCommit"))
 
 
 def roles_of(
-    requests: Sequence[Request],
-    calls: Callable[[], Calls],
+    first: Sequence[TracedRequest],
+    second: Sequence[Request],
     *,
     spare: Sequence[str] = (),
     disturb: Sequence[str] = (),
 ) -> dict[Activity, Role]:
-    """The role of each activity. ``calls`` is asked only if a topic is both written and read.
+    """The role of each activity in the first of two runs.
 
-    ``spare`` and ``disturb`` have the patterns of written topics and of groups whose role is given.
+    ``spare`` and ``disturb`` have the patterns of topics and groups whose role is given. A topic
+    stands for its writers, or for its readers if no client writes it.
     """
 
     def given(name: str) -> Role | None:
@@ -127,68 +118,70 @@ def roles_of(
             return "spared"
         return "application" if any(is_selected(name, by=one) for one in disturb) else None
 
-    flow = Flow(requests)
+    flow = _Flow(first)
+    lasting = {group for request in second for group in request.groups}
     roles: dict[Activity, Role] = {
         one: "unclear" if one.kind in ("the client", "reading") else "application"
-        for request in requests
+        for request in first
         for one in activities_of(request)
     }
-    for topic in flow.written | flow.fetched:
-        of_groups = {given(group) for group, read in flow.groups.items() if topic in read}
+    for topic in flow.writes | flow.fetches:
+        of_groups = set(map(given, flow.groups(topic)))
         writer: Role = "application"
         reader: Role = "spared" if of_groups == {"spared"} else "application"
-        if (
-            topic in flow.written
-            and topic in flow.fetched
-            and "spared" not in (reader, given(topic))
-        ):
-            writer, reader = _writer_and_reader(flow, topic, calls())
+        if topic not in flow.writes:
+            reader = given(topic) or reader
+        elif topic in flow.fetches and "spared" not in (reader, given(topic)):
+            writer, reader = _writer_and_reader(flow, topic, lasting)
+            if "application" in of_groups and writer == "unclear":
+                writer = "test"
         roles[Activity("writing", topic)] = given(topic) or writer
         roles[Activity("reading", topic)] = "application" if "application" in of_groups else reader
-    for group, topics in flow.groups.items():
+    for group, topics in flow.inputs.items():
         of_topics = [roles.get(Activity("reading", topic), "application") for topic in topics]
-        ranked: list[Role] = ["application", "unclear", "test"]
+        ranked: list[Role] = ["application", "unclear", "test", "spared"]
         derived: Role = min(ranked, key=lambda one: one not in of_topics)
+        if any(map(_is_apart, flow.of_group[group])):
+            derived = "application"
+        elif any(_is_apart(fetch) for topic in topics for fetch in flow.fetches.get(topic, ())):
+            derived = "test"
         roles[Activity("the group", group)] = given(group) or derived
+    for topic, writes in flow.writes.items():
+        if (role := roles[Activity("writing", topic)]) in ("test", "spared"):
+            for name in {write.transactional_id for write in writes if not _is_apart(write)}:
+                if name and not flow.sources(topic):
+                    roles[Activity("the transactions of", name)] = role
     return roles
 
 
-def _writer_and_reader(flow: Flow, topic: str, calls: Calls) -> tuple[Role, Role]:
-    writers, readers = list(calls.writers.values()), list(calls.readers.values())
-    is_derived, is_processed = flow.is_derived(topic), flow.is_processed(topic)
-    # A test that checks two outputs one after the other looks like a pipeline, too.
-    only_checks = bool(writers and readers) and all(
-        reader.is_test_code and not writer.is_test_code and reader.file != writer.file
-        for writer, reader in product(writers, readers)
-    )
-    if (is_derived or is_processed) and not only_checks:
-        # The ends of a pipeline are the test's, unless its code has no such client.
-        return (
-            "application" if is_derived or _is_one_program(writers) else "test",
-            "application" if is_processed or _is_one_program(readers) else "test",
-        )
-    # A test may set a client up, and hand it to its application.
-    writer, reader = (
-        min(callers, key=lambda one: one.closeness, default=_IN_ANOTHER_PROCESS)
-        for callers in (writers, readers)
-    )
-    if _is_one_program([writer, reader]):
-        return "application", "application"
-    if writer.is_test_code and flow.is_written_by_pabal(topic):
-        return "test" if flow.is_read_by_a_group(topic) else "application", "application"
-    lead = writer.closeness - reader.closeness
-    lead += _FOR_COMMITTING if calls.commits else _FOR_LISTENING * calls.listens
-    if lead > 0:
+def _is_apart(request: TracedRequest) -> bool:
+    """Whether another process than the test's has sent it."""
+    return request.process not in (0, os.getpid())
+
+
+def _writer_and_reader(flow: _Flow, topic: str, lasting: set[str]) -> tuple[Role, Role]:
+    """The roles at a topic that clients both write and read."""
+    writes, fetches = flow.writes[topic], flow.fetches[topic]
+    if any(map(_is_apart, (*writes, *fetches))):
+        is_output, is_input = all(map(_is_apart, writes)), any(map(_is_apart, fetches))
+    else:
+        is_output = bool(flow.sources(topic))
+        is_input = any(topic in flow.sources(other) for other in flow.writes)
+        is_input |= not is_output and flow.commits_as_it_reads(topic)
+    if is_output or is_input:
+        return "application" if is_output else "test", "application" if is_input else "test"
+    groups = {join.group for join in flow.sent(topic, *JOINS)}
+    writers, readers = ({sent.client_id for sent in side} for side in (writes, fetches))
+    if writers == {_PABALS_OWN} and (groups or writers != readers):
         return "test", "application"
-    return "application", "test" if lead else "unclear"
-
-
-def _is_one_program(callers: Sequence[Caller]) -> bool:
-    """Whether several functions are in one module, or in modules away from the tests."""
-    is_together = len({one.file for one in callers}) == 1 or not any(
-        one.closeness for one in callers
-    )
-    return len(callers) > 1 and is_together and not any(one.is_test_code for one in callers)
+    if readers == {_PABALS_OWN} and not groups and writers != readers:
+        return "application", "test"
+    if all(write.is_idempotent for write in writes):
+        return "unclear", "unclear"
+    # If a repeated record fails the test, then this writer or its reader is wrong in either role.
+    if groups & lasting:
+        return "test", "application"
+    return "unclear", "unclear" if groups else "application"
 
 
 def unknown_names(patterns: Iterable[str], requests: Sequence[Request]) -> list[str]:

@@ -4,17 +4,31 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from itertools import dropwhile
 from typing import Literal, NamedTuple
 
 from pabal.errors import TransactionAbortableError
 from pabal.faults.requests import Request
+from pabal.faults.roles import JOINS
 from pabal.faults.steps import Step, step
+from pabal.faults.target import is_selected
 from pabal.faults.traffic import Traffic
 
-__all__ = ["Mishap", "has_given_up", "is_gentle", "is_refusal", "mishaps_of"]
+__all__ = [
+    "Children",
+    "Mishap",
+    "has_given_up",
+    "is_deployment",
+    "is_for_good",
+    "is_gentle",
+    "is_refusal",
+    "mishaps_of",
+    "omissions_of",
+]
+
+Rank = Literal["gentle", "telling", "slow", "other"]
 
 _GENTLE_SECONDS = 0.05  # As on a busy machine.
 _SLOW_LINE_SECONDS = 0.3  # Long enough for further requests to follow the one that fails.
@@ -23,9 +37,33 @@ _ELECTION_SECONDS = 2.5
 _LATE_SECONDS = 3.5
 # More than the default interval of automatic commits, and than the popular time-out of five.
 _OUTAGE_SECONDS = 5.5
+_FEW = 4  # Writes, each of which fails for good although each is also crashed.
 _FIRST_VERSION_WITH_MEMBER = 3  # Of TxnOffsetCommit.
 _ABORTING = "InvalidProducerIdMapping"  # Most clients can go on after they have aborted.
 _ABORTABLE = "TransactionAbortable"  # For a write. kafka-python and aiokafka can go on, too.
+# No client retries these, and the record is not to blame. After the second, librdkafka also refuses
+# all further records of the topic, which stops a program that would have gone on.
+_FOR_GOOD, _FORBIDDEN = "UnknownServer", "TopicAuthorizationFailed"
+_CRASH = step("crash")
+
+
+class Children(NamedTuple):
+    """What the search may do to the applications that a test runs as child processes.
+
+    Attributes
+    ----------
+    crashable : int
+        The number of those that it may kill.
+    may_restart, may_double : bool
+        Whether it may stop any with SIGTERM, and start a second instance of any.
+    are_services : bool
+        Whether they run until they are stopped.
+    """
+
+    crashable: int = 0
+    may_restart: bool = False
+    may_double: bool = False
+    are_services: bool = False
 
 
 class Mishap(NamedTuple):
@@ -35,38 +73,43 @@ class Mishap(NamedTuple):
     ----------
     rank : str
         The ``"gentle"`` one comes first. ``"telling"`` ones reveal most bugs and follow it. So do
-        ``"slow"`` ones, but only once.
+        ``"slow"`` ones, but their other places come last.
     places : int
         The number of those requests.
     best_place : int or None
         The place to try first; by default any but the last.
     aim : Traffic or None
         The requests that it is meant for.
+    sweeps : bool
+        Whether the default search tries it at each place.
+    setting : list of Step
+        Further steps, which are the same at each place.
     """
 
-    rank: Literal["gentle", "telling", "slow", "other"]
+    rank: Rank
     places: int
     steps: list[Step]
     best_place: int | None = None
     aim: Traffic | None = None
+    sweeps: bool = False
+    setting: Sequence[Step] = ()
 
     def at(self, place: int) -> list[Step]:
         """The steps, after this many requests have passed."""
-        return [one.changed(skip=one.option("skip", 0) + place) for one in self.steps]
+        moved = [one.changed(skip=one.option("skip", 0) + place) for one in self.steps]
+        return [*self.setting, *moved]
 
 
 def mishaps_of(
-    traffic: Sequence[Traffic], *, brokers: float, can_crash: bool, fatal: bool
+    traffic: Sequence[Traffic], *, brokers: float, children: Children, fatal: bool
 ) -> list[Mishap]:
     """The mishaps of a test, the most telling of each aim first; none without an application.
 
     With ``fatal``, there are also those after which the application has to start again.
     """
-    has_known_names = all(one.is_selectable for one in traffic if one.role == "application")
     traffic = [one for one in traffic if one.is_selectable and one.role != "spared"]
-    application = _Application(
-        [one for one in traffic if one.role == "application"], has_known_names
-    )
+    own = [one for one in traffic if one.role == "application" or _is_unclear_write(one)]
+    application = _Application(own, children, fatal)
     if not application.traffic:
         return []
     # The many requests by which a reader joins would add up to a pause that the test may notice.
@@ -80,7 +123,9 @@ def mishaps_of(
     # closes during a commit, so the response to a commit is never lost either.
     keeps_connections = bool(application.sending("TxnOffsetCommit"))
     is_possible = {
-        "crash": can_crash,
+        "crash": children.crashable > 0,
+        "restart": children.may_restart,
+        "add_instance": application.may_double and not application.fixed_ids,
         "crash_leader": brokers > 2,
         "move_leader": brokers > 1,
         "move_coordinator": brokers > 1,
@@ -91,11 +136,41 @@ def mishaps_of(
     def is_allowed(one: Step) -> bool:
         if one.method == "lose_response" and one.arguments[0] == "Produce":
             return not keeps_connections
-        if one.option("error") == "TopicAuthorizationFailed":
-            return fatal
         return is_possible.get(_action(one), True)
 
     return [one for one in mishaps if all(map(is_allowed, one.steps))]
+
+
+def omissions_of(traffic: Sequence[Traffic], children: Children) -> Iterator[str]:
+    """The deployments that a test rules out without saying so, each with the way to allow it."""
+    application = _Application([one for one in traffic if one.role == "application"], children)
+    if application.groups and children == Children():
+        yield "crashes and deployments (they need a pabal_application that may be killed)"
+    elif application.may_double and application.fixed_ids:
+        yield f"a second instance (it would share the transactional id {application.fixed_ids[0]})"
+    elif application.may_double and not any(map(_is_divisible, application.sending("Fetch"))):
+        yield "two instances that share the input (give it two partitions, with records in both)"
+
+
+def is_deployment(fault: Step) -> bool:
+    """Whether a fault stops the application with SIGTERM, or starts a second instance."""
+    return _action(fault) in ("restart", "add_instance")
+
+
+def is_for_good(fault: Step) -> bool:
+    """Whether a fault fails a write so that the client gives it up."""
+    return fault.option("error") in (_FOR_GOOD, _FORBIDDEN)
+
+
+def _is_unclear_write(traffic: Traffic) -> bool:
+    return (traffic.role, traffic.request) == ("unclear", "Produce")
+
+
+def _is_divisible(fetches: Traffic) -> bool:
+    partitions = {partition for fetch in fetches.requests for partition in fetch.offsets}
+    return any(
+        index and is_selected(topic, by=fetches.activity.name) for topic, index in partitions
+    )
 
 
 def is_gentle(fault: Step) -> bool:
@@ -132,28 +207,42 @@ class _Application:
     """The traffic of the application, from which its mishaps follow."""
 
     traffic: Sequence[Traffic]
-    has_known_names: bool  # Otherwise some of its traffic is missing.
+    children: Children
+    fatal: bool = False
 
     def sending(self, *requests: str) -> list[Traffic]:
         return [one for one in self.traffic if one.request in requests]
 
     @property
-    def _groups(self) -> list[str]:
-        joins = self.sending("JoinGroup", "ConsumerGroupHeartbeat")
+    def groups(self) -> list[str]:
+        joins = self.sending(*JOINS)
         return list(dict.fromkeys(one.activity.name for one in joins))
 
     @property
-    def _crash(self) -> Step:
-        return step("crash", groups=tuple(self._groups) if self.has_known_names else None)
+    def may_double(self) -> bool:
+        return self.children.may_double and bool(self.groups)
+
+    @property
+    def fixed_ids(self) -> list[str]:
+        """The transactional ids that are the same at each start, so that instances would fence."""
+        names = (ends.activity.name for ends in self.sending("EndTxn"))
+        return [name for name in names if not name.endswith("*")]
+
+    def _unless_crashed(self, rank: Rank) -> Rank:
+        """The rank of a mishap that mostly repeats work, which a crash does sooner."""
+        return "other" if self.children.crashable else rank
 
     def mishaps_at(self, aim: Traffic) -> Iterator[Mishap]:
+        if aim.request == "Fetch" and not aim.has_records:
+            return
         if aim.role == "unclear" and aim.request == "Fetch":
-            yield Mishap("slow", 1, _pause(aim, _LATE_SECONDS))
-        elif aim.role != "application":
+            yield Mishap("telling", 1, _pause(aim, _SLOW_LINE_SECONDS))
+        elif aim not in self.traffic:
             return
         elif aim.request == "Produce":
             yield from self._at_writes(aim)
         elif aim.request == "Fetch":
+            yield from self._deployments(aim)
             yield from self._at_fetches(aim)
         elif aim.request in ("OffsetCommit", "TxnOffsetCommit"):
             yield from self._at_commits(aim)
@@ -163,9 +252,9 @@ class _Application:
     def _crashes_after_commits(self) -> Iterator[Step]:
         """For a group that may commit by the clock, while its work is held up."""
         transactional = [one.activity.name for one in self.sending("TxnOffsetCommit")]
-        for group in self._groups:
+        for group in self.groups:
             if group not in transactional:
-                yield step("after", "OffsetCommit", group=group, do=self._crash)
+                yield step("after", "OffsetCommit", group=group, do=_CRASH)
 
     def _is_classic(self, group: str) -> bool:
         return any(one.activity.name == group for one in self.sending("JoinGroup"))
@@ -178,6 +267,59 @@ class _Application:
             ):
                 yield commits.step("fail", error="RebalanceInProgress", times=1)
 
+    @property
+    def _commits(self) -> bool:
+        return bool(self.sending("OffsetCommit", "EndTxn"))
+
+    def _crashes_before(self, aim: Traffic) -> Iterator[Mishap]:
+        count = len(aim.requests)
+        # The crash before the end of its transaction comes to the same.
+        sweeps = aim.request == "EndTxn" or not aim.requests[0].transactional_id
+        yield Mishap("telling", count, [aim.step("before", do=_CRASH)], sweeps=sweeps)
+        if self.children.crashable > 1:
+            for index in range(self.children.crashable):
+                yield Mishap("telling", count, [aim.step("before", do=step("crash", only=index))])
+
+    def _failures_for_good(self, aim: Traffic) -> Iterator[Mishap]:
+        count, fail = len(aim.requests), partial(aim.step, "fail", error=_FOR_GOOD)
+        # Only its next start shows whether a program has committed too much when it stopped.
+        restarts = []
+        if self.children.crashable and not self.fatal:
+            restarts.append(step("allow_restarts", always=self.children.are_services or None))
+        once = [fail(times=1)]
+        yield Mishap(
+            "telling", count, once, 0, sweeps=count <= _FEW or not restarts, setting=restarts
+        )
+        if count > _FEW and restarts:
+            yield Mishap("telling", count, once, count - 1, setting=restarts)
+        yield Mishap("other", count, [fail(error=_FORBIDDEN, times=1)], setting=restarts)
+        # For a program that tries again a few times, and then goes on.
+        yield Mishap("slow", count, [fail(end_after=_ELECTION_SECONDS)], 0, setting=restarts)
+        inputs = [fetches for fetches in self.sending("Fetch") if fetches.has_records]
+        if inputs and any(write.records > 1 for write in aim.requests):
+            # Only if the records come singly can one fail while the next succeeds.
+            singly = [*restarts, *_singly(inputs[0], _GENTLE_SECONDS * 2)]
+            yield Mishap("telling", 1, [fail(times=1)], setting=singly)
+
+    def _deployments(self, aim: Traffic) -> Iterator[Mishap]:
+        before, restart = partial(aim.step, "before", from_records=True), step("restart")
+        first = step("shorten_fetches", 1, topic=aim.activity.name, times=1, from_records=True)
+        # A consumer fetches ahead, so it has worked on the first response by the third request.
+        singly = _singly(aim, _SLOW_LINE_SECONDS, times=2)
+        yield Mishap("telling", 1, [*singly, before(skip=2, do=restart)])
+        setting, add = [first], partial(step, "add_instance")
+        if _is_divisible(aim):
+            # An empty response first, so that the next one has a record of each partition.
+            late = aim.step("delay_response", 2 * _GENTLE_SECONDS, times=1, from_records=True)
+            setting = [late, replace(first, arguments=(0,)), first]
+            leaving, staying = [add(then="stop"), add(then="crash")], add()
+        else:
+            leaving, staying = [add(then="stop", works=False)], add(then="take_over")
+        for second in [*leaving, staying] if self.children.are_services else leaving:
+            if self.children.crashable or second.option("then") not in ("crash", "take_over"):
+                yield Mishap("slow", 1, [*setting, before(skip=1, do=second)])
+        yield Mishap("telling", 1, [before(skip=1, do=restart)])
+
     def _at_writes(self, aim: Traffic) -> Iterator[Mishap]:
         count, topic = len(aim.requests), aim.activity.name
         fail, before = partial(aim.step, "fail"), partial(aim.step, "before")
@@ -186,29 +328,38 @@ class _Application:
         partition = max(sorted(written), key=written.__getitem__, default=0)
         overtaken = [fail(error="NotEnoughReplicas", times=1), late(_SLOW_LINE_SECONDS)]
         outage = step("cut_clients", end_after=_OUTAGE_SECONDS)
-        yield Mishap("telling", count, [before(do=self._crash)])
-        yield Mishap("telling", count, [aim.step("lose_response")])
+        is_idempotent = all(write.is_idempotent for write in aim.requests)
+        yield from self._crashes_before(aim)
+        lost = [aim.step("lose_response")]
+        yield Mishap("telling", count, lost, sweeps=not (is_idempotent or self.children.crashable))
+        yield Mishap("slow", count, [before(do=step("restart"))], 0)
         if aim.requests[0].transactional_id:
             # Unless it is carried out, some clients leave a gap in their sequence numbers.
             yield Mishap("telling", count, [fail(error=_ABORTABLE, times=1, carried_out=True)])
         yield Mishap("slow", count, [before(do=step("crash_leader", topic, partition))], 0)
-        yield Mishap("telling", count, overtaken, 0)
-        yield Mishap("telling", count, [fail(error="TopicAuthorizationFailed", times=1)])
+        yield Mishap(
+            self._unless_crashed("telling") if is_idempotent else "telling", count, overtaken, 0
+        )
+        if aim.role == "application" or self.fatal:
+            yield from self._failures_for_good(aim)
         for crash in self._crashes_after_commits():
             refusal = fail(error="NotEnoughReplicas", end_after=_OUTAGE_SECONDS)
             yield Mishap("slow", 1, [refusal, before(do=crash)])
         # An impatient program loses its last records, because it ends before they are sent.
-        yield Mishap("slow", count, [before(do=outage)], count - 1)
-        yield Mishap("telling", count, [aim.step("after", do=self._crash)])
-        for group in self._groups:
-            yield Mishap("telling", count, [before(do=step("expel", group))])
+        is_refused_as_long = self.children.are_services and any(self._crashes_after_commits())
+        rank = self._unless_crashed("slow") if is_refused_as_long else "slow"
+        yield Mishap(rank, count, [before(do=outage)], count - 1)
+        yield Mishap("telling", count, [aim.step("after", do=_CRASH)], sweeps=not self._commits)
+        for group in self.groups:
+            yield Mishap(self._unless_crashed("telling"), count, [before(do=step("expel", group))])
             yield Mishap("other", count, [before(do=step("rebalance", group))])
         if not aim.requests[0].transactional_id:
-            yield Mishap(
-                "slow", count, [fail(error="NotLeaderOrFollower", end_after=_ELECTION_SECONDS)]
-            )
-            yield Mishap("slow", count, [late(_LATE_SECONDS)])
-        yield Mishap("slow", count, [fail(error="NotLeaderOrFollower", times=4)])
+            election = fail(error="NotLeaderOrFollower", end_after=_ELECTION_SECONDS)
+            yield Mishap(self._unless_crashed("slow"), count, [election])
+            yield Mishap(self._unless_crashed("slow"), count, [late(_LATE_SECONDS)])
+        yield Mishap(
+            self._unless_crashed("slow"), count, [fail(error="NotLeaderOrFollower", times=4)]
+        )
         yield Mishap("other", count, [fail(error="RequestTimedOut", times=1)])
         yield Mishap("other", count, [fail(error="KafkaStorage", times=2)])
         yield Mishap("other", count, [before(do=step("disconnect"))])
@@ -220,12 +371,18 @@ class _Application:
         expel = step("expel", group)
         in_transaction = aim.request == "TxnOffsetCommit"
         is_anonymous = in_transaction and aim.requests[0].version < _FIRST_VERSION_WITH_MEMBER
-        has_member = group in self._groups and not is_anonymous
-        yield Mishap("telling", count, [before(do=self._crash)])
+        has_member = group in self.groups and not is_anonymous
+        yield from self._crashes_before(aim)
         if not in_transaction:
-            yield Mishap("telling", count, [aim.step("after", do=self._crash)], 0)
+            # After its last commit, a job's successor might wait for records without end.
+            places = count if self.children.are_services else max(1, count - 1)
+            after = [aim.step("after", do=_CRASH)]
+            yield Mishap("telling", places, after, 0, sweeps=not self.sending("Produce"))
+        yield Mishap("telling", count, [before(do=step("restart", wait=_SLOW_LINE_SECONDS))], 0)
         if has_member:
-            yield Mishap("telling", count, [before(do=expel)], 0)
+            yield Mishap(
+                "telling", count, [before(do=expel)], 0, sweeps=not self.children.crashable
+            )
             if in_transaction:
                 yield Mishap(
                     "telling", count, [fail(error="IllegalGeneration")]
@@ -234,7 +391,8 @@ class _Application:
                 yield Mishap(
                     "telling", count, [fail(error="RebalanceInProgress", carried_out=True)]
                 )
-            yield Mishap("telling", count, [before(do=expel)], count // 2)
+            if self.children.crashable:
+                yield Mishap("telling", count, [before(do=expel)], count // 2)
             yield Mishap("other", count, [before(do=step("rebalance", group))])
         # The last commit may be that of close(), where aiokafka hangs without its coordinator.
         if earlier := count - 1:
@@ -244,36 +402,41 @@ class _Application:
             yield Mishap("other", earlier, [fail(error="CoordinatorLoadInProgress")])
             yield Mishap("other", earlier, [before(do=step("move_coordinator", group))])
             if not self.sending("Produce"):  # Otherwise the time is better spent on the writes.
-                yield Mishap("slow", earlier, [aim.step("delay_response", _LATE_SECONDS, times=1)])
+                late = aim.step("delay_response", _LATE_SECONDS, times=1)
+                yield Mishap(self._unless_crashed("slow"), earlier, [late])
 
     def _at_fetches(self, aim: Traffic) -> Iterator[Mishap]:
-        pause, before = _pause(aim, _LATE_SECONDS), partial(aim.step, "before")
+        pause, before = _pause(aim, _LATE_SECONDS), partial(aim.step, "before", from_records=True)
+        places = sum(bool(fetch.delivered) for fetch in aim.requests)
         only_reads = not self.sending("Produce")
         for crash in self._crashes_after_commits():
             yield Mishap("slow", 1, [*_pause(aim, _OUTAGE_SECONDS), before(skip=1, do=crash)])
-        if not self._groups:
+        if not self.groups:
             yield Mishap("slow", 1, pause)
-        for group in self._groups:
+        for group in self.groups:
             expel, rebalance = step("expel", group), step("rebalance", group)
             yield Mishap("slow", 1, [*pause, before(skip=1, do=expel), *self._refusal(group)])
-            yield Mishap("telling", len(aim.requests), [before(do=expel)])
+            yield Mishap(self._unless_crashed("telling"), places, [before(skip=1, do=expel)])
             if only_reads:
-                yield Mishap("slow", 1, [*pause, before(skip=1, do=rebalance)])
-            yield Mishap("telling", len(aim.requests), [before(do=rebalance)])
-        # A consumer fetches ahead, so it has worked on the first response by the third request.
-        crashing = [*_pause(aim, _SLOW_LINE_SECONDS), before(skip=2, do=self._crash)]
+                rank: Rank = "other" if self.may_double else "slow"
+                yield Mishap(rank, 1, [*pause, before(skip=1, do=rebalance)])
+            yield Mishap("telling", places, [before(skip=1, do=rebalance)])
+        crashing = [*_pause(aim, _SLOW_LINE_SECONDS), before(skip=2, do=_CRASH)]
         yield Mishap("telling", 1, crashing)
         if only_reads:
-            yield Mishap("slow", 1, [aim.step("delay_response", _LATE_SECONDS, times=1)])
-            yield Mishap("slow", 1, [before(do=step("crash_leader", aim.activity.name))])
+            late = aim.step("delay_response", _LATE_SECONDS, times=1, from_records=True)
+            yield Mishap("other" if self.children.are_services else "slow", 1, [late])
+            yield Mishap(
+                "slow", 1, [aim.step("before", do=step("crash_leader", aim.activity.name))]
+            )
         yield Mishap("other", 1, [aim.step("fail", error="NotLeaderOrFollower", times=1)])
-        yield Mishap("other", min(2, len(aim.requests)), [aim.step("lose_response")])
+        yield Mishap("other", min(2, places), [aim.step("lose_response", from_records=True)])
 
     def _at_ends(self, aim: Traffic) -> Iterator[Mishap]:
         count, name = len(aim.requests), aim.activity.name
         fail, before = partial(aim.step, "fail"), partial(aim.step, "before")
-        yield Mishap("telling", count, [before(do=self._crash)])
-        yield Mishap("telling", count, [aim.step("after", do=self._crash)])
+        yield from self._crashes_before(aim)
+        yield Mishap("telling", count, [aim.step("after", do=_CRASH)])
         yield Mishap("telling", count, [before(do=step("time_out_transaction", name))])
         yield Mishap("telling", count, [before(do=step("fence", name))])
         yield Mishap("telling", count, [fail(error=_ABORTING, times=1)])
@@ -287,6 +450,12 @@ class _Application:
 def _pause(fetches: Traffic, seconds: float) -> list[Step]:
     """Steps that deliver the first record of each partition, and the others much later."""
     return [
-        step("shorten_fetches", 1, topic=fetches.activity.name, times=1),
-        fetches.step("delay_response", seconds, times=1, skip=1),
+        step("shorten_fetches", 1, topic=fetches.activity.name, times=1, from_records=True),
+        fetches.step("delay_response", seconds, times=1, skip=1, from_records=True),
     ]
+
+
+def _singly(fetches: Traffic, seconds: float, times: int | None = None) -> list[Step]:
+    """Steps that deliver one record of each partition at a time, with pauses between."""
+    shortening, delay = _pause(fetches, seconds)
+    return [shortening.changed(times=times), delay.changed(times=times and times - 1)]

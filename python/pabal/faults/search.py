@@ -10,11 +10,12 @@ from typing import Generic, TypeVar
 from pabal.faults.scenarios import Mishap
 from pabal.faults.steps import Step
 
-__all__ = ["Finding", "plans", "search"]
+__all__ = ["Finding", "default_rounds", "plans", "search"]
 
 Failure = TypeVar("Failure")
 
 _MOST_REPEATS = 200  # Draws in a row without a new plan, after which there is none left.
+_FEWEST_ROUNDS, _MOST_ROUNDS = 20, 60  # By default.
 
 
 class Finding(Generic[Failure]):
@@ -26,8 +27,14 @@ class Finding(Generic[Failure]):
         self.failure = failure
 
 
+def default_rounds(mishaps: Sequence[Mishap]) -> int:
+    """Enough rounds for each telling mishap and for the sweeps, if the test is short."""
+    needed = sum(one.places if one.sweeps else one.rank != "other" for one in mishaps)
+    return min(max(needed, _FEWEST_ROUNDS), _MOST_ROUNDS)
+
+
 def plans(mishaps: Sequence[Mishap], seed: int | str) -> Iterator[list[Step]]:
-    """The steps of each round: each mishap alone, and then one or two at a time. None repeats."""
+    """The steps of each round: each mishap alone at each place, and then pairs. None repeats."""
     seen: set[tuple[Step, ...]] = set()
     repeats = 0
     for drawn in _draws(mishaps, Random(seed)):
@@ -49,16 +56,25 @@ def _draws(mishaps: Sequence[Mishap], chance: Random) -> Iterator[list[Step]]:
         queues = ([one for one in mishaps if one.aim is aim and one.rank in ranks] for aim in aims)
         return [one for one in chain(*zip_longest(*queues)) if one]
 
-    for one in (*in_turn("gentle"), *in_turn("telling", "slow"), *in_turn("other")):
+    def once(mishap: Mishap) -> list[Step]:
         # A test that reads as many records as it expects does not see the last one twice.
-        early = chance.randrange(max(1, one.places - 1))
-        yield one.at(early if one.best_place is None else one.best_place)
-    for one in in_turn("telling"):
-        yield one.at(one.places - 1)
+        early = chance.randrange(max(1, mishap.places - 1))
+        return mishap.at(early if mishap.best_place is None else mishap.best_place)
+
+    def everywhere(chosen: Sequence[Mishap]) -> Iterator[list[Step]]:
+        for place in range(max((mishap.places for mishap in chosen), default=0)):
+            yield from (mishap.at(place) for mishap in chosen if place < mishap.places)
+
+    yield from map(once, (*in_turn("gentle"), *in_turn("telling", "slow")))
+    yield from everywhere([mishap for mishap in in_turn("telling") if mishap.sweeps])
+    yield from map(once, in_turn("other"))
+    yield from everywhere([mishap for mishap in in_turn("telling") if not mishap.sweeps])
+    yield from everywhere(in_turn("other"))
+    yield from everywhere(in_turn("slow"))
     quick = in_turn("telling", "other")
     weights = [3 if one.rank == "telling" else 1 for one in quick]
     while quick:
-        chosen = chance.choices(quick, weights, k=chance.randint(1, 2))
+        chosen = chance.choices(quick, weights, k=2)
         yield [step for one in chosen for step in one.at(chance.randrange(one.places))]
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -11,13 +11,15 @@ from pabal.faults.fault import call_text
 
 __all__ = ["Step", "step"]
 
+_OF_APPLICATIONS = ("crash", "restart", "add_instance", "allow_restarts")
+
 
 @dataclass(frozen=True)
 class Step:
     """A call of a method of `pabal.Cluster`. The option ``do`` is a step, too.
 
-    The option ``end_after`` stands for a call on the resulting fault, and the method ``crash``
-    belongs to the fixture ``pabal_application``.
+    The option ``end_after`` stands for a call on the resulting fault, and methods such as ``crash``
+    belong to the fixture ``pabal_application``.
     """
 
     method: str
@@ -32,13 +34,19 @@ class Step:
         """The step with other options."""
         return step(self.method, *self.arguments, **{**dict(self.options), **options})
 
-    def apply(self, cluster: object, applications: object = None) -> Any:
-        """Make the call."""
+    def apply(
+        self,
+        cluster: object,
+        applications: Callable[[], object] = object,
+        note: Callable[[Step], object] = bool,
+    ) -> Any:
+        """Make the call. ``note`` gets this step, and later its action, just before each begins."""
+        note(self)
         options = dict(self.options)
         duration = options.pop("end_after", None)
         if "do" in options:
-            options["do"] = partial(options["do"].apply, cluster, applications)
-        receiver = applications if self.method == "crash" else cluster
+            options["do"] = partial(options["do"].apply, cluster, applications, note)
+        receiver = applications() if self.method in _OF_APPLICATIONS else cluster
         result = getattr(receiver, self.method)(*self.arguments, **options)
         return result if duration is None else result.end_after(duration)
 
@@ -57,18 +65,25 @@ class Step:
         }
         action, duration = self.option("do"), self.option("end_after")
         options.update(do=None, end_after=None)
-        receiver = "pabal_application" if self.method == "crash" else cluster
+        receiver = "pabal_application" if self.method in _OF_APPLICATIONS else cluster
         call = f"{receiver}.{call_text(self.method, *self.arguments, **options)}"
         if action is not None:
             call = f"{call[:-1]}, do=lambda: {action.text(cluster)})"
         return call if duration is None else f"{call}.end_after({duration})"
 
     def simpler(self) -> Iterator[Step]:
-        """The same step, less often or earlier."""
+        """The same step, less often or earlier, or the fault that it sets."""
         if self.option("times", 1) > 1:
             yield self.changed(times=1)
-        if self.option("skip"):
-            yield self.changed(skip=0)
+        if self.option("skip", 0) > self.least_skip:
+            yield self.changed(skip=self.least_skip)
+        if (action := self.option("do")) and action.option("do"):
+            yield action
+
+    @property
+    def least_skip(self) -> int:
+        """The first fetch with records is known too late to hold it or to fail it."""
+        return int(self.method in ("before", "fail") and self.option("from_records", False))
 
 
 def step(method: str, *arguments: object, **options: object) -> Step:

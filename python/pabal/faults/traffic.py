@@ -6,7 +6,7 @@ import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from pabal.faults.requests import Request
+from pabal.faults.requests import TracedRequest
 from pabal.faults.roles import Activity, Role, activities_of
 from pabal.faults.steps import Step, step
 from pabal.faults.target import is_selected
@@ -31,7 +31,7 @@ class Traffic:
     client_id : str or None
         The sender, if a topic has several writers.
     requests : list of Request
-        Those of the run that had fewer.
+        The requests of whichever run sent fewer of them.
     is_selectable : bool
         False if its name is so random that a fault would also hit a client with another role.
     """
@@ -40,8 +40,14 @@ class Traffic:
     activity: Activity
     client_id: str | None
     role: Role
-    requests: list[Request]
+    requests: list[TracedRequest]
     is_selectable: bool
+
+    @property
+    def has_records(self) -> bool:
+        """Whether any of these fetches has returned records of the topic."""
+        topics = {topic for fetch in self.requests for topic in fetch.delivered}
+        return any(is_selected(topic, by=self.activity.name) for topic in topics)
 
     @property
     def _selection(self) -> dict[str, str | None]:
@@ -59,7 +65,7 @@ class Traffic:
 
 
 def traffic_of(
-    first: Sequence[Request], second: Sequence[Request], roles: Mapping[Activity, Role]
+    first: Sequence[TracedRequest], second: Sequence[TracedRequest], roles: Mapping[Activity, Role]
 ) -> list[Traffic]:
     """What two runs have in common, in a fixed order. ``roles`` are those of the first."""
     earlier, later = _by_activity(first), _by_activity(second)
@@ -94,8 +100,10 @@ def listed(traffic: Iterable[Traffic]) -> str:
     return "; ".join(f"{kind} {', '.join(own)}" for kind, own in names.items() if own)
 
 
-def _by_activity(requests: Sequence[Request]) -> dict[tuple[str, Activity], list[Request]]:
-    grouped: dict[tuple[str, Activity], list[Request]] = {}
+def _by_activity(
+    requests: Sequence[TracedRequest],
+) -> dict[tuple[str, Activity], list[TracedRequest]]:
+    grouped: dict[tuple[str, Activity], list[TracedRequest]] = {}
     for request in requests:
         for activity in activities_of(request):
             grouped.setdefault((request.name, activity), []).append(request)
@@ -106,7 +114,9 @@ def _has(pattern: Activity, activity: Activity) -> bool:
     return pattern.kind == activity.kind and is_selected(activity.name, by=pattern.name)
 
 
-def _writers(first: Sequence[Request], second: Sequence[Request]) -> Sequence[str | None]:
+def _writers(
+    first: Sequence[TracedRequest], second: Sequence[TracedRequest]
+) -> Sequence[str | None]:
     later = {one.client_id for one in second}
     patterns = {_pattern(name, later) for name in {one.client_id for one in first}}
     return sorted(patterns) if len(patterns) > 1 else [None]

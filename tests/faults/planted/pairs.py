@@ -6,6 +6,7 @@ import uuid
 from contextlib import closing
 
 import pytest
+import services
 import with_aiokafka as aiokafka
 import with_confluent as confluent
 import with_kafka_python as kafka_python
@@ -136,3 +137,57 @@ def test_a_child_stores_once(
     pabal_cluster.wait_until(lambda: VALUES[-1] in file.read_bytes())
     child.kill()
     assert file.read_bytes().split() == VALUES
+
+
+@each(confluent.unchecked_delivery)
+def test_writes_all(servers, pabal_cluster, application, wrong):
+    application(servers, VALUES, wrong)
+    pabal_cluster.topic("out").assert_count(len(VALUES), timeout=5)
+
+
+@pytest.fixture
+def feed(pabal_cluster, pabal_topic_factory):
+    """Writes 1 to 6 into two partitions."""
+    numbers = pabal_topic_factory("in", partitions=2)
+    pabal_topic_factory("out")
+
+    def write():
+        numbers.write(["1", "2", "3"], partition=0)
+        numbers.write(["4", "5", "6"], partition=1)
+
+    return write
+
+
+@pytest.fixture
+def copier(pabal_cluster, pabal_application, feed, application, wrong):
+    pabal_application(application, pabal_cluster.bootstrap_servers, wrong)
+    pabal_cluster.group("app").wait_until_listening()
+
+
+@each(
+    services.rest_of_the_batch_committed_at_shutdown,
+    services.commit_in_the_signal_handler,
+    services.queue_not_drained_at_shutdown,
+    services.delivery_error_only_logged,
+    services.commit_in_finally,
+    services.going_on_after_three_attempts,
+    services.later_delivery_commits_a_failed_one,
+    services.early_commit_of_one_record,
+)
+def test_the_service_of_a_fixture_copies_all(pabal_cluster, copier, feed):
+    feed()
+    pabal_cluster.group("app").wait_until_committed()
+    assert set(map(int, pabal_cluster.topic("out").read().values)) == set(range(1, 7))
+
+
+@each(
+    services.cache_kept_for_a_lost_partition,
+    services.offsets_loaded_only_at_the_start,
+    services.all_buffers_dropped_with_one_partition,
+)
+def test_a_service_adds_up(pabal_cluster, pabal_application, feed, tmp_path, application, wrong):
+    feed()
+    with closing(services.database_at(path := tmp_path / "totals")) as database:
+        pabal_application(application, pabal_cluster.bootstrap_servers, path, wrong)
+        pabal_cluster.group("app").wait_until_committed()
+        assert [services.stored(database, partition)[0] for partition in (0, 1)] == [6, 15]

@@ -31,6 +31,23 @@ def commit(consumer, message):
         consumer.commit(message, asynchronous=False)
 
 
+def raise_error(error, _):
+    if error:
+        raise KafkaException(error)
+
+
+def deliver(producer, value):
+    producer.produce("out", value, on_delivery=raise_error)
+    producer.flush()
+
+
+def unchecked_delivery(servers, values, wrong):
+    producer = producer_of(servers)
+    for value in values:
+        producer.produce("out", value, on_delivery=print if wrong else raise_error)
+    producer.flush()
+
+
 def no_idempotence(servers, values, wrong):
     producer = producer_of(servers, enable_idempotence=not wrong)
     for value in values:
@@ -143,8 +160,7 @@ def commit_before_delivery(servers, wrong):
         for message in messages(consumer):
             if wrong:
                 commit(consumer, message)
-            producer.produce("out", message.value())
-            producer.flush()
+            deliver(producer, message.value())
             if not wrong:
                 commit(consumer, message)
 
@@ -153,8 +169,7 @@ def auto_commit_before_delivery(servers, wrong):
     producer = producer_of(servers)
     with consumer_of(servers, enable_auto_commit=True, enable_auto_offset_store=wrong) as consumer:
         for message in messages(consumer):
-            producer.produce("out", message.value())
-            producer.flush()
+            deliver(producer, message.value())
             if not wrong:
                 with suppress(KafkaException):
                     consumer.store_offsets(message)

@@ -1,0 +1,53 @@
+"""Ends what a dead process has left with the coordinators, as their time-outs would much later."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+from functools import cache
+
+from pabal import _requests, errors
+from pabal._base.watchdog import start_time
+from pabal.descriptions import GroupMember
+from pabal.faults.clients import Fact
+from pabal.faults.target import FaultTarget
+
+__all__ = ["release", "release_the_dead"]
+
+
+def release(target: FaultTarget, is_owner: Callable[[Fact], bool]) -> None:
+    """Abort the transactions of some processes, and remove their members."""
+    clients = target.fault_table.clients
+    if not (owned := clients.held(is_owner)):
+        return
+    # Transactions come first: a successor cannot read its offsets while one of them is open.
+    for fact in owned:
+        if fact.kind == "transactional":
+            _requests.transactions.fence(target.admin(), fact.name)
+    for group in {fact.name for fact in owned if fact.kind == "member"}:
+        with suppress(errors.GroupIdNotFoundError):
+            _remove_members(target, group, is_owner)
+    clients.forget(owned)
+
+
+def release_the_dead(target: FaultTarget) -> None:
+    """Release what belongs to any process that has ended."""
+    is_alive = cache(start_time)
+    release(target, lambda fact: fact.process != 0 and not is_alive(fact.process))
+
+
+def _remove_members(target: FaultTarget, name: str, is_owner: Callable[[Fact], bool]) -> None:
+    group = _requests.groups.describe(target.admin(), name)
+    known = target.fault_table.clients.held(lambda fact: (fact.kind, fact.name) == ("member", name))
+    owned = list(filter(is_owner, known))
+    # A classic group also waits for a member that has got its id, but is not listed yet.
+    leaving = {fact.member: GroupMember(fact.member, None, "", "", ()) for fact in owned}
+    of_others = {fact.member for fact in known} - leaving.keys()
+    client_ids = {fact.client_id for fact in owned}
+    for member in group.members:  # The id of one that is still joining is in no fact.
+        if member.id not in of_others and member.client_id in client_ids:
+            leaving[member.id] = member
+    leaving.pop("", None)
+    for member in leaving.values():
+        with suppress(errors.UnknownMemberIdError):
+            _requests.groups.remove_members(target.admin(), group, [member])

@@ -1,0 +1,203 @@
+"""Services in confluent-kafka, with bugs that a deployment or a write that fails for good shows.
+
+Each has one bug if ``wrong`` is set. They read the topic "in", and write to "out".
+"""
+
+import queue
+import signal
+import sqlite3
+import sys
+import threading
+from contextlib import suppress
+
+from confluent_kafka import KafkaException
+from with_confluent import commit, consumer_of, deliver, messages, producer_of, raise_error
+
+
+def stop_request():
+    stopping = threading.Event()
+    signal.signal(signal.SIGTERM, lambda *_: stopping.set())
+    return stopping
+
+
+def batches(consumer, stopping, **listeners):
+    consumer.subscribe(["in"], **listeners)
+    while not stopping.is_set():
+        yield [message for message in consumer.consume(100, 0.05) if not message.error()]
+
+
+def commit_positions(consumer):
+    with suppress(KafkaException):
+        consumer.commit(asynchronous=False)
+
+
+def rest_of_the_batch_committed_at_shutdown(servers, wrong):
+    producer, stopping = producer_of(servers), stop_request()
+    with consumer_of(servers) as consumer:
+        for batch in filter(None, batches(consumer, stopping)):
+            for message in batch:
+                if wrong and stopping.is_set():
+                    break
+                deliver(producer, message.value())
+            commit_positions(consumer)
+
+
+def commit_in_the_signal_handler(servers, wrong):
+    producer = producer_of(servers)
+    with consumer_of(servers) as consumer:
+
+        def shut_down(*_):
+            if wrong:
+                commit_positions(consumer)
+            sys.exit()
+
+        signal.signal(signal.SIGTERM, shut_down)
+        for message in messages(consumer):
+            producer.produce("out", message.value(), on_delivery=raise_error)
+            while len(producer):
+                producer.poll(0.05)
+            commit(consumer, message)
+
+
+def queue_not_drained_at_shutdown(servers, wrong):
+    producer, stopping = producer_of(servers), stop_request()
+    jobs, done = queue.SimpleQueue(), queue.SimpleQueue()
+
+    def work():
+        while message := jobs.get():
+            deliver(producer, message.value())
+            done.put(message)
+
+    (worker := threading.Thread(target=work, daemon=True)).start()
+    with consumer_of(servers) as consumer:
+        for batch in batches(consumer, stopping):
+            assert worker.is_alive()
+            for message in batch:
+                jobs.put(message)
+            while not done.empty():
+                commit(consumer, done.get())
+        if wrong:
+            commit_positions(consumer)
+
+
+def delivery_error_only_logged(servers, wrong):
+    producer = producer_of(servers)
+    with consumer_of(servers) as consumer:
+        for message in messages(consumer):
+            producer.produce("out", message.value(), on_delivery=print if wrong else raise_error)
+            producer.flush()
+            commit(consumer, message)
+
+
+def commit_in_finally(servers, wrong):
+    producer = producer_of(servers)
+    with consumer_of(servers) as consumer:
+        try:
+            for message in messages(consumer):
+                deliver(producer, message.value())
+                commit(consumer, message)
+        finally:
+            if wrong:
+                commit_positions(consumer)
+
+
+def going_on_after_three_attempts(servers, wrong):
+    producer = producer_of(servers)
+    with consumer_of(servers) as consumer:
+        for message in messages(consumer):
+            for attempt in range(3):
+                with suppress(KafkaException if wrong or attempt < 2 else ()):
+                    deliver(producer, message.value())
+                    break
+            commit(consumer, message)
+
+
+def later_delivery_commits_a_failed_one(servers, wrong):
+    producer, stopping = producer_of(servers), stop_request()
+    with consumer_of(servers) as consumer:
+        for batch in batches(consumer, stopping):
+            outcomes = {}
+            for message in batch:
+                producer.produce(
+                    "out",
+                    message.value(),
+                    on_delivery=lambda error, _, at=message, to=outcomes: to.update(
+                        {id(at): error}
+                    ),
+                )
+            producer.flush()
+            for message in batch:
+                if not (error := outcomes[id(message)]):
+                    commit(consumer, message)
+                elif not wrong:
+                    raise KafkaException(error)
+
+
+def early_commit_of_one_record(servers, wrong):
+    producer = producer_of(servers)
+    with consumer_of(servers) as consumer:
+        for message in messages(consumer):
+            if wrong and message.value() == b"6":
+                commit(consumer, message)
+            deliver(producer, message.value())
+            commit(consumer, message)
+
+
+def database_at(path):
+    database = sqlite3.connect(path, isolation_level=None, timeout=30)
+    database.execute("pragma synchronous = off")
+    database.execute("create table if not exists totals (part primary key, total, next)")
+    return database
+
+
+def add(database, message, total, following):
+    """Store a partition's total with a record, unless it has that already, and return the row."""
+    if message.offset() >= following:
+        total, following = total + int(message.value()), message.offset() + 1
+        database.execute(
+            "replace into totals values (?, ?, ?)", (message.partition(), total, following)
+        )
+    return total, following
+
+
+def stored(database, partition):
+    query = "select total, next from totals where part = ?"
+    return database.execute(query, (partition,)).fetchone() or (0, 0)
+
+
+def cache_kept_for_a_lost_partition(servers, path, wrong):
+    database, cache = database_at(path), {}
+    with consumer_of(servers) as consumer:
+        for message in messages(consumer, on_assign=lambda *_: wrong or cache.clear()):
+            row = cache.get(message.partition()) or stored(database, message.partition())
+            cache[message.partition()] = add(database, message, *row)
+            commit(consumer, message)
+
+
+def offsets_loaded_only_at_the_start(servers, path, wrong):
+    database = database_at(path)
+    known = {partition: stored(database, partition)[1] for partition in (0, 1)}
+    with consumer_of(servers) as consumer:
+        for message in messages(consumer):
+            total, following = stored(database, partition := message.partition())
+            _, known[partition] = add(
+                database, message, total, known[partition] if wrong else following
+            )
+            commit(consumer, message)
+
+
+def all_buffers_dropped_with_one_partition(servers, path, wrong):
+    database, buffers = database_at(path), {}
+
+    def revoked(_, partitions):
+        for index in [*buffers] if wrong else [partition.partition for partition in partitions]:
+            buffers.pop(index, None)
+
+    with consumer_of(servers, partition_assignment_strategy="cooperative-sticky") as consumer:
+        for message in messages(consumer, on_revoke=revoked):
+            buffer = buffers.setdefault(message.partition(), [])
+            buffer.append(message)
+            if message.offset() == 2:
+                for kept in buffer:
+                    add(database, kept, *stored(database, kept.partition()))
+                commit(consumer, message)
