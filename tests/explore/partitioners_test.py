@@ -19,7 +19,7 @@ import pytest
 
 import pabal
 from pabal import explore
-from pabal.explore.key_counts import tally
+from pabal.partitioning.key_counts import tally
 from pabal.serializers import (
     double_serializer,
     json_serializer,

@@ -14,7 +14,7 @@ from pabal.cluster.events import (
     PartitionSpan,
 )
 from pabal.display import COLORS, WARNING_COLOR, plot_axes
-from pabal.explore.fonts import make_readable
+from pabal.partitioning.fonts import make_readable
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes

@@ -44,7 +44,7 @@ if TYPE_CHECKING:
 
     from pabal.cluster.broker import Broker
     from pabal.cluster.parts import Parts
-    from pabal.explore.picture import Picture
+    from pabal.partitioning.picture import Picture
     from pabal.producer import Headers
     from pabal.registry_client import RegistryClient
     from pabal.rows import changes
@@ -774,7 +774,7 @@ class Topic(TopicHandle):
         >>> "orders" in repr(orders.plot())
         True
         """
-        from pabal.explore.topic_picture import picture_of
+        from pabal.partitioning.topic_picture import picture_of
 
         return picture_of(self._admin(), self._login({}), self._name, group, partitions)
 

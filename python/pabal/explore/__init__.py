@@ -30,14 +30,14 @@ These are the partitioners. A *scattered* record gets a partition that does not 
 from pabal._client.partitioners import murmur2, partition_for, partitions_for
 from pabal.explore.batches import BatchFill, batch_fill
 from pabal.explore.comparison import Comparison, compare
-from pabal.explore.distribution import Spread, spread
 from pabal.explore.exercises import Verdict, check
-from pabal.explore.growth import Growth, add_partitions
-from pabal.explore.lanes import Lane
-from pabal.explore.picture import Picture
 from pabal.explore.sketches import sketch
 from pabal.explore.sliders import Playground
 from pabal.explore.trial_group import Ownership, Pause, TrialGroup
+from pabal.partitioning.distribution import Spread, spread
+from pabal.partitioning.growth import Growth, add_partitions
+from pabal.partitioning.lanes import Lane
+from pabal.partitioning.picture import Picture
 
 __all__ = [
     "BatchFill",

@@ -20,9 +20,9 @@ from pabal.display import (
     rich_table,
     text_width,
 )
-from pabal.explore.distribution import Spread, spread_of
-from pabal.explore.fonts import make_readable
-from pabal.explore.key_counts import key_text, tally
+from pabal.partitioning.distribution import Spread, spread_of
+from pabal.partitioning.fonts import make_readable
+from pabal.partitioning.key_counts import key_text, tally
 from pabal.serializers import Format, Serializer
 from pabal.settings import Partitioner, PartitionerName
 

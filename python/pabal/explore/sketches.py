@@ -9,9 +9,9 @@ from itertools import cycle
 from pabal._base.arguments import whole
 from pabal._base.plurals import counted
 from pabal._client.partitioners import partitions_for
-from pabal.explore.key_counts import key_list, key_text
-from pabal.explore.lanes import NEWEST_OFFSETS, Lane, fullest
-from pabal.explore.picture import Picture
+from pabal.partitioning.key_counts import key_list, key_text
+from pabal.partitioning.lanes import NEWEST_OFFSETS, Lane, fullest
+from pabal.partitioning.picture import Picture
 from pabal.serializers import Format, Serializer
 from pabal.settings import Partitioner, PartitionerName
 

@@ -7,10 +7,10 @@ from collections.abc import Iterable
 from typing import Any
 
 from pabal._base.libraries import library
-from pabal.explore.key_counts import key_list
-from pabal.explore.lanes import MOST_LANES
-from pabal.explore.picture import Picture
 from pabal.explore.sketches import partitioner_name, sketch
+from pabal.partitioning.key_counts import key_list
+from pabal.partitioning.lanes import MOST_LANES
+from pabal.partitioning.picture import Picture
 from pabal.serializers import Format, Serializer
 from pabal.settings import Partitioner, PartitionerName
 

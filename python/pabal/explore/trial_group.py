@@ -14,7 +14,7 @@ from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic
 from pabal.descriptions import TopicPartition
 from pabal.display import COLORS, legend_below, plot_axes
-from pabal.explore.fonts import make_readable
+from pabal.partitioning.fonts import make_readable
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes

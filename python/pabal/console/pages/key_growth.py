@@ -11,8 +11,8 @@ from pabal.console.pages.key_parts import Asked, census, key_link, load_chart, s
 from pabal.console.pages.topic_parts import footnote
 from pabal.console.readings.key_statistics import HASHES, Census
 from pabal.console.watch import Reading, subject
-from pabal.explore.distribution import Spread
-from pabal.explore.growth import Growth, add_partitions
+from pabal.partitioning.distribution import Spread
+from pabal.partitioning.growth import Growth, add_partitions
 from pabal.settings import PartitionerName
 
 __all__ = ["what_if"]

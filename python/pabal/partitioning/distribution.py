@@ -11,7 +11,7 @@ from pabal._base.arguments import whole
 from pabal._base.plurals import counted
 from pabal._client.partitioners import MAX_COUNT
 from pabal.display import COLORS, WARNING_COLOR, html_table, legend_below, plot_axes, rich_table
-from pabal.explore.key_counts import Tally, key_text, tally
+from pabal.partitioning.key_counts import Tally, key_text, tally
 from pabal.serializers import Format, Serializer
 from pabal.settings import Partitioner, PartitionerName
 

@@ -8,8 +8,8 @@ from pathlib import Path
 
 from pabal._base.plurals import counted
 from pabal.display import text_table
-from pabal.explore.drawing import draw
-from pabal.explore.lanes import Lane
+from pabal.partitioning.drawing import draw
+from pabal.partitioning.lanes import Lane
 
 __all__ = ["Picture"]
 

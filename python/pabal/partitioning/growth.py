@@ -11,8 +11,8 @@ from pabal._base.arguments import whole
 from pabal._base.plurals import counted
 from pabal._client.partitioners import MAX_COUNT
 from pabal.display import html_table, legend_below, percent, plot_axes, rich_table
-from pabal.explore.distribution import Spread, spread_of
-from pabal.explore.key_counts import tally
+from pabal.partitioning.distribution import Spread, spread_of
+from pabal.partitioning.key_counts import tally
 from pabal.serializers import Format, Serializer
 from pabal.settings import Partitioner, PartitionerName
 

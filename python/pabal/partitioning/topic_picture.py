@@ -13,10 +13,10 @@ from pabal._requests import Client
 from pabal._requests.counting import Mark, Tally, count_thoroughly
 from pabal.consumer import Consumer
 from pabal.descriptions import GroupMember, TopicPartition
-from pabal.explore.key_counts import key_text
-from pabal.explore.lanes import NEWEST_OFFSETS, Lane, fullest
-from pabal.explore.picture import Picture
 from pabal.group import Group
+from pabal.partitioning.key_counts import key_text
+from pabal.partitioning.lanes import NEWEST_OFFSETS, Lane, fullest
+from pabal.partitioning.picture import Picture
 
 __all__ = ["picture_of"]
 

@@ -11,9 +11,9 @@ from collections.abc import Iterator, Sequence
 from itertools import cycle
 
 from pabal.display import WARNING_COLOR, printable, text_width
-from pabal.explore.distribution import HOT
-from pabal.explore.key_counts import key_text
-from pabal.explore.lanes import NEWEST_OFFSETS, Lane
+from pabal.partitioning.distribution import HOT
+from pabal.partitioning.key_counts import key_text
+from pabal.partitioning.lanes import NEWEST_OFFSETS, Lane
 
 __all__ = ["draw"]
 
