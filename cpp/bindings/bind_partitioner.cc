@@ -1,8 +1,15 @@
+#include <pybind11/stl.h>
+
 #include <cstring>
+#include <span>
 #include <string>
+#include <vector>
 
 #include "bindings/byte_argument.h"
 #include "bindings/module.h"
+#include "bindings/queue_model.h"
+#include "bindings/released.h"
+#include "record/key_hash.h"
 #include "record/partitioner.h"
 
 namespace py = pybind11;
@@ -54,6 +61,67 @@ py::object copied_bytes(const py::object& data, const std::string& field) {
     return py::bytes(reinterpret_cast<const char*>(held.view()->data()), held.view()->size());
 }
 
+template <class Number>
+std::span<Number> numbers_in(const py::buffer_info& array) {
+    if (array.ndim != 1 || !array.item_type_is_equivalent_to<Number>() ||
+        (array.size > 1 && array.strides[0] != array.itemsize)) {
+        throw py::type_error("expected a contiguous array of the format " +
+                             py::format_descriptor<Number>::format());
+    }
+    return {static_cast<Number*>(array.ptr), static_cast<std::size_t>(array.size)};
+}
+
+// Takes the buffers of an Arrow column. Returns 32 bits per key, which are 0 if it has no hash.
+py::bytes key_hashes(const py::buffer& offsets, const py::buffer& data,
+                     record::KeyPartitioner partitioner) {
+    const py::buffer_info held_offsets = offsets.request();
+    const py::buffer_info held_data = data.request();
+    const auto bounds = numbers_in<std::int64_t>(held_offsets);
+    const auto bytes = numbers_in<std::uint8_t>(held_data);
+    if (bounds.empty()) return {};
+    std::vector<std::uint32_t> hashes(bounds.size() - 1);
+    for (std::size_t at = 0; at < hashes.size(); ++at) {
+        const auto begin = static_cast<std::size_t>(bounds[at]);
+        const auto end = static_cast<std::size_t>(bounds[at + 1]);
+        if (begin > end || end > bytes.size()) throw py::value_error("a key is outside the data");
+        const ByteView key(bytes.data() + begin, end - begin);
+        hashes[at] = record::key_hash(partitioner, key).value_or(0);
+    }
+    return {reinterpret_cast<const char*>(hashes.data()), hashes.size() * sizeof(std::uint32_t)};
+}
+
+// Returns the fields of a `QueueOutcome`.
+py::tuple queue_outcome(const py::buffer& times, const py::buffer& hashes, const py::buffer& sizes,
+                        std::uint32_t partitions, std::int64_t work, std::int64_t grown_work,
+                        std::int64_t window, const py::buffer& waits) {
+    const py::buffer_info held[] = {times.request(), hashes.request(), sizes.request(),
+                                    waits.request(true)};
+    const QueueArrivals arrivals{numbers_in<std::int64_t>(held[0]),
+                                 numbers_in<std::uint32_t>(held[1]),
+                                 numbers_in<std::uint32_t>(held[2])};
+    const auto stored = numbers_in<std::int64_t>(held[3]);
+    const auto count = held[0].size;
+    if (held[1].size != count || held[2].size != count ||
+        (!stored.empty() && held[3].size != count)) {
+        throw py::value_error("the arrays must have the same length");
+    }
+    if (partitions == 0 || window <= 0) {
+        throw py::value_error("partitions and window must be positive");
+    }
+    constexpr std::int64_t longest = INT64_MAX / 2;
+    if (std::max(work, grown_work) > longest / (count + 1) || window > longest ||
+        (count > 0 && arrivals.times.back() > longest)) {
+        throw py::value_error("the records would take over 100,000 years: check work and times");
+    }
+    QueueOutcome outcome;
+    {
+        const Released released;
+        outcome = run_queues(arrivals, partitions, {work, grown_work, window}, stored);
+    }
+    return py::make_tuple(outcome.record_counts, outcome.size_bytes, outcome.longest_wait,
+                          outcome.grown_wait, outcome.peak_count, outcome.serial_count);
+}
+
 }  // namespace
 
 void bind_partitioner(py::module_& module) {
@@ -67,6 +135,8 @@ void bind_partitioner(py::module_& module) {
         .value("fnv1a_random", KeyPartitioner::fnv1a_random)
         .value("random", KeyPartitioner::random);
     module.def("murmur2", &murmur2, py::arg("keys"));
+    module.def("key_hashes", &key_hashes);
+    module.def("run_queues", &queue_outcome);
     module.def("bytes_of", &copied_bytes, py::arg("data"), py::arg("field"));
     module.def("partitions_for", &partitions_for, py::arg("keys"), py::arg("partitions"),
                py::arg("partitioner"));

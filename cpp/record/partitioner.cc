@@ -2,6 +2,8 @@
 
 #include <zlib.h>
 
+#include "record/key_hash.h"
+
 namespace pabal::record {
 namespace {
 
@@ -42,30 +44,34 @@ std::uint32_t murmur2(ByteView key) {
     return hash;
 }
 
-std::optional<PartitionIndex> partition_for_key(KeyPartitioner partitioner,
-                                                std::optional<ByteView> key,
-                                                std::int32_t partitions) {
+std::optional<std::uint32_t> key_hash(KeyPartitioner partitioner, std::optional<ByteView> key) {
     const ByteView bytes = key.value_or(ByteView());
-    const auto modulo = [partitions](std::uint64_t hash) {
-        return PartitionIndex(
-            static_cast<std::int32_t>(hash % static_cast<std::uint32_t>(partitions)));
-    };
     switch (partitioner) {
         case KeyPartitioner::murmur2_random:
             if (!key) break;
             [[fallthrough]];
-        case KeyPartitioner::murmur2: return partition_for_key(bytes, partitions);
+        case KeyPartitioner::murmur2: return murmur2(bytes) & 0x7fffffff;
         case KeyPartitioner::consistent_random:
             if (bytes.empty()) break;
             [[fallthrough]];
-        case KeyPartitioner::consistent: return modulo(crc32_z(0, bytes.data(), bytes.size()));
+        case KeyPartitioner::consistent:
+            return static_cast<std::uint32_t>(crc32_z(0, bytes.data(), bytes.size()));
         case KeyPartitioner::fnv1a_random:
             if (!key) break;
             [[fallthrough]];
-        case KeyPartitioner::fnv1a: return modulo(absolute_fnv1a(bytes));
+        case KeyPartitioner::fnv1a: return absolute_fnv1a(bytes);
         case KeyPartitioner::random: break;
     }
     return std::nullopt;
+}
+
+std::optional<PartitionIndex> partition_for_key(KeyPartitioner partitioner,
+                                                std::optional<ByteView> key,
+                                                std::int32_t partitions) {
+    const auto hash = key_hash(partitioner, key);
+    if (!hash) return std::nullopt;
+    return PartitionIndex(
+        static_cast<std::int32_t>(*hash % static_cast<std::uint32_t>(partitions)));
 }
 
 }  // namespace pabal::record
