@@ -34,7 +34,7 @@ def test_a_replaced_cluster_is_closed_with_its_console(
     others = set(threading.enumerate())
     first = run(code, cell)["cluster"]
     threads = set(threading.enumerate()) - others
-    run("orders = cluster.create_topic('orders')", "b")
+    run("cluster.create_topic('orders')", "b")
     assert not run(code, cell)["cluster"].is_closed
     assert first.is_closed
     for thread in threads:
@@ -110,3 +110,27 @@ def test_a_folder_and_a_port_are_handed_over(run: RunCell, tmp_path: Path) -> No
     for _ in range(2):
         cluster = run(f"cluster = pabal.Cluster(port={port})", "b")["cluster"]
         assert cluster.bootstrap_servers == f"127.0.0.1:{port}"
+
+
+@pytest.mark.parametrize("holder", ["{}", "[{}]", "dict(trials=[(3, {})])"])
+def test_a_kept_topic_keeps_its_cluster(
+    run: RunCell, holder: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    first = run(START, "a")["cluster"]
+    run("kept = " + holder.format("cluster.create_topic('orders')"), "b")
+    for _ in range(2):
+        run(START, "a")
+    assert not first.is_closed
+    assert capsys.readouterr().out.count("holds its topic orders") == 1
+    run("del kept", "c")
+    run(START, "a")
+    assert first.is_closed
+
+
+def test_a_collected_topic_keeps_its_port(run: RunCell) -> None:
+    code = f"cluster = pabal.Cluster(port={free_ports(1)[0]}); orders = cluster.create_topic('o')"
+    _, second = (run(code, "a")["cluster"] for _ in range(2))
+    run("trials = [orders]", "b")
+    with pytest.raises(RuntimeError, match="its topic o is still kept"):
+        run(code, "a")
+    assert not second.is_closed

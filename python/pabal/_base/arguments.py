@@ -88,6 +88,7 @@ class TopicHandle(Connected):
     """The base of `pabal.Topic`, which can stand wherever the name of a topic does."""
 
     _name: str
+    _owner: object  # Its `pabal.Cluster`; None if that runs elsewhere.
 
 
 TopicName = str | TopicHandle

@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from types import FunctionType, ModuleType
 from typing import Any, Protocol
 
+from pabal._base.arguments import TopicHandle
 from pabal._base.cells import Run, current_run
 
 __all__ = ["forget", "replacing"]
@@ -32,10 +33,11 @@ class _Start:
     run: Run
     claims: list[object]  # Ports and the folder.
     may_close: bool
+    is_announced: bool = False  # The user knows that a topic keeps it open.
 
 
 _starts: weakref.WeakKeyDictionary[_Closable, _Start] = weakref.WeakKeyDictionary()
-# Kept until the cell ends: collecting a cluster would leave its workers running.
+# Kept until they are closed: collecting a cluster would leave its workers running.
 _replaced: set[_Closable] = set()
 
 
@@ -46,8 +48,8 @@ def replacing(
     """Start ``new`` in this block, in place of what earlier runs of the cell have started.
 
     An earlier one is closed at once if it has the same ``port`` or ``folder``.
-    Otherwise it is closed after the cell, unless a variable still holds it. One that ``has_data``
-    is left alone if no variable ever held it, because it is then in use in some other way.
+    Otherwise it is closed after the cell, unless a variable holds it or one of its topics. One that
+    ``has_data`` is left alone if no variable ever held it, since it is then used in another way.
     """
     if "IPython" not in sys.modules or not (run := current_run()).is_cell:
         yield
@@ -62,6 +64,12 @@ def replacing(
     }
     for old, start in earlier.items():
         if any(one in start.claims for one in wanted):
+            # A plain variable is about to be assigned again, but a list is not.
+            if kept := [one for one in _held(only_collected=True)[1] if one._owner is old]:
+                raise RuntimeError(
+                    "the cluster of an earlier run of this cell has the same port or data_dir, and "
+                    f"its topic {kept[0]._name} is still kept: close that cluster, or use others"
+                )
             _close(old)
     yield
     _replaced.update(earlier)
@@ -72,17 +80,24 @@ def replacing(
 def forget(closed: _Closable) -> None:
     """Note that something has been closed."""
     _starts.pop(closed, None)
+    _replaced.discard(closed)
 
 
 def _after_cell(_: object) -> None:
     _shell().events.unregister("post_run_cell", _after_cell)
-    held = _held_ids() if _starts else set()
+    held, topics = _held() if _starts else (set(), [])
     for old, start in list(_starts.items()):
         if id(old) in held:
             start.may_close = True
-        elif old in _replaced and start.may_close and old in _starts:
-            _close(old)
-    _replaced.clear()
+            _replaced.discard(old)
+        elif not start.may_close:
+            _replaced.discard(old)
+        elif old in _replaced:
+            if not (names := sorted({topic._name for topic in topics if topic._owner is old})):
+                _close(old)
+            elif not start.is_announced:
+                start.is_announced = True
+                print(f"Kept the earlier cluster, since a variable holds its topic {names[0]}.")
 
 
 def _close(old: _Closable) -> None:
@@ -91,24 +106,30 @@ def _close(old: _Closable) -> None:
     print(f"Closed the {type(old).__name__.lower()} of an earlier run of this cell.")
 
 
-def _held_ids() -> set[int]:
-    """Returns the ids of the objects in the user's variables, apart from IPython's history."""
+def _held(*, only_collected: bool = False) -> tuple[set[int], list[TopicHandle]]:
+    """Returns the ids of the objects in the user's variables, and the topics among them.
+
+    IPython's history does not count. With ``only_collected``, a topic must be inside something.
+    """
     shell = _shell()
     hidden = shell.user_ns_hidden
     level = [value for name, value in shell.user_ns.items() if hidden.get(name) is not value]
     seen = {id(shell), id(shell.user_ns)}
-    for _ in range(_DEPTH):
+    topics: list[TopicHandle] = []
+    for depth in range(_DEPTH):
+        if depth or not only_collected:
+            topics += [one for one in level if issubclass(type(one), TopicHandle)]
         level = [one for one in filter(gc.is_tracked, level) if id(one) not in seen]
         seen.update(map(id, level))
         functions = [one for one in level if type(one) is FunctionType]
         level = gc.get_referents(*filter(_is_container, level))
         for function in functions:  # Not their globals, which lead everywhere.
             level += [function.__defaults__, function.__kwdefaults__, *(function.__closure__ or ())]
-    return seen
+    return seen, topics
 
 
 def _is_container(value: object) -> bool:
-    # The topics and clients of a replaced cluster linger until their cells run again.
+    # The clients of a replaced cluster linger until their cells run again.
     kind = type(value)
     is_ours = str(kind.__module__).startswith("pabal.")
     return not is_ours and not issubclass(kind, ModuleType | FunctionType | type)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import html
 from collections.abc import Iterable, Iterator, Mapping
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from datetime import date, timedelta
 from typing import TYPE_CHECKING, Any, overload
 
@@ -30,7 +30,7 @@ from pabal._requests.remote_cluster import RemoteCluster
 from pabal.cluster.partition import Partition, partition_of
 from pabal.descriptions import PartitionState
 from pabal.display import html_table
-from pabal.errors import InvalidPartitionsError, PabalError
+from pabal.errors import InvalidPartitionsError, PabalError, TopicAuthorizationFailedError
 from pabal.group import Group, group_of
 from pabal.waits.awaited import awaited
 from pabal.waits.groups import topic_names
@@ -98,6 +98,7 @@ class Topic(TopicHandle):
     """
 
     _written: changes.Headers = ()  # Of the last write; an empty frame leaves no other trace.
+    _owner: object = None
     _streams: TopicStreams | None = None
     _check: PartitionerCheck | None = None
 
@@ -235,6 +236,7 @@ class Topic(TopicHandle):
 
         Other clients may hash differently: for confluent-kafka, pass ``partitioner="librdkafka"``.
         Without a partitioner, this method and `write` warn if the newest keys show another one.
+        A tuple stands for the key columns of the newest record, if that has several.
 
         Examples
         --------
@@ -243,8 +245,15 @@ class Topic(TopicHandle):
         (0, 5)
         """
         from pabal._client.partitioners import partition_for
+        from pabal.partitioning.keys import named_key
+        from pabal.search.declarations import layout_if_valid
         from pabal.tables.chunks import Recipe
 
+        if type(key) in (tuple, list, dict) and key_serializer is None:
+            newest = []
+            with suppress(TopicAuthorizationFailedError):  # A writer need not be allowed to read.
+                newest = self._scan(None, {}).newest(1)
+            key = named_key(key, list(layout_if_valid(newest[0]).key) if newest else None)
         data = Recipe(self._name, key_serializer=key_serializer).encode_key(key)
         partitions = self.describe()
         if partitioner is None:
@@ -879,7 +888,18 @@ def topic_of(parts: Parts, name: str, topic_id: str) -> Topic:
     """Return a topic of a cluster in this process, without a request."""
     topic = Topic.__new__(Topic)
     topic._site, topic._name, topic._id, topic._registry = parts, name, topic_id, None
+    topic._owner = parts.owner
     return topic
+
+
+def scan_of(topic: Topic, options: ReadOptions) -> Scan:
+    """Return a scan of the records that the options choose."""
+    return topic._scan(None, options)
+
+
+def admin_of(topic: Topic) -> Client:
+    """Return the client with which a topic sends its requests."""
+    return topic._admin()
 
 
 def _ids(brokers: tuple[int, ...]) -> str:
