@@ -168,3 +168,12 @@ def test_an_empty_topic_and_one_without_keys(cluster, viewer):
     page = viewer.page("topics/t/keys?turn=1", "All 2 records")
     assert figures_of(page)["Records without key"] == "2"
     assert "Hot keys" not in text_of(page)
+
+
+def test_groups_with_unread_records_of_moving_keys_are_listed(cluster, viewer):
+    fill(cluster, 4, keyed(KEYS))
+    cluster.group("slow").reset("t", to="earliest")
+    cluster.group("done").reset("t", to="latest")
+    page = viewer.page("topics/t/keys?partitions=6", "let these groups catch up")
+    ((group, _, count),) = rows_of(page, "groups at risk")
+    assert (group, int(count)) == ("slow", explore.add_partitions(KEYS, 4, 6).moved_records)

@@ -16,6 +16,7 @@ SHORT = (
     "client/",
     "cluster/",
     "explore/",
+    "partitioning/",
     "files/",
     "fixtures/",
     "internal_topics/",

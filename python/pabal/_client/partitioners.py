@@ -115,17 +115,7 @@ def partition_for(
     key_serializer: Serializer | Format | None = None,
     topic: str = "topic",
 ) -> int | None:
-    """Return the partition of a key, or None if the key does not decide it.
-
-    The options are those of `partitions_for`.
-
-    Examples
-    --------
-    >>> partition_for("AA", 6), partition_for("AA", 6, partitioner="librdkafka")
-    (3, 3)
-    >>> partition_for("B6", 6), partition_for("B6", 6, partitioner="librdkafka")
-    (0, 5)
-    """
+    """Return the partition of a key, or None if the key does not decide it."""
     return partitions_for(
         [key], partitions, partitioner=partitioner, key_serializer=key_serializer, topic=topic
     )[0]
@@ -152,38 +142,7 @@ def partitions_for(
     key_serializer: Serializer | Format | None = None,
     topic: str = "topic",
 ) -> list[Any]:
-    """Return the partition of each key, or None where the key does not decide it.
-
-    Parameters
-    ----------
-    keys : iterable
-        As `pabal.Producer.send_many` takes them: a list, a generator, or a column of NumPy, pandas,
-        Polars or Arrow. A missing cell is the key None.
-    partitions : int
-        Number of partitions of the topic.
-    partitioner : str or callable
-        A client or partitioner from the list in `pabal.explore`. A callable is called like a
-        producer's, with None as the value.
-    key_serializer : callable, optional
-        The producer's. Without it, keys must be bytes, str, buffers or None.
-    topic : str
-        The name that a callable partitioner and a serializer with a schema registry get.
-
-    Raises
-    ------
-    TypeError, pabal.serializers.SerializationError
-        For a key that a producer would refuse.
-
-    Examples
-    --------
-    >>> partitions_for(["AA", b"AA", "DL", "", None], 6)
-    [3, 3, 5, 3, None]
-    >>> partitions_for(["AA", b"AA", "DL", "", None], 6, partitioner="librdkafka")
-    [3, 3, 5, None, None]
-    >>> from pabal.serializers import long_serializer
-    >>> partitions_for(range(4), 6, key_serializer=long_serializer)
-    [5, 0, 0, 1]
-    """
+    """Return the same for each key, which must be one that a producer takes."""
     count = whole(partitions, "partitions", 1, MAX_COUNT)
     given = column_items(keys, "keys", keeps_nan=key_serializer is not None)
     data = serialized_keys(given, key_serializer, topic)

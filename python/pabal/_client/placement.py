@@ -36,6 +36,48 @@ class Placement(NamedTuple):
     rules: tuple[Rule, ...]
     is_certain: bool  # Chance is unlikely to give such a fit.
 
+    @property
+    def likeliest(self) -> PartitionerName:
+        """The partitioner that has seen the most partitions; Java's if none fits."""
+        return self.rules[0].partitioner if self.rules else "java"
+
+    def cause(self, partition_count: int) -> str:
+        """Return the same in words, for a topic that has so many partitions now."""
+        rules, is_certain = self
+        if partition_count == 1:
+            return "With one partition, all partitioners do the same."
+        if not rules:
+            return (
+                "No known partitioner explains where the keys are, nor do two together. Producers "
+                "may name the partition, use round robin, or have a partitioner of their own."
+            )
+        if rules[0].partition_count == 1:
+            return (
+                "All keys are in partition 0. The topic had one partition when they were written, "
+                "or producers name the partition."
+            )
+        fits = " and partly ".join(_rule_text(rule, partition_count) for rule in rules)
+        text = f"The placement {'partly ' if rules[1:] else ''}fits {fits}."
+        if not is_certain:
+            return f"{text} With so few keys, that may be chance."
+        if len({rule.partitioner for rule in rules if rule.partition_count > 1}) > 1:
+            return f"{text} Give all producers the same partitioner."
+        if rules[-1].partition_count < partition_count:
+            return (
+                f"{text} So the topic has grown. Consumers should finish the older records before "
+                "they read the newer ones."
+            )
+        return f"{text} That is {HASHES[rules[0].partitioner][1]}."
+
+
+def _rule_text(rule: Rule, partition_count: int) -> str:
+    name = HASHES[rule.partitioner][0]
+    if rule.partition_count == 1:
+        return "a topic with one partition"
+    if rule.partition_count < partition_count:
+        return f"{name} with {rule.partition_count:,} partitions"
+    return name
+
 
 def explain(pairs: list[_Pair], partition_count: int) -> Placement:
     """Find the partitioners that put keys into these partitions, also before the topic grew.

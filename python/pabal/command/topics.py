@@ -10,7 +10,13 @@ from pabal._base.plurals import counted
 from pabal._base.properties import property_texts
 from pabal._requests import Client
 from pabal.command.configs import with_nearest_setting
-from pabal.command.connection import connected, nearest_topic
+from pabal.command.connection import (
+    connected,
+    nearest_topic,
+    security_settings,
+    servers_of,
+    user_errors,
+)
 from pabal.command.parser import CommandParser, partition_count, replication_factor, settings_in
 from pabal.command.terminal import (
     coloured,
@@ -62,6 +68,22 @@ def add_options(parser: CommandParser) -> None:
         "describe", "print the partitions of topics, and the settings made on them", _describe
     )
     describe.add_argument("names", nargs="+", metavar="TOPIC")
+
+    keys = parser.add_request(
+        "keys", "print the partitioner of a topic, and the keys in several partitions", _keys
+    )
+    keys.add_argument("name", metavar="TOPIC")
+    keys.add_argument(
+        "-p",
+        "--partitions",
+        type=partition_count,
+        metavar="COUNT",
+        help="also print the groups with unread records of keys that this total would move",
+    )
+    keys.add_argument("--partitioner", metavar="NAME", help="default: the one that is found")
+    keys.add_argument(
+        "--limit", type=int, metavar="COUNT", help="sample a larger topic; default: a million"
+    )
 
     alter = parser.add_request("alter", "add partitions, which moves keys", _alter)
     alter.add_argument("name", metavar="TOPIC")
@@ -165,6 +187,23 @@ def _print_description(topic: dict[str, Any]) -> None:
         )
     head = ("PARTITION", "LEADER", "REPLICAS", "IN SYNC", "LOG START", "LOG END")
     print_table(head, rows, colours)
+
+
+def _keys(options: Namespace) -> int:
+    from pabal.partitioning.examination import LIMIT, examination_of  # These are slow to import.
+    from pabal.tables.scan import Scan
+
+    login = {"bootstrap_servers": servers_of(options), **security_settings(options)}
+    limit = LIMIT if options.limit is None else options.limit
+    with connected(options) as admin, nearest_topic(admin, options.name), user_errors():
+        scan = Scan(options.name, login, None, {"timeout": options.timeout}, lambda: admin)
+        found = examination_of(admin, scan, options.partitions, options.partitioner, limit)
+    if not options.json:
+        print(found)
+        return 0
+    split = {key.decode(errors="backslashreplace"): at for key, at in found.split_keys.items()}
+    backlogs = [backlog._asdict() for backlog in found.backlogs]
+    return print_json(vars(found) | {"split_keys": split, "backlogs": backlogs})
 
 
 def _alter(options: Namespace) -> int:

@@ -143,7 +143,7 @@ def spread(
     """Count the records of each partition, for one key per record.
 
     The arguments are those of `partitions_for`. A callable partitioner is called once for each
-    different key. ``keys`` may also be a `collections.Counter` with the records of each key.
+    different key. ``keys`` may also be a `collections.Counter` or the result of ``value_counts()``.
 
     Examples
     --------

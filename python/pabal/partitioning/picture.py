@@ -10,6 +10,7 @@ from pabal._base.plurals import counted
 from pabal.display import text_table
 from pabal.partitioning.drawing import draw
 from pabal.partitioning.lanes import Lane
+from pabal.partitioning.svg import in_page, saved
 
 __all__ = ["Picture"]
 
@@ -71,11 +72,7 @@ class Picture:
         >>> explore.sketch(["AA", "DL"], 2).save(cluster.data_dir / "keys.svg").name
         'keys.svg'
         """
-        file = Path(path)
-        if file.suffix.lower() != ".svg":
-            raise ValueError(f"cannot save {file}: a picture is SVG, so use a name ending in .svg")
-        file.write_text(self.svg, encoding="utf-8")
-        return file
+        return saved(self.svg, path)
 
     def __repr__(self) -> str:
         most = max(self.counts) or 1
@@ -97,8 +94,7 @@ class Picture:
         return self.svg
 
     def _repr_html_(self) -> str:
-        # As a part of the page it follows the theme. The classes keep "$" from starting a formula.
-        return f'<div class="tex2jax_ignore mathjax_ignore">{self.svg}</div>'
+        return in_page(self.svg)  # As a part of the page it follows the theme.
 
     def _summary(self) -> str:
         bound = "" if all(lane.is_exact for lane in self.lanes) else "at most "

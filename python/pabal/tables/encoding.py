@@ -60,12 +60,22 @@ def key_bytes(key: object) -> bytes | None:
     >>> key_bytes("UA"), key_bytes(7), key_bytes({"day": 1, "gate": "B"})
     (b'UA', b'7', b'{"day":1,"gate":"B"}')
     """
-    data = as_data(key)
+    if isinstance(key, dict):
+        key = {name: _as_time(item) for name, item in key.items()}
+    data = as_data(_as_time(key))
     if isinstance(data, bytes | bytearray | memoryview):
         return bytes(data)
     if isinstance(data, dict):
         data = {name: _whole(item) for name, item in data.items()}
     return None if data is None else to_text(_whole(data)).encode()
+
+
+def _as_time(value: Any) -> object:
+    """Return a time of NumPy as a frame has it, so that its unit does not change the key."""
+    if type(value).__name__ != "datetime64":
+        return value
+    coarse = value.astype("datetime64[us]") if isinstance(value.item(), int) else value
+    return coarse.item() if coarse == value else value
 
 
 def _whole(value: object) -> object:

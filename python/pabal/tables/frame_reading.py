@@ -150,7 +150,7 @@ class FrameReader:
         _, positions, matches = self._judged_runs(scan, len, _same)
         restrict(scan, positions.filter(matches))
 
-    def learn(self, scan: Scan, examples: Sequence[Record] = ()) -> None:
+    def learn(self, scan: Scan | HeldRows, examples: Sequence[Record] = ()) -> None:
         """Make the columns fit the records of a scan, or only some examples, without keeping them.
 
         A field of several types becomes text, so that it does not block queries of the others.

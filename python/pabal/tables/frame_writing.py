@@ -10,13 +10,14 @@ from typing import Any
 from pabal import _core
 from pabal._base.libraries import library
 from pabal.rows.arrow_types import column_type, pa, pc
-from pabal.rows.column_types import REAL, TEXT, Columns, Field, Type
+from pabal.rows.column_types import BYTES, REAL, Columns, Field
 from pabal.rows.frames import library_of
 from pabal.rows.inference import PLAIN
 from pabal.rows.json_values import to_json
 from pabal.rows.layout import PANDAS, Layout
 from pabal.tables.chunks import CHUNK_ROWS, Chunk, Recipe, chunks_of_values, timestamps_of
 from pabal.tables.core_columns import write_json
+from pabal.tables.frame_keys import key_column
 from pabal.tables.frame_marks import marked
 from pabal.tables.pandas_frames import MOST_CATEGORY_LETTERS, from_pandas, python_values
 
@@ -27,7 +28,9 @@ def chunks_of_frame(frame: Any, recipe: Recipe) -> Iterator[Chunk]:
     if library_of(type(frame)) == "pandas":
         frame, notes = from_pandas(frame)
     if recipe.value_serializer:
-        rows = (row for batch in _batches(frame) for row in python_values(batch.to_struct_array()))
+        rows = (
+            row for batch in batches_of(frame) for row in python_values(batch.to_struct_array())
+        )
         yield from chunks_of_values(rows, recipe)
     else:
         yield from marked(_typed_chunks(frame, recipe, notes))
@@ -36,7 +39,7 @@ def chunks_of_frame(frame: Any, recipe: Recipe) -> Iterator[Chunk]:
 def _typed_chunks(
     frame: Any, recipe: Recipe, notes: dict[str, Any]
 ) -> Iterator[tuple[Chunk, Columns]]:
-    for batch in _batches(frame):
+    for batch in batches_of(frame):
         types = _types(batch)
         recipe.check_fields(types)
         recipe.check_metadata(types)
@@ -51,20 +54,20 @@ def _typed_chunks(
         yield Chunk(values, _keys(batch, recipe), times, headers), types
 
 
-def _batches(frame: Any) -> Iterator[Any]:
+def batches_of(frame: Any, most_rows: int = CHUNK_ROWS) -> Iterator[Any]:
     """Yield the rows in at least one record batch."""
     if isinstance(frame, Path):
         try:
             file = library("pyarrow.parquet", "pyarrow").ParquetFile(frame)
         except ValueError as error:
             raise ValueError(f"{frame}: {error}") from None
-        schema, batches = file.schema_arrow, file.iter_batches(CHUNK_ROWS)
+        schema, batches = file.schema_arrow, file.iter_batches(most_rows)
     elif library_of(type(frame)) == "polars":  # Its own stream would first copy the whole frame.
         frame = frame.lazy().collect()
         for name, kind in frame.schema.items():
             if str(kind) in ("Object", "Int128", "UInt128"):
                 raise TypeError(f"column {name}: cast the type {kind} to a decimal or a text")
-        parts = frame.iter_slices(CHUNK_ROWS) if len(frame) else [frame]
+        parts = frame.iter_slices(most_rows) if len(frame) else [frame]
         for part in parts:
             yield pa.record_batch([one.rechunk().to_arrow() for one in part], frame.columns)
         return
@@ -77,9 +80,9 @@ def _batches(frame: Any) -> Iterator[Any]:
     ]
     is_empty = True
     for batch in batches:
-        for start in range(0, len(batch), CHUNK_ROWS):
+        for start in range(0, len(batch), most_rows):
             is_empty = False
-            yield _simplified(batch.slice(start, CHUNK_ROWS), sums)
+            yield _simplified(batch.slice(start, most_rows), sums)
     if is_empty:
         yield _simplified(
             pa.record_batch([pa.nulls(0, f.type) for f in schema], schema.names), sums
@@ -129,14 +132,8 @@ def _shows(column: Any, kind: object) -> bool:
 def _keys(batch: Any, recipe: Recipe) -> list[bytes | None] | None:
     if recipe.key is None:
         return None
-    if recipe.key_fields:
-        batch = batch.select(recipe.key_fields)
-    if len(recipe.key_fields) == 1 and not recipe.key_serializer:
-        kind = column_type(column := batch[0])
-        if pa.types.is_integer(column.type) or kind == TEXT:  # Without a call for each row.
-            texts = pa.record_batch({"key": column if kind == TEXT else column.cast("string")})
-            return _core.Frame.from_arrow(texts, (Field("key", Type("text")),)).encode("plain")
-    return list(map(recipe.key_of, batch.to_pylist()))
+    keys = pa.record_batch({"key": key_column(batch, recipe)})
+    return _core.Frame.from_arrow(keys, (Field("key", BYTES),)).encode("plain")
 
 
 def _timestamps(batch: Any, name: str) -> list[int]:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Generator, Sequence
+from collections.abc import Generator, Iterable, Sequence
 from dataclasses import replace
 from typing import Any, Literal
 
+from pabal.rows.arrow_types import pa
 from pabal.search.decoding import Part
 from pabal.serializers import Deserializer
-from pabal.tables.chunks import CHUNK_ROWS
+from pabal.tables.chunks import CHUNK_ROWS, Chunk
 from pabal.tables.decoding import Original
 from pabal.tables.encoding import encoded
 from pabal.tables.options import ReadOptions
@@ -40,6 +41,29 @@ class HeldRows:
         """Yield the rows in their order."""
         for start in range(0, len(self._records), CHUNK_ROWS):
             yield batch_of(self._records[start : start + CHUNK_ROWS])
+
+
+class HeldChunks(HeldRows):
+    """The same for the values that `pabal.Topic.write` would send. ``name`` is for messages."""
+
+    def __init__(self, name: str, chunks: Iterable[Chunk]) -> None:
+        super().__init__([], "raise")
+        self.topic = name
+        self._batches: list[Any] = []
+        schema, first = batch_of([]).schema, 0
+        for values, _, _, headers in chunks:
+            same = {"partition": 0, "timestamp": None, "key": None, "headers": list(headers)}
+            columns = {
+                part: pa.repeat(pa.scalar(item, schema.field(part).type), len(values))
+                for part, item in same.items()
+            }
+            columns |= {"offset": range(first, first + len(values)), "value": values}
+            self._batches.append(pa.record_batch(columns, schema=schema))
+            first += len(values)
+
+    def batches(self) -> Generator[Any, None, None]:
+        """Yield a batch for each chunk."""
+        yield from self._batches
 
 
 def _stored(

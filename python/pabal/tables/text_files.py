@@ -106,7 +106,12 @@ def _chunk(values: list[bytes], types: Columns, recipe: Recipe, headers: Headers
         case [name] if types[name] in (INTEGER, TEXT) and not recipe.key_serializer:
             keys = column(name, types[name]).encode("plain")  # Without a call for each row.
         case _ if recipe.key is not None:
-            keys = list(map(recipe.key_of, map(from_json, values)))
+            rows = list(map(from_json, values))
+            for name in () if recipe.key_serializer else recipe.key_fields:
+                if types[name].kind == "timestamp":  # Its key must be that of the same in a frame.
+                    for row, time in zip(rows, column(name, types[name]).column(name), strict=True):
+                        row[name] = time
+            keys = list(map(recipe.key_of, rows))
     if (field := recipe.timestamp) is not None:
         times = timestamps_of(field, column(field, types[field]).column(field))
     return Chunk(values, keys, times, headers)

@@ -32,13 +32,13 @@ def chunks_of(data: Any, recipe: Recipe, file_options: Mapping[str, Any]) -> Ite
             "pass file.read().splitlines()"
         )
     is_file = isinstance(data, str | os.PathLike)
-    if is_file and not _is_parquet(data := Path(data).expanduser()):
+    if is_file and not is_parquet(data := Path(data).expanduser()):
         from pabal.tables.text_files import chunks_of_file  # It compiles many patterns.
 
         return chunks_of_file(data, recipe, file_options)
     if file_options:
         raise TypeError(f"{', '.join(file_options)} can only be given for a CSV file")
-    if is_file or _is_frame(data):
+    if is_file or is_frame(data):
         from pabal.tables.frame_writing import chunks_of_frame  # It needs pyarrow.
 
         return chunks_of_frame(data, recipe)
@@ -83,7 +83,7 @@ def naming_key(chunks: Iterable[Chunk], recipe: Recipe) -> Iterator[Chunk]:
 
 def labels_of(data: Any) -> list[object] | None:
     """Return the index of a pandas series as keys; None for row numbers, and for other data."""
-    if library_of(type(data)) != "pandas" or _is_frame(data) or not hasattr(data, "index"):
+    if library_of(type(data)) != "pandas" or is_frame(data) or not hasattr(data, "index"):
         return None
     index = data.index
     if index.nlevels > 1:
@@ -136,14 +136,16 @@ def send(
     return count, own
 
 
-def _is_frame(data: object) -> bool:
+def is_frame(data: object) -> bool:
+    """Return whether this is a table of a library for data frames."""
     kind = type(data)  # Asking a lazy frame for its columns would run a part of its query.
     if hasattr(kind, "dtype") or (hasattr(kind, "type") and hasattr(kind, "to_pylist")):
         return False  # One column holds plain values.
     return hasattr(kind, "__arrow_c_stream__") or hasattr(kind, "columns")
 
 
-def _is_parquet(path: Path) -> bool:
+def is_parquet(path: Path) -> bool:
+    """Return whether a file is Parquet, or raise an `OSError` if there is none."""
     if os.path.isdir(path) and path.name:  # An empty text is the current directory.
         raise IsADirectoryError(f"{path} is a directory: call write() for each file in it")
     if not os.path.isfile(path):

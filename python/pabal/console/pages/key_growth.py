@@ -7,9 +7,10 @@ from pabal.console.markup.elements import Child, tag
 from pabal.console.markup.forms import choice, field, query_form
 from pabal.console.markup.parts import count_text, empty, figures, notice
 from pabal.console.page_request import Visit
+from pabal.console.pages.key_backlogs import at_risk
 from pabal.console.pages.key_parts import Asked, census, key_link, load_chart, share_text
 from pabal.console.pages.topic_parts import footnote
-from pabal.console.readings.key_statistics import HASHES, Census
+from pabal.console.readings.key_statistics import HASHES, Census, Rule
 from pabal.console.watch import Reading, subject
 from pabal.partitioning.distribution import Spread
 from pabal.partitioning.growth import Growth, add_partitions
@@ -36,7 +37,7 @@ def what_if(visit: Visit, asked: Asked, found: Census) -> Child:
     """Return the field for a number of partitions, and its effect."""
     rules = found.placement.rules
     typed = visit.query.get("partitions") or str(min(2 * asked.partition_count, _MOST_PARTITIONS))
-    named = visit.query.get("partitioner") or (rules[0].partitioner if rules else "java")
+    named = visit.query.get("partitioner") or found.placement.likeliest
     hashes: dict[str, str] = {name: text[0] for name, text in HASHES.items()}
     question = query_form(
         "Show",
@@ -60,6 +61,7 @@ def what_if(visit: Visit, asked: Asked, found: Census) -> Child:
         if found.sample.unread
         else _verdict(asked, found, seen.value),
         _effect(seen.value),
+        int(typed) > asked.partition_count and at_risk(visit, asked, Rule(partitioner, int(typed))),
         not is_as_now
         and footnote(
             f"Both charts assume that all producers use {HASHES[partitioner][0]}. "

@@ -11,7 +11,7 @@ from pabal.console.page_request import Visit, address
 from pabal.console.pages.key_parts import Asked, key_link, share_text
 from pabal.console.pages.settings import is_compacted
 from pabal.console.pages.topic_parts import footnote
-from pabal.console.readings.key_statistics import HASHES, Census, Key, Rule
+from pabal.console.readings.key_statistics import HASHES, Census, Key
 from pabal.display import percent
 from pabal.settings import PartitionerName
 
@@ -48,7 +48,7 @@ def order(visit: Visit, asked: Asked, found: Census) -> Child:
     ]
     return [
         verdict,
-        tag("p", _cause(asked, found)),
+        tag("p", found.placement.cause(asked.partition_count)),
         asked.partition_count > 1
         and [
             table(visit, "partitioners", HASHES, columns, if_empty=None),
@@ -97,40 +97,3 @@ def split_keys(visit: Visit, asked: Asked, found: Census) -> Child:
         tag("div", shown, class_="unbroken"),
         rest > 0 and footnote(f"And {rest:,} more."),
     ]
-
-
-def _cause(asked: Asked, found: Census) -> str:
-    rules, is_certain = found.placement
-    if asked.partition_count == 1:
-        return "With one partition, all partitioners do the same."
-    if not rules:
-        return (
-            "No known partitioner explains where the keys are, nor do two together. Producers may "
-            "name the partition, use round robin, or have a partitioner of their own."
-        )
-    if rules[0].partition_count == 1:
-        return (
-            "All keys are in partition 0. The topic had one partition when they were written, or "
-            "producers name the partition."
-        )
-    fits = " and partly ".join(_rule_text(rule, asked.partition_count) for rule in rules)
-    text = f"The placement {'partly ' if rules[1:] else ''}fits {fits}."
-    if not is_certain:
-        return f"{text} With so few keys, that may be chance."
-    if len({rule.partitioner for rule in rules if rule.partition_count > 1}) > 1:
-        return f"{text} Give all producers the same partitioner."
-    if rules[-1].partition_count < asked.partition_count:
-        return (
-            f"{text} So the topic has grown. Consumers should finish the older records before "
-            "they read the newer ones."
-        )
-    return text
-
-
-def _rule_text(rule: Rule, partition_count: int) -> str:
-    name = HASHES[rule.partitioner][0]
-    if rule.partition_count == 1:
-        return "a topic with one partition"
-    if rule.partition_count < partition_count:
-        return f"{name} with {rule.partition_count:,} partitions"
-    return name

@@ -1,0 +1,116 @@
+"""Finds the groups that could read a key out of order if partitions were added now."""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections import Counter
+from contextlib import closing
+from typing import NamedTuple
+
+from pabal import _requests
+from pabal._client.partitioners import partitions_for
+from pabal._client.placement import Rule
+from pabal._requests import Client
+from pabal.partitioning.key_counts import key_text
+from pabal.partitioning.sampling import newest_share
+from pabal.tables.scan import Scan
+
+__all__ = ["Backlog", "backlogs_of", "positions_of"]
+
+_KEYS_NAMED = 3
+
+
+class Backlog(NamedTuple):
+    """A group's unread records whose key would get another partition.
+
+    Attributes
+    ----------
+    group : str
+        The group's id.
+    records : int
+        Their number. Newer records of the same keys could overtake them.
+    keys : tuple of str
+        Some of these keys, as text.
+    is_exact : bool
+        False if only a part of the unread records was examined, so that there may be more.
+    """
+
+    group: str
+    records: int
+    keys: tuple[str, ...]
+    is_exact: bool
+
+    @property
+    def records_text(self) -> str:
+        """The number of records, with words if it is a lower bound."""
+        return f"{'' if self.is_exact else 'at least '}{self.records:,}"
+
+
+def backlogs_of(
+    scan: Scan,
+    positions: dict[str, dict[int, int]],
+    after: Rule,
+    most_records: int,
+    most_bytes: float,
+) -> tuple[tuple[Backlog, ...], int]:
+    """Return the backlog of each group that reads the topic, and the bytes that were fetched."""
+    if not positions:
+        return (), 0
+    unread = {
+        index: range(min(own[index] for own in positions.values()), span.stop)
+        for index, span in scan.ranges.items()
+    }
+    chosen, fetched_bytes = newest_share(unread, most_records), 0
+    counts: Counter[str] = Counter()
+    keys: dict[str, dict[str, None]] = {group: {} for group in positions}
+    with closing(scan.within(chosen).lists()) as lists:
+        for listed in lists:
+            for index, run in listed.by_partition().items():
+                records = [record for record in run if record.key is not None]
+                targets = partitions_for(
+                    [record.key for record in records],
+                    after.partition_count,
+                    partitioner=after.partitioner,
+                )
+                pairs = zip(records, targets, strict=True)
+                moving = [record for record, target in pairs if target not in (None, index)]
+                for group, own in positions.items():
+                    first = bisect_left(moving, own[index], key=lambda record: record.offset)
+                    counts[group] += len(moving) - first
+                    named = moving[first : first + _KEYS_NAMED - len(keys[group])]
+                    keys[group] |= dict.fromkeys(key_text(record.key) for record in named)
+                fetched_bytes += run.size_bytes
+            if fetched_bytes > most_bytes:
+                chosen = {index: range(span.stop, span.stop) for index, span in chosen.items()}
+                break
+    backlogs = tuple(
+        Backlog(
+            group,
+            counts[group],
+            tuple(keys[group]),
+            all(own[index] >= span.start for index, span in chosen.items()),
+        )
+        for group, own in positions.items()
+    )
+    return backlogs, fetched_bytes
+
+
+def positions_of(client: Client, scan: Scan) -> dict[str, dict[int, int]]:
+    """Return each group's next offsets. A partition without a commit counts as unread."""
+    topic, ranges = scan.topic, scan.ranges
+    # A share group has no order to lose.
+    groups = [group for group in _requests.groups.list_all(client) if group.type != "share"]
+    commits = _requests.group_offsets.read_each(client, [group.id for group in groups])
+    positions = {}
+    for group in groups:
+        own = {index: at for (name, index), at in commits[group.id].items() if name == topic}
+        if own or (group.state != "Empty" and _is_assigned(client, group.id, topic)):
+            positions[group.id] = {
+                index: max(span.start, own.get(index, 0)) for index, span in ranges.items()
+            }
+    return positions
+
+
+def _is_assigned(client: Client, group: str, topic: str) -> bool:
+    members = _requests.groups.describe(client, group).members
+    return any(name == topic for member in members for name, _ in member.assignment)

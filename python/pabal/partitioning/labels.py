@@ -1,0 +1,49 @@
+"""Shortens texts for pictures, so that different texts keep different labels."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable
+from itertools import takewhile
+
+from pabal.display import text_width
+
+
+def shortened(text: str, columns: int) -> str:
+    """Cut out the middle, because keys often differ only at their end."""
+    kept, short = min(len(text), columns), text
+    while text_width(short) > columns:
+        kept -= 1
+        short = f"{text[: kept // 2]}…{text[len(text) - (kept + 1) // 2 :]}"
+    return short
+
+
+def distinct_labels(texts: Iterable[str], columns: int) -> dict[str, str]:
+    """Return a label for each text: its ends, or else the part that differs, or else a number.
+
+    Examples
+    --------
+    >>> list(distinct_labels(["ORD-2026-000001-KR", "ORD-2026-000002-KR", "tea"], 6).values())
+    ['…0001…', '…0002…', 'tea']
+    """
+    labels = {text: shortened(text, columns) for text in texts}
+    for alike in _clashes(labels):
+        ends = zip(*map(reversed, alike), strict=False)
+        shared = len(list(takewhile(lambda letters: len(set(letters)) == 1, ends)))
+        labels |= {text: _ending(text[: len(text) - shared], columns) for text in alike}
+    for number, text in enumerate((text for alike in _clashes(labels) for text in alike), 1):
+        labels[text] = f"{shortened(text, max(1, columns - 1 - len(str(number))))}#{number}"
+    return labels
+
+
+def _ending(text: str, columns: int) -> str:
+    while text_width(text) > columns - 2:
+        text = text[1:]
+    return f"…{text}…"
+
+
+def _clashes(labels: dict[str, str]) -> list[list[str]]:
+    texts = defaultdict(list)
+    for text, label in labels.items():
+        texts[label].append(text)
+    return [alike for alike in texts.values() if alike[1:]]

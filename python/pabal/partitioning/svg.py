@@ -1,0 +1,88 @@
+"""The elements of pictures and charts.
+
+Text has the color of the page and fills are translucent, so one drawing suits light and dark pages.
+"""
+
+from __future__ import annotations
+
+import html
+import os
+from collections.abc import Iterable
+from pathlib import Path
+
+from pabal.display import printable
+
+INK = "currentColor"
+BLUE = "#3D8FD9"
+KEY_COLORS = (
+    *(BLUE, "#E69F00", "#14A67C", "#D873AC", "#8E72E0"),
+    *("#E0603C", "#2BB8CC", "#8DB523", "#AD7F52", "#7C8BA1"),
+)
+# A file has no page to take its colors from.
+_STYLE = (
+    "<style>svg:root{color:#1f2328;background:#fff}"
+    "@media(prefers-color-scheme:dark){svg:root{color:#e6edf3;background:#111}}</style>"
+)
+
+
+def document(width: float, height: float, title: str, parts: Iterable[str]) -> str:
+    """Return a whole drawing. Screen readers read its title."""
+    return (
+        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {height}" width="{width}" '
+        f'height="{height}" role="img" aria-label="{escaped(title)}" fill="{INK}" '
+        'font-family="system-ui, sans-serif" style="max-width:100%;height:auto">'
+        f"{_STYLE}{''.join(parts)}</svg>"
+    )
+
+
+def in_page(markup: str) -> str:
+    """Return HTML for a notebook. The classes keep a dollar sign from starting a formula."""
+    return f'<div class="tex2jax_ignore mathjax_ignore">{markup}</div>'
+
+
+def saved(svg: str, path: str | os.PathLike[str]) -> Path:
+    """Write a drawing to a file, and return its path."""
+    file = Path(path)
+    if file.suffix.lower() != ".svg":
+        raise ValueError(f"cannot save {file}: a picture is SVG, so use a name ending in .svg")
+    file.write_text(svg, encoding="utf-8")
+    return file
+
+
+def line(points: Iterable[tuple[float, float]], color: str, **style: object) -> str:
+    """Return a line through the points."""
+    listed = " ".join(f"{x:.1f},{y:.1f}" for x, y in points)
+    return f'<polyline points="{listed}"{_attributes({"fill": "none", "stroke": color, **style})}/>'
+
+
+def moved(y: float, *parts: str) -> str:
+    """Return the parts, moved down."""
+    return f'<g transform="translate(0 {y})">{"".join(parts)}</g>'
+
+
+def box(
+    x: float, y: float, width: float, height: float, fill: str, opacity: float, **style: object
+) -> str:
+    """Return a rectangle with round corners."""
+    rest = _attributes({"rx": 4, "fill": fill, "fill_opacity": opacity, **style})
+    return f'<rect x="{x:.1f}" y="{y:.1f}" width="{width:.1f}" height="{height:.1f}"{rest}/>'
+
+
+def caption(x: float, y: float, text: object, **style: object) -> str:
+    """Return a small and faint text."""
+    return label(x, y, text, 10, opacity=0.7, **style)
+
+
+def label(x: float, y: float, text: object, size: int, **style: object) -> str:
+    """Return a text whose baseline begins at this point."""
+    rest = _attributes({"font_size": size, **style})
+    return f'<text x="{x:.1f}" y="{y}"{rest}>{escaped(text)}</text>'
+
+
+def _attributes(values: dict[str, object]) -> str:
+    return "".join(f' {name.replace("_", "-")}="{value}"' for name, value in values.items())
+
+
+def escaped(text: object) -> str:
+    """Return a value as the content of an element."""
+    return html.escape(printable(text))
