@@ -30,6 +30,7 @@ TABLES_WITH_OPTIONS = {
     "search": "search",
     "tables": "tables",
     "reading": "reading",
+    "advice": "advice",
     "csv_files": "csv_files",
     "streams": "streams.rows",
 }
@@ -83,7 +84,7 @@ def parse_arguments() -> argparse.Namespace:
         type=int,
         metavar="N",
         help="offsets in offsets, partitions in large_image, or each input of summary, streams, "
-        "links, queues, failing_jobs, search, csv_files, reading and tables",
+        "links, queues, failing_jobs, search, advice, csv_files, reading and tables",
     )
     add = parser.add_argument_group("options of streams --cell keys").add_argument
     add("--jobs", nargs="+", choices=JOBS, default=JOBS, help="the jobs of pabal (default all)")

@@ -155,11 +155,10 @@ def test_a_comparison_lists_the_keys_that_differ() -> None:
         explore.partition_for("AA", 6, partitioner=lambda *_: 6)
 
 
-@pytest.mark.parametrize("key", [1, float("nan"), ["AA"], numpy.int64(1)])
-def test_keys_that_a_producer_refuses_are_refused(key: object) -> None:
+def test_keys_that_write_refuses_are_refused() -> None:
     for ask in (explore.partitions_for, explore.spread, explore.compare):
-        with pytest.raises(TypeError, match=f"{type(key).__name__}; .*key_serializer"):
-            ask([key], 6)
+        with pytest.raises(TypeError, match="a set cannot be written"):
+            ask([{1}], 6)
 
 
 def test_a_single_key_is_refused() -> None:

@@ -80,6 +80,10 @@ def check_prediction(cluster: pabal.Cluster, topic: pabal.Topic, partitioner: An
             assert real[key] == {place}, key
         elif not key:
             assert len(real[key]) > 1, key
+    decided = {key for key, place in zip(KEYS, predicted, strict=True) if place is not None}
+    lying = [record.partition for record in records if record.key in decided]
+    advice = explore.advise({"id": KEYS}, "id", partitions=PARTITIONS, partitioner=partitioner)
+    assert advice.option().counts == tuple(map(lying.count, range(PARTITIONS)))
 
 
 @pytest.mark.parametrize("name", ["librdkafka", "confluent-kafka", *LIBRDKAFKA])

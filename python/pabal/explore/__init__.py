@@ -1,5 +1,7 @@
 """Shows what keys, partitioners and assignors do to a topic, as tables and plots.
 
+`advise` recommends a key and a number of partitions for your data, and `examine` checks a topic.
+
 Which partition does a key get, how evenly are keys distributed, which ones move when partitions are
 added, how full are batches? These questions need no broker. `TrialGroup` shows rebalances on one.
 `sketch` draws records in their partitions, and `Playground` adds sliders to that picture.
@@ -27,34 +29,52 @@ These are the partitioners. A *scattered* record gets a partition that does not 
 - ``"random"`` and ``"round_robin"`` scatter all records.
 """
 
-from pabal._client.partitioners import murmur2, partition_for, partitions_for
+from pabal._client.partitioners import murmur2
+from pabal.explore.advising.advice import Advice, advise
+from pabal.explore.advising.results import Chart, HotKey, Measures, Option, Replay
 from pabal.explore.batches import BatchFill, batch_fill
 from pabal.explore.comparison import Comparison, compare
+from pabal.explore.controls import Controls
 from pabal.explore.exercises import Verdict, check
+from pabal.explore.live_topics import examine
 from pabal.explore.sketches import sketch
 from pabal.explore.sliders import Playground
 from pabal.explore.trial_group import Ownership, Pause, TrialGroup
+from pabal.partitioning.backlogs import Backlog
 from pabal.partitioning.distribution import Spread, spread
+from pabal.partitioning.examination import Examination
 from pabal.partitioning.growth import Growth, add_partitions
+from pabal.partitioning.keys import partition_for, partitions_for
 from pabal.partitioning.lanes import Lane
 from pabal.partitioning.picture import Picture
 
 __all__ = [
+    "Advice",
+    "Backlog",
     "BatchFill",
+    "Chart",
     "Comparison",
+    "Controls",
+    "Examination",
     "Growth",
+    "HotKey",
     "Lane",
+    "Measures",
+    "Option",
     "Ownership",
     "Pause",
     "Picture",
     "Playground",
+    "Replay",
     "Spread",
     "TrialGroup",
     "Verdict",
     "add_partitions",
+    "advise",
     "batch_fill",
     "check",
     "compare",
+    "examine",
     "murmur2",
     "partition_for",
     "partitions_for",

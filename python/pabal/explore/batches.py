@@ -22,8 +22,11 @@ if TYPE_CHECKING:
 
 __all__ = ["BatchFill", "batch_fill"]
 
+# Without keys, these choose a partition for each record or batch. The others stay for a time.
+CHOOSING_EACH = ("kafka-python", "aiokafka")
+FILLING_BATCHES = ("sticky", "pabal", "java")
 # The default of librdkafka's sticky.partitioning.linger.ms.
-_STICKY_SECONDS = 0.01
+STICKY_SECONDS = 0.01
 # The limits of a plot: its length as a multiple of the linger time, and its number of bars.
 _LINGERS_SHOWN = 8
 _MAX_BATCHES_SHOWN = 1000
@@ -225,10 +228,10 @@ def _keyless_partitions(
         yield from repeat(fixed)
     elif partitioner == "round_robin":
         yield from cycle(range(partitions))
-    elif partitioner in ("kafka-python", "aiokafka"):
+    elif partitioner in CHOOSING_EACH:
         while True:
             yield chance.randrange(partitions)
-    elif partitioner in ("sticky", "pabal", "java"):
+    elif partitioner in FILLING_BATCHES:
         partition = chance.randrange(partitions)
         while True:
             yield from repeat(partition, per_batch)
@@ -239,5 +242,5 @@ def _keyless_partitions(
         partition, due = 0, 0.0
         for number in count():
             if number / rate >= due:
-                partition, due = chance.randrange(partitions), number / rate + _STICKY_SECONDS
+                partition, due = chance.randrange(partitions), number / rate + STICKY_SECONDS
             yield partition

@@ -8,8 +8,8 @@ from itertools import cycle
 
 from pabal._base.arguments import whole
 from pabal._base.plurals import counted
-from pabal._client.partitioners import partitions_for
 from pabal.partitioning.key_counts import key_list, key_text
+from pabal.partitioning.keys import partitions_for
 from pabal.partitioning.lanes import NEWEST_OFFSETS, Lane, fullest
 from pabal.partitioning.picture import Picture
 from pabal.serializers import Format, Serializer

@@ -1,0 +1,151 @@
+"""Encodes and hashes the key of each row, as the user's producer would."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any
+
+from pabal import _core
+from pabal._client.partitioners import key_partitioner, partitions_for
+from pabal.explore.advising.arrivals import Arrivals
+from pabal.explore.advising.dataset import Dataset, decoded, is_text
+from pabal.explore.advising.model import SECOND, Keyed, Model, np
+from pabal.explore.advising.results import Columns, key_name
+from pabal.explore.batches import CHOOSING_EACH, FILLING_BATCHES, STICKY_SECONDS
+from pabal.rows.arrow_types import pa, pc
+from pabal.serializers import Format, Serializer
+from pabal.settings import PartitionerName, ProducerSettings, table_of
+from pabal.tables.chunks import Recipe
+from pabal.tables.frame_keys import key_column
+
+_JAVA_BATCH_BYTES = 16_384
+_COUNTED_HASHES = 100_000
+_UNIQUE = 0.9  # With more keys per record, hardly any record has an order to keep.
+
+
+@dataclass(frozen=True)
+class Writer:
+    """The producer's side: rows, their arrivals, and how keys become partitions."""
+
+    data: Dataset
+    arrivals: Arrivals
+    topic: str
+    partitioner: PartitionerName
+    key_serializer: Serializer | Format | None
+
+    @property
+    def batch_bytes(self) -> int:
+        """The bytes of records without keys after which a sticky producer changes the partition."""
+        own: Any = table_of(ProducerSettings)["batch_size"].default
+        return _JAVA_BATCH_BYTES if self.partitioner == "java" else int(own)
+
+    def recipe(self, columns: Columns) -> Recipe:
+        """Return how rows become records with this key."""
+        is_encoded = self.data.live and columns == (self.data.live.key,)
+        return Recipe(
+            self.topic, columns, key_serializer=None if is_encoded else self.key_serializer
+        )
+
+    def key_at(self, columns: Columns, record: int) -> bytes | None:
+        """Return the key of the record with this index."""
+        (row,) = self.data.take(self.arrivals.rows_of([record]), columns).to_pylist()
+        return self.recipe(columns).key_of(row)
+
+    def hashes(self, keys: Any) -> Any:
+        """Return the hashes for an array of ``large_binary``."""
+        _, offsets, data = keys.buffers()
+        bounds = np.frombuffer(offsets, np.int64, len(keys) + 1, 8 * keys.offset)
+        hashes = _core.key_hashes(
+            bounds, np.frombuffer(data or b"", np.uint8), key_partitioner(self.partitioner)
+        )
+        return np.frombuffer(hashes, np.uint32)
+
+    def keyed(self, model: Model, columns: Columns, order: Columns | None) -> Keyed:
+        """Return the records under a key, and whether that keeps the ``order`` of other columns."""
+        recipe, count = self.recipe(columns), len(self.data)
+        hashes = np.empty(count, np.uint32)
+        kinds = np.full(count, 2, np.uint8)  # 0 for a null key, 1 for an empty one, 2 for others.
+        sample = self.data.sample.select(columns).combine_chunks().to_batches()[0]
+        size_bytes = pc.sum(pc.binary_length(key_column(sample, recipe)), min_count=0).as_py()
+        needs_encoding = (
+            columns[1:] or recipe.key_serializer or not is_text(decoded(sample[0]).type)
+        )
+        has_few = needs_encoding and 2 * len(_distinct(sample)[0]) < len(sample)
+        for at, batch in self.data.batches(columns):
+            rows, spread = _distinct(batch) if has_few else (batch, slice(None))
+            keys = key_column(rows, recipe)
+            hashes[at] = self.hashes(keys.fill_null(b"") if keys.null_count else keys)[spread]
+            lengths = pc.binary_length(keys).fill_null(-1).to_numpy()
+            if lengths.min() < 1:
+                kinds[at] = (np.minimum(lengths, 1) + 1)[spread]
+        # A partitioner that scatters one kind also scatters those before it.
+        is_scattered = kinds < partitions_for(
+            [None, b"", b"k"], 1, partitioner=self.partitioner
+        ).count(None)
+        repeats = _repeats(hashes[~is_scattered] if is_scattered.any() else hashes)
+        kept, broken = f"per {key_name(columns)}" if repeats else "none", False
+        if order:
+            if columns != order or (is_scattered & (kinds > 0)).any():
+                broken = self._breaks(order, hashes, is_scattered)
+            kept = f"breaks {key_name(order)}" if broken else f"per {key_name(order)}"
+        ordered = self.arrivals.ordered
+        hashes, scattered = ordered(hashes), np.flatnonzero(ordered(is_scattered))
+        hashes[scattered] = self._own_choices(model.only(scattered))
+        null_count = int(ordered(kinds == 0).sum()) if not kinds.all() else 0
+        return Keyed(
+            columns, hashes, scattered, null_count, size_bytes / len(sample), repeats, kept, broken
+        )
+
+    def _own_choices(self, records: Model) -> Any:
+        """Return hashes for records whose key does not decide, equal while the producer stays."""
+        turns = np.arange(len(records.times))
+        if self.partitioner == "round_robin" or not len(turns):
+            return turns
+        if self.partitioner in FILLING_BATCHES:
+            turns = records.sizes.cumsum() // self.batch_bytes
+        elif self.partitioner not in CHOOSING_EACH:
+            turns = records.times // round(STICKY_SECONDS * SECOND)
+        turns = (np.diff(turns, prepend=turns[0]) > 0).cumsum()
+        return np.random.RandomState(0).randint(2**32, size=turns[-1] + 1, dtype=np.uint32)[turns]
+
+    def _breaks(self, order: Columns, hashes: Any, is_scattered: Any) -> bool:
+        """Return whether rows with the same value of ``order`` can go to different partitions."""
+        names = [str(at) for at in range(len(order))]
+        parts = []
+        for at, batch in self.data.batches(order):
+            marks = np.where(is_scattered[at], -1 - np.arange(at.start, at.stop), hashes[at])
+            part = pa.table([*map(decoded, batch.columns), marks], [*names, "mark"]).drop_null()
+            parts.append(part)
+            # Most keys that break the order do so in the first rows, which saves reading the rest.
+            if at.start == 0 or at.stop == len(hashes):
+                groups = pa.concat_tables(parts).group_by(names, use_threads=False)
+                ends = groups.aggregate([("mark", "min"), ("mark", "max")])
+                if not ends["mark_min"].equals(ends["mark_max"]):
+                    return True
+        return False
+
+
+def _distinct(batch: Any) -> tuple[Any, Any]:
+    """Return the different rows, and for each row its index among them."""
+    codes = _codes(batch[0])
+    for column in batch.columns[1:]:
+        codes = _codes(pa.array(_codes(column) * (codes.max() + 1) + codes))
+    rows = np.full(codes.max() + 1, -1)
+    rows[codes] = np.arange(len(batch))
+    return batch.take(rows[rows >= 0]), ((rows >= 0).cumsum() - 1)[codes]
+
+
+def _codes(column: Any) -> Any:
+    """Return numbers below the column's length, which are equal where its values are."""
+    if pa.types.is_signed_integer(column.type) and not column.null_count:
+        numbers = column.to_numpy().astype(np.int64, copy=False)
+        if int(numbers.max()) - (least := int(numbers.min())) < len(numbers):
+            return numbers - least
+    coded = decoded(column).dictionary_encode(null_encoding="encode")
+    return coded.indices.fill_null(0).to_numpy().astype(np.int64)
+
+
+def _repeats(hashes: Any) -> bool:
+    """Count the keys in a part of the range of hashes, which needs little memory."""
+    step = 1 << (len(hashes) // _COUNTED_HASHES).bit_length()
+    return bool(len(np.unique(hashes[hashes & (step - 1) == 0])) * step < _UNIQUE * len(hashes))

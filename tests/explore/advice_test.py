@@ -1,0 +1,236 @@
+"""What `advise` recommends and refuses, for frames, files and topics, and its replay."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import datetime, timedelta, timezone
+from pathlib import Path
+from typing import Any
+from xml.etree import ElementTree
+
+import duckdb
+import polars as pl
+import pytest
+
+import pabal
+from pabal import explore
+from pabal.explore.advising import replay, topic_sample
+
+START = datetime(2026, 1, 1, tzinfo=timezone.utc)
+ORDERS = pl.DataFrame(
+    {
+        "id": n,
+        "at": START + timedelta(milliseconds=10 * n),
+        "guest": f"g{n * 7 % 200}",
+        "shop": "<big>" if n % 2 else f"s{n % 100}",
+        "turn": f"t{n // 100}",
+        "price": n / 8,
+        "note": "x" * (900 if n % 2 else 1),
+    }
+    for n in range(2000)
+)
+AT, ID = pl.col("at"), pl.col("id")
+
+
+def waits(data: object, **options: Any) -> list[object]:
+    found = explore.advise(data, ["guest"], work="50ms", partitions=[3, 8], **options).options
+    return [
+        (one.counts, one.longest_wait)
+        for one in found
+        if one.key == "guest" and one.partitions in (3, 8)
+    ]
+
+
+def test_a_key_that_follows_the_time_keeps_one_consumer_busy(pabal_cluster: pabal.Cluster) -> None:
+    advice = explore.advise(ORDERS.with_columns(tags=pl.concat_list(ID)), work="20ms")
+    turn = advice.option("turn", 12)
+    assert turn.busy == turn.busy_at_peak == 1 < 4 <= turn.busy_on_backlog
+    assert (advice.key, advice.option().order, advice.option("id").order) == (
+        "guest",
+        "per guest",
+        "none",
+    )
+    assert "price (fractions); note (long texts); tags (lists or objects)" in advice.assumptions[-1]
+    assert eval(advice.code, {"cluster": pabal_cluster}).partitions == advice.partitions
+
+
+def test_a_hot_key_is_named_with_the_real_gain_of_splitting_it() -> None:
+    advice = explore.advise(ORDERS, ["guest", "id"], order="shop", work="20ms")
+    assert advice.key == "shop" and "MISSES" in advice.recommendation
+    hot = advice.hot_key
+    assert hot and (hot.key, hot.share) == (b"<big>", 0.5)
+    salted = pl.when(ID % 2 == 1).then(pl.format("<big>#{}", ID // 2 % hot.parts)).otherwise("shop")
+    after = explore.advise(ORDERS.with_columns(shop=salted), "shop", work="20ms").option(
+        partitions=hot.split.partitions
+    )
+    assert after.is_enough
+    assert (after.counts, after.grown_wait) == (hot.split.counts, hot.split.grown_wait)
+    assert "<big>" not in advice._repr_html_()
+
+
+def test_the_order_is_checked_in_all_rows() -> None:
+    rows = pl.select(id=pl.int_range(110_000)).with_columns(
+        guest=ID % 100,
+        shop=ID % 10,
+        late=ID % 10 + ID // 109_999,
+        gaps=pl.when(ID % 10 > 0).then(1),
+    )
+    advice = explore.advise(rows, ["shop", "late", "gaps", "id"], order="guest", rate=10)
+    assert {one.key for one in advice.options if one.order == "per guest"} == {"guest", "shop"}
+
+
+def test_records_without_a_key_follow_the_client() -> None:
+    rows = ORDERS.select(AT, guest=pl.when(ID < 1000).then("guest"))
+    sticky = explore.advise(rows, "guest", work="20ms")
+    assert sticky.hot_key and sticky.hot_key.key is None
+    assert (sticky.option().null_keys, sum(sticky.option().counts)) == (1000, 1000)
+    assert explore.advise(rows, "guest", work="20ms", partitioner="aiokafka").option().is_enough
+    assert sum(explore.advise(rows, "guest", partitioner="murmur2").option().counts) == 2000
+
+
+def test_all_forms_of_data_and_times_agree(tmp_path: Path) -> None:
+    ORDERS.write_csv(tmp_path / "a.csv", separator=";")
+    ORDERS.write_ndjson(tmp_path / "a.jsonl")
+    ORDERS.write_parquet(tmp_path / "a.parquet")
+    times = [
+        AT.dt.epoch("ms"),
+        AT.dt.epoch("ns"),
+        AT.dt.epoch("ms") / 1000,
+        AT - START,
+        AT.cast(str),
+        AT.dt.convert_time_zone("Asia/Seoul"),
+    ]
+    expected = waits(ORDERS, rate=100)
+    for data in (
+        *tmp_path.iterdir(),
+        *map(ORDERS.with_columns, times),
+        ORDERS.lazy(),
+        ORDERS.to_dicts(),
+        ORDERS.to_dict(as_series=False),
+        ORDERS.cast({"guest": pl.Categorical}),
+        ORDERS.to_arrow(compat_level=pl.CompatLevel.newest()),
+        ORDERS.to_pandas()
+        .astype({"guest": "category"})
+        .set_index("at")
+        .assign(odd=[1, "a"] * 1000),
+        duckdb.from_arrow(ORDERS.to_arrow()),
+    ):
+        assert waits(data, time="at") == expected
+
+
+def test_rows_without_a_time_are_left_out_and_counted() -> None:
+    rows = ORDERS.with_columns(pl.when(ID >= 5).then(AT))
+    assert waits(rows) == waits(ORDERS[5:])
+    assert "Left out 5 rows" in repr(explore.advise(rows))
+
+
+@pytest.mark.parametrize(
+    ("data", "options", "reason"),
+    [
+        (ORDERS[:1], {}, "chance decides"),
+        (ORDERS.drop("at"), {}, "does not tell how fast"),
+        (ORDERS, {"rate": 1e6}, "covers only 2 ms"),
+        (ORDERS, {"work": "50ms", "partitions": 2}, "up to 2 partitions"),
+        (ORDERS, {"order": "guest", "partitioner": "random"}, "scatters"),
+    ],
+)
+def test_weak_data_gets_no_answer(data: object, options: Any, reason: str) -> None:
+    advice = explore.advise(data, "guest", **options)
+    assert (advice.key, advice.partitions, advice.code) == (None, None, "")
+    assert reason in advice.recommendation
+    ElementTree.fromstring(advice.plot().svg)
+
+
+@pytest.mark.parametrize(
+    ("data", "options", "message"),
+    [
+        (ORDERS, {"keys": ["gest"]}, "no column 'gest' for a key; did you mean guest"),
+        (ORDERS, {"key": "guest"}, "no argument 'key'.*keys"),
+        (ORDERS, {"time": "shop"}, "cannot read column 'shop' as times: invalid time 's0'"),
+        (ORDERS, {"time": "id"}, "no times since 1970"),
+        (ORDERS, {"time": "at", "rate": 1}, "either time or rate"),
+        (ORDERS, {"work": 0}, "work, in seconds, must be between"),
+        (ORDERS, {"growth": 0.2}, "factor of 1 or more"),
+        (ORDERS, {"max_wait": "1ms"}, "at least work times growth"),
+        (ORDERS, {"partitions": [10**9]}, "between 1 and 100000"),
+        (ORDERS.select(pl.concat_list(ID)), {"keys": "id"}, "has lists"),
+        (ORDERS.select("price"), {}, "no key to try.*fractions"),
+        ({"at": ["2026-01-01", "9999-12-31"]}, {}, "placeholders"),
+        (ORDERS.clear(), {}, "no rows"),
+        ([], {}, "no rows"),
+        ("orders", {}, "no file 'orders'; for a topic"),
+    ],
+)
+def test_mistakes_are_named(data: object, options: Any, message: str) -> None:
+    with pytest.raises((TypeError, ValueError, OSError), match=message):
+        explore.advise(data, **options)
+
+
+@pytest.mark.parametrize("bound", ["_MOST_RECORDS", "_MOST_BYTES", "_MOST_CELLS"])
+def test_a_topic_is_advised_like_its_rows(
+    pabal_cluster: pabal.Cluster, monkeypatch: pytest.MonkeyPatch, bound: str
+) -> None:
+    topic = pabal_cluster.create_topic(f"orders{bound}", partitions=7, config={"retention.ms": -1})
+    topic.write(ORDERS, key="shop", timestamp="at", partitioner="librdkafka")
+    assert waits(topic) == waits(ORDERS, partitioner="librdkafka")
+    advice = explore.advise(topic, work="1ms")
+    assert (advice.key, advice.partitions, advice.code) == ("key", 7, "")
+    assert advice.option().counts == tuple(end for _, end in topic.offsets())
+    sizes = [0] * 7
+    for row in topic.read(key_deserializer="bytes", value_deserializer="bytes"):
+        sizes[row.partition] += len(row.key) + len(row.value)
+    for found in (advice, explore.advise(ORDERS, partitioner="librdkafka")):
+        assert found.option("shop", 7).largest_bytes == pytest.approx(max(sizes), rel=0.01)
+    assert "sampled" not in repr(advice)
+    monkeypatch.setattr(topic_sample, bound, 900_000 if bound == "_MOST_BYTES" else 1000)
+    sampled = explore.advise(topic)
+    assert f"newest {sum(sampled.option().counts):,} of about 2,000" in sampled.assumptions[0]
+
+
+def test_sliders_change_the_chart() -> None:
+    advice = explore.advise(ORDERS, ["guest", ["shop", "turn"]])
+    playground = advice.playground()
+    for name, value in {"key": ["shop", "turn"], "partitions": 96, "period": "1s"}.items():
+        playground.sliders[name].value = value
+    assert playground._drawing.value == advice.plot(["shop", "turn"], 96, period="1s").svg
+
+
+def test_a_replay_agrees_or_names_the_delay() -> None:
+    rows = ORDERS.reverse().with_columns(shop=pl.when(ID % 10 > 0).then("shop"))
+    advice = explore.advise(rows, "shop", work="100ms", partitioner="librdkafka")
+    found = advice.replay(partitions=3, duration="0.5s")
+    assert found.measured.counts == advice.option(partitions=3).counts
+    assert found.agrees is not False, found
+    assert found.measured.work_off > found.predicted.work_off
+
+
+def test_a_replay_contradicts_a_wrong_model(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(replay, "_predicted", lambda *_: (1e-4, 1e-4))
+    advice = explore.advise([{"id": 1}] * 4, "id", work="0.1ms")
+    found = advice.replay(duration="0.1s")
+    assert found.measured.work_off >= 4e-4
+    assert not found.agrees
+
+
+def test_only_a_measured_delay_excuses_a_difference() -> None:
+    slow = explore.Replay("", explore.Measures(10, 1, (5,)), explore.Measures(11, 2, (5,)), 0)
+    assert "contradicts" in repr(slow)
+    assert "cannot judge the longest wait" in replace(slow, delay=1)._repr_html_()
+    for measured, agrees in [
+        ((11, 1.1, (5,)), True),
+        ((5, 1, (5,)), False),
+        ((10, 1, (4,)), False),
+    ]:
+        assert replace(slow, measured=explore.Measures(*measured), delay=9).agrees is agrees
+
+
+def test_numbers_that_are_named_like_a_time_are_found() -> None:
+    assert waits(ORDERS.select("guest", timeout=ID, ts=AT.dt.epoch("ms"))) == waits(ORDERS)
+
+
+def test_a_bad_record_is_named_and_can_be_skipped(pabal_topic: pabal.Topic) -> None:
+    for data in (ORDERS[:500], ["junk"], ORDERS[500:]):
+        pabal_topic.write(data)
+    assert "at offset 500" in explore.advise(pabal_topic).assumptions[0]
+    with pytest.warns(RuntimeWarning, match="at offset 500"):
+        assert waits(pabal_topic, time="at", on_error="skip") == waits(ORDERS)
