@@ -21,7 +21,7 @@ import pytest
 FOLDER = Path(__file__).parents[2] / "notebooks"
 NOTEBOOKS = {path.stem: path for path in sorted(FOLDER.glob("*.ipynb"))}
 
-# Notebooks that print the same in every run and on every machine.
+# Notebooks that print the same in every run and on every machine, apart from cells that vary.
 REPEATABLE = {"02-partitioning"}
 # Notebooks that spend most of their time on drawing or waiting.
 LONG = {
@@ -77,7 +77,7 @@ def test_a_long_notebook_runs(name: str, tmp_path: Path) -> None:
 
 def check_run(name: str, folder: Path, *, quickly: bool) -> None:
     notebook = nbformat.read(NOTEBOOKS[name], as_version=4)
-    before, figures = texts(notebook), figure_count(notebook)
+    before, figures = steady_texts(notebook), figure_count(notebook)
     path = folder / "notebook.ipynb"
     if quickly:
         notebook.cells.insert(0, nbformat.v4.new_code_cell(DRAW_ONCE))
@@ -105,7 +105,7 @@ def check_run(name: str, folder: Path, *, quickly: bool) -> None:
     after.cells = [cell for cell in after.cells if not cell.id.endswith(AGAIN)]
     assert figure_count(after) == figures
     if name in REPEATABLE:
-        assert texts(after) == before
+        assert steady_texts(after) == before
 
 
 def doubled(notebook: Any, *, only_exercises: bool) -> Any:
@@ -135,6 +135,11 @@ def outputs(notebook: Any) -> list[Any]:
 
 def figure_count(notebook: Any) -> int:
     return sum("image/png" in output.get("data", ()) for output in outputs(notebook))
+
+
+def steady_texts(notebook: Any) -> list[str]:
+    cells = [cell for cell in notebook.cells if "varies" not in cell.metadata.get("tags", ())]
+    return texts(nbformat.v4.new_notebook(cells=cells))
 
 
 def texts(notebook: Any) -> list[str]:
