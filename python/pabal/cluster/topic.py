@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import html
 from collections.abc import Iterable, Iterator, Mapping
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from datetime import date, timedelta
 from typing import TYPE_CHECKING, Any, overload
 
@@ -15,6 +15,7 @@ from pabal._base.arguments import (
     LOG_START,
     TopicHandle,
     flag,
+    items,
     text,
     topic_name,
     whole,
@@ -29,9 +30,10 @@ from pabal._requests.remote_cluster import RemoteCluster
 from pabal.cluster.partition import Partition, partition_of
 from pabal.descriptions import PartitionState
 from pabal.display import html_table
-from pabal.errors import InvalidPartitionsError, PabalError
+from pabal.errors import InvalidPartitionsError, PabalError, TopicAuthorizationFailedError
 from pabal.group import Group, group_of
 from pabal.waits.awaited import awaited
+from pabal.waits.groups import topic_names
 from pabal.waits.loop import Wait
 
 if TYPE_CHECKING:
@@ -42,7 +44,7 @@ if TYPE_CHECKING:
 
     from pabal.cluster.broker import Broker
     from pabal.cluster.parts import Parts
-    from pabal.explore.picture import Picture
+    from pabal.partitioning.picture import Picture
     from pabal.producer import Headers
     from pabal.registry_client import RegistryClient
     from pabal.rows import changes
@@ -96,6 +98,7 @@ class Topic(TopicHandle):
     """
 
     _written: changes.Headers = ()  # Of the last write; an empty frame leaves no other trace.
+    _owner: object = None
     _streams: TopicStreams | None = None
     _check: PartitionerCheck | None = None
 
@@ -233,6 +236,7 @@ class Topic(TopicHandle):
 
         Other clients may hash differently: for confluent-kafka, pass ``partitioner="librdkafka"``.
         Without a partitioner, this method and `write` warn if the newest keys show another one.
+        A tuple stands for the key columns of the newest record, if that has several.
 
         Examples
         --------
@@ -241,8 +245,15 @@ class Topic(TopicHandle):
         (0, 5)
         """
         from pabal._client.partitioners import partition_for
+        from pabal.partitioning.keys import named_key
+        from pabal.search.declarations import layout_if_valid
         from pabal.tables.chunks import Recipe
 
+        if type(key) in (tuple, list, dict) and key_serializer is None:
+            newest = []
+            with suppress(TopicAuthorizationFailedError):  # A writer need not be allowed to read.
+                newest = self._scan(None, {}).newest(1)
+            key = named_key(key, list(layout_if_valid(newest[0]).key) if newest else None)
         data = Recipe(self._name, key_serializer=key_serializer).encode_key(key)
         partitions = self.describe()
         if partitioner is None:
@@ -650,6 +661,7 @@ class Topic(TopicHandle):
         where: Condition = None,
         *,
         after: str | Group | None = None,
+        inputs: Iterable[str | Topic] = (),
         timeout: Duration = 30.0,
         **options: Unpack[WaitOptions],
     ) -> Rows:
@@ -662,6 +674,8 @@ class Topic(TopicHandle):
         after : str or Group, optional
             The application's group. The records are counted once it has committed all its input.
             Leave it out only if the application has finished and flushed its producer.
+        inputs : list of str or Topic
+            The topics that ``after`` has to commit; by default as in `Group.wait_until_committed`.
         where, timeout, **options
             As for `wait_for`.
 
@@ -672,7 +686,7 @@ class Topic(TopicHandle):
         TimeoutError
             If there are too few in time, or the group does not commit.
         ValueError
-            If ``count`` is 0 and the filter names a field that the records spell differently.
+            If ``count`` is 0 and the filter could judge no record, or names a field that none has.
 
         Examples
         --------
@@ -688,8 +702,10 @@ class Topic(TopicHandle):
         wait = Wait(self._admin, "topic.assert_count", timeout)
         if after is not None and not isinstance(after, Group):
             after = group_of(self._admin, text(after, "after, a group or its id,"))
+        if (names := topic_names(items(inputs, "inputs"))) and after is None:
+            raise TypeError("inputs are the topics of a group: name that in after=")
         with closing(self._arrivals(where, options)) as arrivals:
-            return arrivals.exactly(count, wait, after)
+            return arrivals.exactly(count, wait, after, names)
 
     @property
     def aio(self) -> AsyncTopic:
@@ -767,7 +783,7 @@ class Topic(TopicHandle):
         >>> "orders" in repr(orders.plot())
         True
         """
-        from pabal.explore.topic_picture import picture_of
+        from pabal.partitioning.topic_picture import picture_of
 
         return picture_of(self._admin(), self._login({}), self._name, group, partitions)
 
@@ -872,7 +888,18 @@ def topic_of(parts: Parts, name: str, topic_id: str) -> Topic:
     """Return a topic of a cluster in this process, without a request."""
     topic = Topic.__new__(Topic)
     topic._site, topic._name, topic._id, topic._registry = parts, name, topic_id, None
+    topic._owner = parts.owner
     return topic
+
+
+def scan_of(topic: Topic, options: ReadOptions) -> Scan:
+    """Return a scan of the records that the options choose."""
+    return topic._scan(None, options)
+
+
+def admin_of(topic: Topic) -> Client:
+    """Return the client with which a topic sends its requests."""
+    return topic._admin()
 
 
 def _ids(brokers: tuple[int, ...]) -> str:

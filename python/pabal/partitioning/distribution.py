@@ -11,7 +11,7 @@ from pabal._base.arguments import whole
 from pabal._base.plurals import counted
 from pabal._client.partitioners import MAX_COUNT
 from pabal.display import COLORS, WARNING_COLOR, html_table, legend_below, plot_axes, rich_table
-from pabal.explore.key_counts import Tally, key_text, tally
+from pabal.partitioning.key_counts import Tally, key_text, tally
 from pabal.serializers import Format, Serializer
 from pabal.settings import Partitioner, PartitionerName
 
@@ -143,7 +143,7 @@ def spread(
     """Count the records of each partition, for one key per record.
 
     The arguments are those of `partitions_for`. A callable partitioner is called once for each
-    different key. ``keys`` may also be a `collections.Counter` with the records of each key.
+    different key. ``keys`` may also be a `collections.Counter` or the result of ``value_counts()``.
 
     Examples
     --------
