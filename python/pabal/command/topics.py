@@ -17,7 +17,6 @@ from pabal.command.connection import (
     servers_of,
     user_errors,
 )
-from pabal.command.connection import connected, nearest_topic
 from pabal.command.deleted_topics import add_undelete_command, list_deleted
 from pabal.command.parser import CommandParser, partition_count, replication_factor, settings_in
 from pabal.command.terminal import (
