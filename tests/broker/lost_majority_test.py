@@ -72,7 +72,6 @@ def test_the_guide_leads_back_to_three_voters(tmp_path):
             ended = run_on(survivor, command)
             assert (ended.returncode, matches(shown, ended.stdout)) == (status, True), ended
         start(survivor)
-        assert (ledger.read(), ledger.committed()) == (ledger.expected, 1)
         start(*others)
         for server in others:
             endpoint = server.properties["listeners"].split(",")[1]
@@ -81,6 +80,7 @@ def test_the_guide_leads_back_to_three_voters(tmp_path):
                 == 0
             )
         eventually(lambda: len(admin.describe_topic("orders").partitions[0].isr) == 3)
+        assert (ledger.read(), ledger.committed()) == (ledger.expected, 1)
         survivor.kill()
         ledger.write()
         assert stored_values(data_of(others[0]) / "orders-0") == ledger.values()
