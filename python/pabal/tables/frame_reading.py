@@ -162,7 +162,7 @@ class FrameReader:
     def stream(self) -> Generator[Any, None, None]:
         """Yield record batches, whose columns may change for records that `learn` has not seen."""
         with closing(self._decode(self._scan)) as batches:
-            yield from (self._assembled(batch, self._shown()) for batch in batches)
+            yield from (_compact(self._assembled(batch, self._shown())) for batch in batches)
         self._decoder.misfits.report()
 
     def empty(self) -> Any:
