@@ -6,7 +6,8 @@ from decimal import Decimal
 
 import pytest
 
-from pabal import Topic
+from pabal import Cluster, Topic
+from pabal.streams import col
 
 ENVELOPE = '{"schema":null,"payload":{"id":%d}}'
 
@@ -50,3 +51,46 @@ def test_a_program_deletes_only_the_old_spelling_of_a_key(topic: Topic) -> None:
     topic.write([{"id": 1}] * 2, keys=[1, {"id": 1}], headers={"key_columns": '["id"]'})
     topic.write([None], keys=[1])
     assert topic.read(latest=True).keys == ['{"id":1}']
+
+
+def test_a_text_does_not_take_the_type_of_other_keys(topic: Topic) -> None:
+    topic.write([{"id": key} for key in (Decimal("2.5"), "1.1", "1.10", "007", "7")], key="id")
+    assert topic.count(latest=True) == 5
+
+
+def test_times_are_equal_whatever_their_zone(topic: Topic) -> None:
+    topic.write({"at": datetime.fromisoformat("2020-01-01T00:00:00.500+00:00")}, key="at")
+    topic.write([1, 2], keys=['"2020-01-01T09:00:00.5+09:00"', "2020-01-01T00:00:00.500000001Z"])
+    assert topic.read(latest=True).values == [1, 2]
+
+
+def test_a_tombstone_has_the_names_of_the_keys_that_are_spelled_like_it(topic: Topic) -> None:
+    topic.write({"id": 1}, key="id")
+    topic.write([1, None, 5], keys=[{"id": 1}, 1, {"other": 5}])
+    assert topic.read(latest=True).values == [5]
+    assert topic.count(latest=True, key={"id": 1}) == 0
+
+
+@pytest.mark.parametrize("key", ["real", "text", ["id", "note"]], ids=str)
+def test_the_keys_of_one_writer_are_compared_in_the_core(
+    topic: Topic, key: str | list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.delattr("pabal.rows.keys.KeyValues.of")
+    notes = enumerate([None, "tea", 'a "b"', "1.5"])
+    topic.write(
+        [{"id": n, "real": n / 4, "text": str(n / 4), "note": note} for n, note in notes], key=key
+    )
+    assert topic.count(latest=True) == 4
+
+
+def test_a_program_agrees_or_warns(
+    cluster: Cluster, topic: Topic, caplog: pytest.LogCaptureFixture
+) -> None:
+    topic.write([{"id": Decimal("9.5"), "n": 1}, {"id": Decimal("9.50"), "n": 2}], key="id")
+    program = cluster.streams("sums")
+    program.table(topic.name).select(col("n").sum()).to("sum")
+    program.run(until="end")
+    assert cluster.topic("sum").read(latest=True).values == [{"n": 2}]
+    topic.write([{"n": 3}], keys=[{"id": 1}])
+    cluster.streams("mixed").table(topic.name)
+    assert "two rows for one key" in caplog.text

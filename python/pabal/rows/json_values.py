@@ -10,6 +10,7 @@ import dataclasses
 import json
 import marshal
 import math
+import re
 from collections.abc import Callable
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
@@ -20,6 +21,7 @@ from uuid import UUID
 __all__ = ["ExactNumber", "from_json", "spelled", "to_json", "to_text"]
 
 MAX_SCALE = 16_383  # PostgreSQL's.
+NUMBER = re.compile(r"-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][+-]?[0-9]+)?")
 
 
 class ExactNumber(float):

@@ -6,20 +6,23 @@ Each writer keeps its spelling, because the bytes of a key choose its partition:
 
 from __future__ import annotations
 
+import json
 import re
 from contextlib import suppress
 from datetime import datetime, time, timedelta
 from decimal import MAX_PREC, Context, Decimal
 from typing import Any
 
+from pabal import _core
 from pabal.rows.changes import Headers
 from pabal.rows.column_types import NULL, Type
 from pabal.rows.decoding import decode, key_text, unwrapped
-from pabal.rows.json_values import from_json, to_json, to_text
+from pabal.rows.json_values import NUMBER, from_json, to_json, to_text
 from pabal.rows.layout import Layout
 
 _EXACT = Context(MAX_PREC)
-_LAST_ZEROS = re.compile(r"(?:\.|(\.\d*[1-9]))0*(?!\d)")
+_TIME = re.compile(r'"?(.*?:\d\d:\d\d)(?:\.(\d*?)0*)?(Z|[+-]\d\d:\d\d)?"?')
+_NUMBERS, _TIMES = ("decimal", "real", "duration"), ("timestamp", "time")
 
 
 def is_key(wanted: object, key: Any, layout: Layout) -> bool:
@@ -53,29 +56,58 @@ class KeyValues:
     Examples
     --------
     >>> values = KeyValues()
-    >>> values.learn('{"id":1,"shop":"a"}', Layout())
+    >>> values.learn(b'{"id":1,"shop":"a"}', {"id": 1, "shop": "a"}, Layout())
     >>> values.of('[2,"b"]', Layout()) == values.of({"shop": "b", "id": 2.0}, Layout())
     True
     """
 
     def __init__(self) -> None:
-        self._names: dict[int, dict[frozenset[str], list[str]]] = {}  # By the number of fields.
+        # By the number of fields, and by whether a layout has them for a key that is no object.
+        self._names: dict[tuple[int, bool], dict[frozenset[str], list[str]]] = {}
         self._types: dict[str, Type] = {}
+        self._forms: set[object] = set()
+        self._classes: set[tuple[int, type]] = set()  # Of the values, by their index in the key.
 
-    def learn(self, key: Any, layout: Layout) -> None:
-        """Note the names and the types of a key's fields."""
-        names, _ = _fields(_parsed(key), layout)
-        self._names.setdefault(len(names), {}).setdefault(frozenset(names), names)
+    @property
+    def has_one_spelling(self) -> bool:
+        """Whether keys like the learned ones are equal only if their bytes are."""
+        return len(self._forms) <= 1 and len(self._classes) == len(dict(self._classes))
+
+    def learn(self, data: bytes, key: Any, layout: Layout) -> None:
+        """Note a key that stands for all with its layout and its `_core.key_spelling`."""
+        names, values = _fields(key := _parsed(key), layout)
+        known = self._names.setdefault((len(names), not isinstance(key, dict)), {})
+        known.setdefault(frozenset(names), names)
         self._types |= {name: kind for name in names if (kind := _type_in(layout, name))}
+        kinds = {kind.kind for kind in self._typed(names, len(values), layout).values()}
+        # pabal writes a float in one way, but a decimal with the digits that it was given.
+        may_vary = not kinds.isdisjoint((*_NUMBERS, *_TIMES)) or any(
+            isinstance(value, dict | list) or (isinstance(value, float) and not layout.key)
+            for value in values
+        )
+        styles = [] if may_vary else [to_text(key), json.dumps(key, default=str)]
+        if (text := key_text(data)) in styles:
+            self._forms.add((styles.index(text), *(names if isinstance(key, dict) else ())))
+            self._classes |= {
+                (at, type(part)) for at, part in enumerate(values) if part is not None
+            }
+        else:
+            self._forms.add(_core.key_spelling(data))
 
     def of(self, key: Any, layout: Layout) -> bytes:
         """Return what is equal for equal keys, given as text or as data."""
         names, values = _fields(_parsed(key), layout)
-        if len(names) != len(values):
-            known = self._names.get(len(values), {})
-            names = min(known.values()) if len(known) == 1 else [*map(str, range(len(values)))]
-        kinds = (_type_in(layout, name) or self._types.get(name, NULL) for name in names)
-        return to_json(sorted(zip(names, map(_text_of, values, kinds), strict=True))).encode()
+        types = self._typed(names, len(values), layout)
+        texts = map(_text_of, values, types.values())
+        return to_json(sorted(zip(types, texts, strict=True))).encode()
+
+    def _typed(self, names: list[str], count: int, layout: Layout) -> dict[str, Type]:
+        if len(names) != count:
+            known = self._names.get((count, True)) or self._names.get((count, False), {})
+            names = min(known.values()) if len(known) == 1 else [*map(str, range(count))]
+        # A writer that names its key has declared each type that JSON does not show.
+        others = {} if layout.key else self._types
+        return {name: _type_in(layout, name) or others.get(name, NULL) for name in names}
 
 
 def _parsed(key: Any, *, keeps_quotes: bool = True) -> Any:
@@ -99,11 +131,15 @@ def _type_in(layout: Layout, name: str) -> Type | None:
 
 def _text_of(value: object, kind: Type) -> str | None:
     text = to_text(value)
-    if kind.kind in ("timestamp", "time"):
-        text = _LAST_ZEROS.sub(r"\1", text.strip('"'))
-    elif isinstance(value, float | Decimal) or kind.kind in ("decimal", "real", "duration"):
-        with suppress(ArithmeticError):
+    is_number = isinstance(value, float | Decimal) or kind.kind in _NUMBERS
+    with suppress(ValueError, ArithmeticError):
+        if is_number and NUMBER.fullmatch(text):
             text = to_text(Decimal(text).normalize(_EXACT))
+        elif kind.kind in _TIMES and (match := _TIME.fullmatch(text)):
+            seconds, fraction, zone = match.groups("")  # A datetime would lose nanoseconds.
+            if zone:
+                seconds = to_text(datetime.fromisoformat(seconds + zone.replace("Z", "+00:00")))
+            text = f"{seconds} {fraction}"
     return None if value is None else text
 
 

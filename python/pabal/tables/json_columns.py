@@ -18,13 +18,12 @@ from pabal.rows.arrow_types import arrow_type, pa, pc
 from pabal.rows.column_types import ANY, NULL, Columns, Type, list_of, structure_of
 from pabal.rows.csv_layout import MAX_COLUMNS
 from pabal.rows.inference import USUAL_DIGITS, type_of, widened
-from pabal.rows.json_values import from_json, to_json, to_text
+from pabal.rows.json_values import NUMBER, from_json, to_json, to_text
 from pabal.rows.type_names import is_real
 from pabal.tables.core_columns import read_json
 
 _MAX_DEPTH = 48  # Arrow allows 64.
 _UNWANTED = Type("null", form="untyped")  # The core only checks the syntax of such a field.
-_NUMBER = re.compile(r"-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][+-]?[0-9]+)?")
 _LOCAL = r"^\d{4}-\d\d-\d\d([Tt ][\d:.,]+)?$"
 
 
@@ -191,7 +190,7 @@ def _respelled(value: Any, kind: Type, *, may_round: bool) -> object:
             return [_respelled(item, kind.item, may_round=may_round) for item in value]
         case float(), "text" if not math.isfinite(value):  # `to_json` would make it a text.
             raise ValueError(f"expected a text, found {value}; schema={{name: str}} accepts it")
-        case str(), "integer" | "real" if may_round and _NUMBER.fullmatch(value):
+        case str(), "integer" | "real" if may_round and NUMBER.fullmatch(value):
             return _respelled(from_json(value), kind, may_round=True)
         case int() | float(), "real" if not (isinstance(value, bool) or kind.storage):
             if may_round or is_real(value, kind.name):

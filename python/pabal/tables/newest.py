@@ -69,20 +69,19 @@ class _Spellings:
         self._decoder = decoder
         self._picker = _core.RecordExamples(list(DESCRIBING), 1)
         self._values = KeyValues()
-        self._seen: set[bytes] = set()
         self._has_plain_rows = False
 
     @property
     def may_differ(self) -> bool:
         """Sources and programs delete an old spelling themselves, which must not hit the new."""
-        return len(self._seen) > 1 and self._has_plain_rows
+        return self._has_plain_rows and not self._values.has_one_spelling
 
     def observe(self, records: _core.RecordList) -> None:
         for record in self._picker.among(records):
             if (key := self._key_of(record)) is not None:
                 layout = layout_if_valid(record)
-                self._values.learn(key, layout)
-                self._seen.add(_core.key_spelling(record.key))
+                with suppress(ValueError, TypeError):  # A deserializer may return anything.
+                    self._values.learn(record.key, key, layout)
                 is_of_table = layout.is_table or self._is_from_source(record)
                 self._has_plain_rows |= record.value is not None and not is_of_table
 

@@ -188,8 +188,11 @@ class Scan:
         yield from self._pass(sieve, self.offsets, is_merged=is_merged, backwards=backwards)
 
     def _latest_offsets(self) -> OffsetSet:
+        options = self.options.copy()
+        if isinstance(key := options.get("key"), Mapping) and len(key) == 1:
+            (options["key"],) = key.values()  # Its tombstone may not name the field.
         offsets, tie_count = newest_offsets(
-            lambda left: self._pass(sieve_for(self.topic, None, self.options), left),
+            lambda left: self._pass(sieve_for(self.topic, None, options), left),
             RowDecoder(self.options),
         )
         if tie_count:
