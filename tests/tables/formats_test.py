@@ -162,6 +162,20 @@ def test_an_edited_field_has_the_type_of_its_value(topic: Topic, wide: Topic, ne
     assert wide.to_arrow(metadata=False).to_pylist() == [expected]
 
 
+def test_an_edit_keeps_as_much_of_a_type_as_holds(topic: Topic, wide: Topic) -> None:
+    price, took = Decimal("9.50"), pa.array([10**16 + 1], pa.duration("ns"))
+    columns = {"lines": [[{"price": price, "n": 1}]], "price": [price], "took": took}
+    topic.write(pa.table({**columns, "state": took, "at": pa.array([0], pa.timestamp("ms"))}))
+    (row,) = topic.read()
+    del row["lines"][0]["n"]
+    row.value |= {"price": "1.555", "state": "Pending", "at": "2020-01-01T00:00:00.000123"}
+    wide.write([row])
+    table = wide.to_arrow(metadata=False)
+    assert table["took"].combine_chunks() == took
+    *values, at = table.drop_columns("took").to_pylist()[0].values()
+    assert (*values, at.microsecond) == ([{"price": price}], Decimal("1.555"), "Pending", 123)
+
+
 def test_a_copy_lists_the_columns_that_it_has(topic: Topic, wide: Topic) -> None:
     topic.write({"a": 1, "b": 2}, headers={"columns": '{"a":"int16","b":"int16"}'})
     topic.write(["7"])

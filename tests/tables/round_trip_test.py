@@ -60,7 +60,7 @@ def drawn_column(draw: random.Random, count: int, depth: int) -> pl.Series:
 
 
 @pytest.mark.parametrize("seed", seeds(4, of=12, first=SEED))
-def test_random_frames(cluster: Cluster, wide: Topic, seed: int) -> None:
+def test_random_frames(cluster: Cluster, topic: Topic, wide: Topic, seed: int) -> None:
     draw = random.Random(seed)
     count = draw.choice([1, 3, 40])
     columns = {name: drawn_column(draw, count, draw.choice([0, 0, 1, 2])) for name in NAMES}
@@ -69,12 +69,14 @@ def test_random_frames(cluster: Cluster, wide: Topic, seed: int) -> None:
     other = cluster.topic(wide.name)
     assert_frame_equal(other.to_polars(metadata=False).sort("n"), frame, check_exact=True)
     assert_frame_equal(pl.DataFrame(other).select(frame.columns).sort("n"), frame, check_exact=True)
+    topic.write(wide.read())
+    assert_frame_equal(topic.to_polars(metadata=False).sort("n"), frame, check_exact=True)
     for row in wide.read(value_deserializer="bytes"):
         assert list(json.loads(row.value, parse_constant=pytest.fail)) == frame.columns
 
 
 @pytest.mark.parametrize("count", [0, 9])
-def test_every_scalar(topic: Topic, count: int) -> None:
+def test_every_scalar(topic: Topic, wide: Topic, count: int) -> None:
     kinds = [*SCALARS, (pl.Enum(["low", "mid", "high"]), ["high", "low"])]
     frame = pl.DataFrame(
         pl.Series(f"c{at}", [None, *values * 8][:count], dtype)
@@ -83,6 +85,8 @@ def test_every_scalar(topic: Topic, count: int) -> None:
     topic.write(frame.lazy())
     assert_frame_equal(topic.to_polars(metadata=False), frame, check_exact=True)
     assert_frame_equal(topic.to_polars(metadata=False, since="latest"), frame.clear())
+    if wide.write(topic.read(), partition=0):
+        assert_frame_equal(wide.to_polars(metadata=False), frame, check_exact=True)
 
 
 def test_a_column_without_a_name(topic: Topic) -> None:

@@ -2,16 +2,23 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
+from dataclasses import replace
+from decimal import Decimal
+from functools import reduce
 from typing import Any
 
 from pabal.rows.changes import UNCHANGED, Headers, names_in
-from pabal.rows.column_types import NULL, VARIANT, Type
-from pabal.rows.inference import shows_type, type_of
+from pabal.rows.column_types import NULL, VARIANT, Type, list_of, structure_of
+from pabal.rows.inference import shows_type, type_of, widened
+from pabal.rows.json_values import NUMBER
 from pabal.rows.layout import COLUMNS, FRAME, IS_TEXT, TYPES, Layout, layout_of
 from pabal.rows.type_names import is_real, type_for
 
 _RANGES = {"int8": range(-128, 128), **{f"uint{bits}": range(2**bits) for bits in (8, 16, 32, 64)}}
+_PERIOD = re.compile(r"-?P[-\d.YMWDTHS]+")
+_FINER_THAN = {"s": re.compile(r"\.0*[1-9]"), "ms": re.compile(r"\.\d{3}0*[1-9]")}
 
 
 def copied_headers(own: Headers, data: object, new: Headers = ()) -> Headers:
@@ -35,7 +42,8 @@ def copied_headers(own: Headers, data: object, new: Headers = ()) -> Headers:
         return [*own, *new]
     if not isinstance(data, dict):
         return [*own, *(header for header in new if header not in own)]
-    columns = {**_kept_columns(old, data, absent), **layout_of(new).columns}
+    columns = _kept_columns(old, data, absent)
+    columns |= {name: kind for name, kind in layout_of(new).columns.items() if name not in columns}
     if columns == old.columns:
         return own
     replaced = (TYPES, COLUMNS) if old.is_complete else (TYPES,)
@@ -44,37 +52,53 @@ def copied_headers(own: Headers, data: object, new: Headers = ()) -> Headers:
 
 
 def _kept_columns(old: Layout, row: Mapping[str, Any], absent: list[str]) -> dict[str, Type]:
-    kept = {
-        name: kind
-        for name, kind in old.columns.items()
-        if (_holds(kind, row[name]) if name in row else name in absent)
-    }
-    if not old.is_complete:
-        return kept
-    shown = {name: kept.get(name) or type_of(value) for name, value in row.items()}
-    return {name: VARIANT if kind == NULL else kind for name, kind in shown.items()} | kept
+    kept = {name: kind for name, kind in old.columns.items() if name in row or name in absent}
+    if old.is_complete:
+        kept = {**dict.fromkeys(row, NULL), **kept}
+    columns = {}
+    for name, kind in kept.items():
+        fitted = _fitted(kind, value := row.get(name))
+        if old.is_complete:
+            columns[name] = VARIANT if fitted == NULL else fitted
+        elif fitted == kind or fitted != type_of(value):
+            columns[name] = fitted
+    return columns
 
 
-def _holds(kind: Type, value: Any) -> bool:
-    """Return whether a type holds a value, which is spelled as in JSON."""
-    if value is None or kind.categories is not None:
-        return value is None or value in (kind.categories or ())
+def _fitted(kind: Type, value: Any) -> Type:
+    """Return the type of a value that is spelled as in JSON, with all of ``kind`` that holds."""
     match kind.kind, value:
         case "structure", dict():
             fields = kind.columns
-            holds = list(value) == list(fields) and all(
-                map(_holds, fields.values(), value.values())
+            return structure_of(
+                {name: _fitted(fields.get(name, NULL), value[name]) for name in value}
             )
-        case "list", list():
-            holds = kind.size in (0, len(value)) and all(_holds(kind.item, item) for item in value)
+        case "list", [_, *_]:
+            item = reduce(widened, (_fitted(kind.item, item) for item in value))
+            return kind if item == kind.item and kind.size in (0, len(value)) else list_of(item)
+    if not (shows_type(value) or kind.kind in ("real", "json")):
+        shown = type_of(value)
+        return widened(kind, shown, lambda *_: shown) if shown.kind == kind.kind else shown
+    if value is None or _holds(kind, value):
+        finer = _FINER_THAN.get(kind.storage)
+        return replace(kind, storage="") if finer and finer.search(str(value)) else kind
+    if kind.kind == "decimal" and isinstance(value, str) and NUMBER.fullmatch(value):
+        return type_of(Decimal(value))
+    return type_of(value)
+
+
+def _holds(kind: Type, value: Any) -> bool:
+    if kind.categories is not None:
+        return value in kind.categories
+    match kind.kind, value:
         case (("structure" | "list" | "null"), _):
-            holds = False
+            holds = kind.kind == "list" and value == [] and not kind.size
         case "duration", str():
-            holds = value.startswith(("P", "-P"))
-        case "real", float():
-            holds = is_real(value, kind.name)
+            holds = bool(_PERIOD.fullmatch(value))
+        case (("duration" | "real"), float()):
+            holds = kind.kind == "duration" or is_real(value, kind.name)
         case _ if kind.storage in _RANGES:
             holds = type(value) is int and value in _RANGES[kind.storage]
         case _:
-            holds = not shows_type(value) or type_for(kind.name, value) == kind.name
+            holds = type_for(name := kind.name, value) == name
     return holds
