@@ -7,7 +7,7 @@ from contextlib import closing
 
 from pabal._core import RecordExamples
 from pabal.records import Record
-from pabal.rows.column_types import ANY, NULL, VARIANT, Type, structure_of
+from pabal.rows.column_types import ANY, BYTES, NULL, VARIANT, Type, structure_of
 from pabal.rows.registry_formats import framed
 from pabal.search.declarations import HEADERS, layout_if_valid
 from pabal.tables.frame_marks import checksum_in, is_one_frame
@@ -28,7 +28,9 @@ def examples_of(scan: Scan) -> list[Record] | None:
         examples += (record for records in scan.within(ranges).lists() for record in records)
     if not all(_declares_all(record, scan) for record in examples):
         return None
-    if not is_one_frame(examples, sum(map(len, scan.ranges.values()))):
+    # Keys of bytes are text in a frame, until one is not.
+    has_bytes = any(BYTES in layout_if_valid(record).key.values() for record in examples)
+    if has_bytes or not is_one_frame(examples, sum(map(len, scan.ranges.values()))):
         picker, examples = RecordExamples(HEADERS, _OF_A_KIND), []
         with closing(scan.lists()) as lists:
             for record in (record for records in lists for record in picker.among(records)):
