@@ -29,11 +29,11 @@ def cost(work: Callable[[], object]) -> float:
     return time.process_time() - began
 
 
-def first_look(name: str, address: str) -> object:
+def first_look(name: str, address: str, registry: str | None = None) -> object:
     """The first query of a new handle, which knows no columns yet."""
     import duckdb
 
-    return duckdb.from_arrow(pabal.Topic(name, address)).limit(5).fetchall()
+    return duckdb.from_arrow(pabal.Topic(name, address, registry=registry)).limit(5).fetchall()
 
 
 def write_avro(address: str, registry: str, count: int) -> None:
@@ -92,6 +92,8 @@ def measure(report: Report, address: str, registry: str, count: int) -> None:
     large, small = (cost(partial(first_look, name, address)) for name in ("orders", "tenth"))
     report.add("SQL's `limit 5`, processor s", "pabal", large)
     report.add("SQL's `limit 5` / the same on a tenth", "pabal", large / small)
+    by_headers = cost(partial(first_look, "avro", address, registry))
+    report.add("SQL's `limit 5` on Avro / all of it", "pabal", by_headers / of_avro)
 
 
 def run(options: Options) -> None:
