@@ -203,3 +203,13 @@ def test_dump_prints_the_whole_directory(old: Path, capsys: pytest.CaptureFixtur
     commit = json.loads(capsys.readouterr().out.splitlines()[1])
     assert commit["timestamp_type"] == "NoTimestampType"
     assert [record["value"]["offset"] for record in commit["records"]] == [7] * 4
+
+
+def test_a_backup_restores_the_same_bytes(old: Path, tmp_path: Path) -> None:
+    with migrated(old) as source:
+        topics = pabal.backup(source, tmp_path).topics
+        with pabal.Cluster(restore=tmp_path) as restored:
+            for name in topics:
+                logs = (each.broker(0).directory / f"{name}-0" for each in (source, restored))
+                original, copy = map(log_bytes, logs)
+                assert copy == original != b""
