@@ -138,7 +138,7 @@ def test_the_same_while_brokers_are_killed(folder):
 @pytest.mark.exhaustive
 @pytest.mark.reference
 def test_the_same_from_apache_kafka(kafka, folder):
-    with kafka.broker(BROKER) as broker:
+    with type(kafka)().broker(BROKER) as broker:  # In a JVM of its own, which can be killed.
 
         def disturb(number):
             if number == 12:

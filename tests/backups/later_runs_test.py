@@ -69,7 +69,7 @@ def test_a_key_stays_deleted_although_no_run_saw_its_tombstone(
     shop.create_topic("stock", compact=True, config=COMPACTED)
     put(shop, b"tea", b"1")
     if is_during_the_run:
-        before(Repository, "write_chunk", delete)
+        before(LogCopies, "settle", delete)
     else:
         pabal.backup(shop, folder)
         delete()
@@ -85,8 +85,10 @@ def test_a_key_is_kept_although_a_record_after_the_cut_replaces_it(shop, empty, 
 
     shop.create_topic("stock", compact=True, config=COMPACTED)
     put(shop, b"rice", b"1")
-    before(Repository, "write_chunk", lambda: [put(shop, key, b"1") for key in (b"tea", b"soup")])
-    before(LogCopies, "finish", replace)
+    before(
+        LogCopies, "_may_lack_tombstone", lambda: put(shop, b"tea", b"1") + put(shop, b"pie", b"1")
+    )
+    before(LogCopies, "follow", replace)
     pabal.backup(shop, folder, topics="stock")
     pabal.restore(folder, empty)
     assert b"tea" in table(empty, "stock")
@@ -145,7 +147,8 @@ def test_a_run_that_dies_leaves_the_earlier_backups_whole(shop, folder, before):
     before(Repository, "commit", die)
     with pytest.raises(SystemExit):
         pabal.backup(shop, backups)
-    assert backups.verify() == [1]
+    with pytest.warns(RuntimeWarning, match="backup 2 has data but no manifest"):
+        assert backups.verify() == [1]
     shop.topic("orders").write([b"pie"])
     size = pabal.backup(shop, backups).size_bytes
     assert (backups.prune(keep=2), backups.verify()) == ([], [1, 2])

@@ -48,6 +48,14 @@ def test_damaged_and_missing_chunks_are_named_and_replaced(shop, manifest, empty
     assert pabal.Backups(folder).verify(2) == [2]
 
 
+def test_a_missing_manifest_is_named(shop, folder):
+    for _ in range(3):
+        pabal.backup(shop, folder)
+    (folder / "backups" / "00000002.json").unlink()
+    with pytest.raises(BackupError, match=r"^backup 2 cannot .*00000002.json is missing"):
+        pabal.Backups(folder).verify()
+
+
 def test_a_newer_format_is_neither_read_nor_pruned(manifest, empty, folder):
     manifest.write_text(json.dumps({"format": 2}))
     assert_refused(folder, empty, "has format 2, .*: upgrade pabal")

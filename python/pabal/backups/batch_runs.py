@@ -21,6 +21,7 @@ _ABORT_RECORD = b"\x20\0\0\0" + b"\x08" + bytes(4) + b"\x0c" + bytes(6) + b"\0"
 class Run(NamedTuple):
     """Whole batches with right checksums; see ``cpp/embedded/batch_runs.h``."""
 
+    start: int
     content: bytes
     last_position: int
     end: int
@@ -34,7 +35,7 @@ class Run(NamedTuple):
     def of(cls, content: bytes, start: int, bound: int = INT64) -> Run:
         """Return the batches that end at ``bound`` or before. Damage raises a `ValueError`."""
         found = _core.scan_batches(content, start, bound)
-        return cls(content[: found[0]], *found[1:])
+        return cls(start, content[: found[0]], *found[1:])
 
     def last_batch(self) -> int:
         """Return a checksum by which the last batch can be recognized."""

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from pabal._base.arguments import flag, whole
 from pabal._base.duration import Duration, seconds
+from pabal._base.notices import warn
 from pabal._base.real_time import since_1970
 from pabal._base.stores import LocalStore, S3Store, check_location
 from pabal.backups.reports import BackupError, Report, report_of
@@ -86,7 +87,14 @@ class Backups:
             If an object is missing, damaged or of a newer format, or if there is no backup.
         """
         numbers = self._repository.existing(number)
-        numbers = numbers if number is None else [number]
+        if unfinished := self._repository.unfinished_after(numbers[-1]):
+            warn(
+                f"backup {unfinished} has data but no manifest: its run was killed or has not "
+                "finished yet, or the manifest was deleted"
+            )
+        # Pruning leaves no hole in the numbers.
+        successors = {each + 1 for each in numbers[:-1]}
+        numbers = sorted({*numbers, *successors}) if number is None else [number]
         checked: dict[str, str] = {}
         faults = {number: self._faults(number, checked) for number in numbers}
         if broken := [str(number) for number in numbers if faults[number]]:

@@ -11,39 +11,41 @@ from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from pabal import _requests, errors
-from pabal._base.real_time import attempts, monotonic
+from pabal._base.real_time import attempts, monotonic, since_1970
 from pabal._requests.groups import OFFSETS_TOPIC
 from pabal._requests.transactions import STATE_TOPIC
 from pabal.backups.batch_runs import commits, is_marker
 from pabal.backups.groups import Progress, read_progress
+from pabal.backups.log_copies import LogCopies
 from pabal.backups.manifest import Position
 from pabal.backups.markers import Ending, MiscountError, Sample, Writer, count_included
 from pabal.backups.reports import names_of
-from pabal.backups.source import Changed, Offsets, Source
+from pabal.backups.source import Changed, Offsets, Source, compacted_meanwhile
 from pabal.descriptions import TopicPartition
 from pabal.files.batches import Batch, StoredRecord, batches_in
 from pabal.files.internal_records import DECODERS
 
 _PREPARED, _COMPLETED = (2, 3), (4, 5)  # The states of a transaction in its coordinator's log.
 _OFFSET_KEYS = (b"\0\0", b"\0\1")
-_SAMPLES_AT_ONCE = 4
+_SAMPLES_AT_ONCE = 2
 
 
 class Cut(NamedTuple):
     """The ends of the logs, the markers below them that came too late, and the groups."""
 
+    time: int
     ends: Offsets
     undone: dict[TopicPartition, list[int]]
     progress: Progress
 
 
-def take_cut(source: Source) -> Cut:
+def take_cut(source: Source, copies: LogCopies) -> Cut:
     """Return an exact cut, or else one whose problems name the transactions that it may split."""
     reason = f"grant Read on the topics {STATE_TOPIC} and {OFFSETS_TOPIC}"
     cut = None
     if STATE_TOPIC in source.topics:
         try:
-            cut = _Observation(source).cut()
+            cut = _Observation(source, copies).cut()
             reason = "transactions did not end in time; back up again"
         except errors.TopicAuthorizationFailedError:
             pass
@@ -51,17 +53,20 @@ def take_cut(source: Source) -> Cut:
             reason = "an exact cut needs at least Kafka 3.0"
         except MiscountError:
             raise Changed("a coordinator has repeated a transaction's marker") from None
-    cut = cut or _inexact_cut(source, reason)
+    cut = cut or _inexact_cut(source, copies, reason)
     # A new leader may get a marker twice, and a new coordinator may have hidden a group.
     if source.refresh():
         raise Changed("topics or leaders have changed")
     return cut
 
 
-def _inexact_cut(source: Source, reason: str) -> Cut:
+def _inexact_cut(source: Source, copies: LogCopies, reason: str) -> Cut:
     partitions = source.partitions(source.selected)
     before, progress = source.offsets(partitions), read_progress(source)
-    ends, stable = source.offsets(partitions), source.offsets(partitions, stable=True)
+    copies.settle()
+    ends, time = source.offsets(partitions), _now()
+    copies.follow(ends)
+    stable = source.offsets(partitions, stable=True)
     unstable = [partition for partition in partitions if stable[partition] < ends[partition]]
     active = defaultdict[int, set[TopicPartition]](set)
     producers = _requests.transactions.producers(source.client, unstable).all()
@@ -77,15 +82,19 @@ def _inexact_cut(source: Source, reason: str) -> Cut:
         f"in their groups' offsets: {reason}"
         for producer_id, written in sorted(active.items())
     )
-    return Cut(ends, {}, progress)
+    return Cut(time, ends, {}, progress)
+
+
+def _now() -> int:
+    return int(since_1970() * 1000)
 
 
 class _Observation:
     """Watches transactions end, until it knows the markers of those before the cut."""
 
-    def __init__(self, source: Source) -> None:
+    def __init__(self, source: Source, copies: LogCopies) -> None:
         self._source = source
-        self._deadline = monotonic() + source.client.timeout / 2
+        self._copies = copies
         self._logs = source.partitions([STATE_TOPIC])
         self._samples: list[Sample] = []
         self._endings: list[Ending] = []
@@ -100,10 +109,12 @@ class _Observation:
             return None
         stable = source.offsets(source.partitions([OFFSETS_TOPIC]), stable=True)
         progress = read_progress(source)
+        self._copies.settle()
         self._sample([*source.partitions(source.selected), *stable], 2)
-        first, second = self._samples
+        time, (first, second) = _now(), self._samples
         self._read_to |= first.ends
-        for _ in attempts(self._deadline):
+        for _ in self._attempts():
+            followed = self._copies.follow(self._ends)
             self._read_on()
             decided = [each for each in self._endings if each.prepared < first.after[each.log]]
             written = {partition for ending in decided for partition in ending.partitions}
@@ -113,7 +124,7 @@ class _Observation:
         else:
             return None
         # The second sample follows the cut, so it has all that these transactions have read.
-        cut = Cut(dict(second.ends), defaultdict(list), progress)
+        cut = Cut(time, {**second.ends, **followed}, defaultdict(list), progress)
         for writer, offsets in self._markers.items():
             partition, count = writer[1], counts[writer]
             cut.undone[partition] += offsets[count:]
@@ -123,10 +134,13 @@ class _Observation:
             self._replay_commits(cut, partition, stable[partition])
         return cut
 
+    def _attempts(self) -> Iterator[float]:
+        return attempts(monotonic() + self._source.client.timeout / 2)
+
     def _await_earlier_endings(self) -> bool:
         """Wait for the markers of the transactions that were decided before the observation."""
         waiting = None
-        for _ in attempts(self._deadline):
+        for _ in self._attempts():
             states = ("PrepareCommit", "PrepareAbort")
             listed = _requests.transactions.list_all(self._source.client, states)
             waiting = {each.id for each in listed if waiting is None or each.id in waiting}
@@ -180,7 +194,7 @@ class _Observation:
     def _batches(self, starts: Offsets, ends: Offsets) -> Iterator[tuple[TopicPartition, Batch]]:
         for partition, run in self._source.read(starts, ends):
             if run is None or run.has_gaps:
-                raise Changed(f"{names_of([partition])} lost records while it was read")
+                raise compacted_meanwhile([partition])
             for batch in batches_in(run.content):
                 yield partition, batch
 

@@ -13,11 +13,13 @@ from pabal.backups.batch_runs import Run
 from pabal.backups.manifest import Chunk, Manifest, object_name
 from pabal.backups.reports import names_of
 from pabal.backups.repository import Repository
-from pabal.backups.source import Changed, Offsets, Source
+from pabal.backups.source import Changed, Offsets, Source, compacted_meanwhile
 from pabal.descriptions import TopicPartition
 from pabal.display import progress_line, size_text
 
 _CHUNK_BYTES = 4 << 20
+_HELD_BYTES = 32 << 20  # Short ends stay in memory, because a cut must not wait for the store.
+_COPIES_IN_A_ROW = 4
 _PROBE_BYTES = 64 << 10
 # A tombstone's life begins with the cleaning that removes its value, which itself takes time.
 _CLEANING_SECONDS = 60.0
@@ -29,6 +31,7 @@ class LogCopy:
     def __init__(self, topic_id: str, chunks: list[Chunk]) -> None:
         self.topic_id = topic_id
         self.chunks = chunks
+        self.held: list[Run] = []  # The batches after the chunks, which are not stored yet.
         self.start = 0
         self.last_epoch = -1
         self.is_inherited = bool(chunks)  # From the previous backup, and not compared yet.
@@ -39,7 +42,30 @@ class LogCopy:
     @property
     def end(self) -> int:
         """The offset from which the copy continues."""
-        return self.chunks[-1].end if self.chunks else self.start
+        return self.start if self.is_empty else (self.held or self.chunks)[-1].end
+
+    @property
+    def is_empty(self) -> bool:
+        """Whether the copy has no batch."""
+        return not self.chunks and not self.held
+
+    @property
+    def record_count(self) -> int:
+        """The number of records and markers."""
+        stored = sum(chunk.record_count for chunk in self.chunks)
+        return stored + sum(run.record_count for run in self.held)
+
+    def clear(self) -> None:
+        """Begin again at the log start offset."""
+        self.chunks, self.held = [], []
+
+    def begin_at(self, start: int) -> None:
+        """Take over the log start offset."""
+        if start < (self.chunks[0].start if self.chunks else self.start):
+            self.clear()
+        self.chunks = [chunk for chunk in self.chunks if chunk.end > start]
+        self.held = [run for run in self.held if run.end > start]
+        self.start = start
 
 
 class LogCopies:
@@ -51,6 +77,8 @@ class LogCopies:
         self._source = source
         self._repository = repository
         self._number = number
+        self._tombstone_seconds: Mapping[str, float] = {}
+        self._held_bytes = 0
         self.logs: dict[TopicPartition, LogCopy] = {}
         if previous is not None:
             stored = repository.object_names()
@@ -66,9 +94,9 @@ class LogCopies:
         starts = source.offsets(source.partitions(source.selected), LOG_START)
         for partition, start in starts.items():
             log, topic_id = self.logs.get(partition), source.topics[partition.topic].id
-            if not log or log.topic_id != topic_id or (log.chunks and start < log.chunks[0].start):
+            if not log or log.topic_id != topic_id:
                 log = LogCopy(topic_id, [])
-            log.start, log.chunks = start, [chunk for chunk in log.chunks if chunk.end > start]
+            log.begin_at(start)
             logs[partition] = log
         self.logs = logs
 
@@ -79,37 +107,53 @@ class LogCopies:
         self._drop_compacted([at for at in inherited if at.topic in tombstone_seconds])
         for partition in inherited:
             self.logs[partition].is_inherited = False
-        # Compacted logs come last, which leaves them the least time to change before the cut.
-        for are_compacted in (False, True):
-            chosen = [at for at in self.logs if (at.topic in tombstone_seconds) == are_compacted]
-            self._copy(self._source.offsets(chosen))
-        self._source.refresh()
-        self.follow_metadata()
+        self._tombstone_seconds = tombstone_seconds
+        self._copy(self._source.offsets(self.logs))
 
-        # A gap may have held the tombstone of a copied value, or the marker of a copied record.
-        def may_lack_tombstone(partition: TopicPartition, log: LogCopy) -> bool:
-            since, epoch = log.seen
-            safe_seconds = tombstone_seconds.get(partition.topic, 0) / 2 - _CLEANING_SECONDS
-            has_new_leader = epoch != self._source.leader_epochs[partition]
-            return log.has_crossed_gap and (has_new_leader or monotonic() - since > safe_seconds)
+    def settle(self) -> None:
+        """Bring the compacted logs up to date, right before a cut."""
+        behind = self._compacted()
+        for _ in range(_COPIES_IN_A_ROW):
+            self._copy(self._source.offsets(behind))
+            doubtful = [partition for partition in self.logs if self._may_lack_tombstone(partition)]
+            if not (behind := self._drop_compacted(doubtful)):
+                return
+        raise compacted_meanwhile(behind)
 
-        doubtful = [at for at, log in self.logs.items() if may_lack_tombstone(at, log)]
-        if dropped := self._drop_compacted(doubtful):
-            raise Changed(f"{names_of(dropped)} was compacted while it was read")
+    def follow(self, ends: Offsets) -> Offsets:
+        """Copy the compacted logs on while a cut is taken, and return their new ends."""
+        followed = {partition: ends[partition] for partition in self._compacted()}
+        self._copy_all_of(followed)
+        return followed
 
     def finish(self, ends: Offsets) -> None:
-        """Copy the rest up to a cut."""
+        """Copy the rest up to a cut, and store what is still in memory."""
+        self._copy_all_of({partition: ends[partition] for partition in self.logs})
+        self._flush()
+
+    def _compacted(self) -> list[TopicPartition]:
+        return [partition for partition in self.logs if partition.topic in self._tombstone_seconds]
+
+    def _may_lack_tombstone(self, partition: TopicPartition) -> bool:
+        """A gap may have held the tombstone of a copied value, or the marker of a copied record."""
+        log = self.logs[partition]
+        since, epoch = log.seen
+        safe_seconds = self._tombstone_seconds.get(partition.topic, 0) / 2 - _CLEANING_SECONDS
+        has_new_leader = epoch != self._source.leader_epochs[partition]
+        return log.has_crossed_gap and (has_new_leader or monotonic() - since > safe_seconds)
+
+    def _copy_all_of(self, ends: Offsets) -> None:
         # A record that is missing here may have been replaced by one after the cut.
-        if gaps := self._copy({partition: ends[partition] for partition in self.logs}):
-            raise Changed(f"{names_of(gaps)} was compacted while it was read")
-        if truncated := [at for at, log in self.logs.items() if log.end != ends[at]]:
+        if gaps := self._copy(ends):
+            raise compacted_meanwhile(gaps)
+        if truncated := [at for at, end in ends.items() if self.logs[at].end != end]:
             for partition in truncated:
-                self.logs[partition].chunks = []
+                self.logs[partition].clear()
             raise Changed(f"{names_of(truncated)} lost records while it was read")
 
     def _drop_diverged(self, partitions: Collection[TopicPartition]) -> None:
         """Empty the copies whose last batch is no longer in the log, as after a truncation."""
-        ends = {at: self.logs[at].end for at in partitions if self.logs[at].chunks}
+        ends = {at: self.logs[at].end for at in partitions if not self.logs[at].is_empty}
         present = self._source.offsets(ends)
         starts = {at: end - 1 for at, end in ends.items() if end <= present[at]}
         matching = set()
@@ -119,59 +163,72 @@ class LogCopies:
                 log.last_epoch = run.last_epoch
                 matching.add(partition)
         for partition in ends.keys() - matching:
-            self.logs[partition].chunks = []
+            self.logs[partition].clear()
 
     def _drop_compacted(self, partitions: Collection[TopicPartition]) -> list[TopicPartition]:
         """Empty and return the copies that have more records than their logs.
 
         Compaction removes a value before its tombstone, so the others lack none that matters.
         """
-        logs = {at: self.logs[at] for at in partitions if self.logs[at].chunks}
+        logs = {at: self.logs[at] for at in partitions if not self.logs[at].is_empty}
         starts = {partition: log.start for partition, log in logs.items()}
         began, counts = monotonic(), Counter[TopicPartition]()
         for partition, run in self._source.read(starts, {at: logs[at].end for at in logs}):
             counts[partition] += run.record_count if run else 0
         for partition, log in logs.items():
             log.seen, log.has_crossed_gap = (began, self._source.leader_epochs[partition]), False
-            if counts[partition] != sum(chunk.record_count for chunk in log.chunks):
-                log.chunks = []
-        return [partition for partition, log in logs.items() if not log.chunks]
+            if counts[partition] != log.record_count:
+                log.clear()
+        return [partition for partition, log in logs.items() if log.is_empty]
 
     def _copy(self, ends: Offsets) -> set[TopicPartition]:
         """Store the batches up to these offsets, and return the partitions that had gaps."""
         for partition in ends:
-            if not (log := self.logs[partition]).chunks:
+            if (log := self.logs[partition]).is_empty:
                 log.seen = monotonic(), self._source.leader_epochs[partition]
                 log.last_epoch, log.has_crossed_gap = -1, False
         starts = {partition: self.logs[partition].end for partition in ends}
         epochs = {partition: self.logs[partition].last_epoch for partition in ends}
         total = sum(max(ends[partition] - start, 0) for partition, start in starts.items())
-        unstored: dict[TopicPartition, list[Run]] = {}
         gaps, done, done_bytes = set(), 0, 0
         with progress_line() as show:
             for partition, run in self._source.read(starts, ends, epochs):
-                log, runs = self.logs[partition], unstored.setdefault(partition, [])
+                log = self.logs[partition]
                 if run is None:
-                    log.chunks = []
-                    del unstored[partition]
+                    log.clear()
                     continue
                 if run.has_gaps:
                     gaps.add(partition)
-                    log.has_crossed_gap |= bool(log.chunks or runs)
+                    log.has_crossed_gap |= not log.is_empty
                 if run.content:
-                    runs.append(run)
-                size = sum(len(held.content) for held in runs)
-                if runs and (size >= _CHUNK_BYTES or run.end == ends[partition] or not run.content):
-                    done, done_bytes = done + run.end - log.end, done_bytes + size
-                    self._store(partition, unstored.pop(partition))
+                    done, done_bytes = done + run.end - log.end, done_bytes + len(run.content)
+                    self._add(partition, run)
                     show(done / total, f"{size_text(done_bytes)} saved")
         return gaps
 
-    def _store(self, partition: TopicPartition, runs: list[Run]) -> None:
-        log, content = self.logs[partition], b"".join(run.content for run in runs)
+    def _add(self, partition: TopicPartition, run: Run) -> None:
+        log = self.logs[partition]
+        log.held.append(run)
+        log.last_epoch = run.last_epoch
+        self._held_bytes += len(run.content)
+        if sum(len(held.content) for held in log.held) >= _CHUNK_BYTES:
+            self._store(partition)
+        if self._held_bytes > _HELD_BYTES:
+            self._flush()
+
+    def _flush(self) -> None:
+        for partition, log in self.logs.items():
+            if log.held:
+                self._store(partition)
+        self._held_bytes = 0
+
+    def _store(self, partition: TopicPartition) -> None:
+        log = self.logs[partition]
+        runs, log.held = log.held, []
+        content = b"".join(run.content for run in runs)
         chunk = Chunk(
             backup=self._number,
-            start=log.end,
+            start=runs[0].start,
             end=runs[-1].end,
             size_bytes=len(content),
             checksum=_core.crc32c(content),
@@ -183,4 +240,4 @@ class LogCopies:
         )
         self._repository.write_chunk(object_name(log.topic_id, partition.partition, chunk), content)
         log.chunks.append(chunk)
-        log.last_epoch = runs[-1].last_epoch
+        self._held_bytes -= len(content)

@@ -62,6 +62,11 @@ class Repository:
         with self._explained():
             return set(self._store.names("data"))
 
+    def unfinished_after(self, latest: int) -> int | None:
+        """Return the number of a later backup that has stored chunks."""
+        numbers = (int(found[1]) for found in map(_CHUNK.fullmatch, self.object_names()) if found)
+        return max((number for number in numbers if number > latest), default=None)
+
     def read_chunk(self, name: str, chunk: Chunk) -> bytes:
         """Return the batches of a chunk."""
         name = f"data/{name}"

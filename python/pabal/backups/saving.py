@@ -10,7 +10,7 @@ from itertools import count
 from typing import TypeVar
 
 from pabal import _requests, errors
-from pabal._base.real_time import attempts, monotonic, since_1970
+from pabal._base.real_time import attempts, monotonic
 from pabal._requests import Client
 from pabal.backups.cut import Cut, take_cut
 from pabal.backups.groups import Progress
@@ -83,7 +83,9 @@ def _add_contents(manifest: Manifest, source: Source, copies: LogCopies) -> Mani
                 raise BackupError(f"no topic of the cluster matches {names_of(unmatched)}")
             copies.follow_metadata()
             copies.catch_up(_tombstone_seconds(_topic_settings(source)))
-            time, cut = int(since_1970() * 1000), take_cut(source)
+            source.refresh()
+            copies.follow_metadata()
+            cut = take_cut(source, copies)
             copies.finish(cut.ends)
             settings = _topic_settings(source)
             break
@@ -102,7 +104,7 @@ def _add_contents(manifest: Manifest, source: Source, copies: LogCopies) -> Mani
     if linked := [name for name, own in settings.items() if _is_copy(own)]:
         notes.append(f"transactions may be cut where a link has copied them: {names_of(linked)}")
     _add_groups(manifest, source, cut.progress)
-    return manifest._replace(time=time)
+    return manifest._replace(time=cut.time)
 
 
 def _topic_settings(source: Source) -> Mapping[str, Settings]:

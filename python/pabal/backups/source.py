@@ -30,6 +30,14 @@ class Changed(Exception):
     """The cluster has changed during a step, which has to be repeated."""
 
 
+def compacted_meanwhile(partitions: Iterable[TopicPartition]) -> Changed:
+    """Return the error for logs that have lost records which a cut depends on."""
+    return Changed(
+        f"{names_of(partitions)} was compacted while it was read (higher values of "
+        "min.compaction.lag.ms and delete.retention.ms avoid that)"
+    )
+
+
 def _unless_deleted(mark: Mark, error: errors.KafkaError) -> errors.KafkaError:
     if isinstance(error, errors.UnknownTopicIdError | errors.InconsistentTopicIdError):
         return errors.UnknownTopicOrPartitionError(f"topic {mark.topic} was deleted")
