@@ -54,8 +54,12 @@ void disown_batches(std::span<std::uint8_t> bytes) {
     record::BatchWalker walker(ByteView(bytes.data(), bytes.size()), record::Formats::all);
     for (auto next = walker.next(); next.ok() && *next; next = walker.next()) {
         const record::RecordBatchView& batch = **next;
-        if (!batch.has_producer_id()) continue;
+        if (!batch.has_producer_id() && !batch.delete_horizon()) continue;
         std::uint8_t* header = bytes.data() + walker.position() - batch.size();
+        // The horizon stays the base of the records' timestamps.
+        const int attributes = batch.attributes() & ~record::delete_horizon_bit;
+        store_big_endian(header + record::attributes_position,
+                         static_cast<std::int16_t>(attributes));
         if (batch.is_transactional()) {
             store_big_endian(header + record::producer_id_position,
                              batch.producer_id().value() | disowned_producer_bit);

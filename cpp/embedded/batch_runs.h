@@ -30,6 +30,7 @@ PABAL_EXPORTED Result<BatchRun> scan_batches(ByteView bytes, std::int64_t from, 
 
 // Takes checked batches away from their producers, whose next batches then neither continue nor
 // repeat them. Transactions need producer ids, and get ones that no controller allocates.
+// Also drops the delete horizons, so that tombstones begin to age anew.
 PABAL_EXPORTED void disown_batches(std::span<std::uint8_t> bytes);
 
 }  // namespace pabal::embedded
