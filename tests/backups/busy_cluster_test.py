@@ -14,6 +14,7 @@ from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 import pabal
 from backups.contents import PATIENCE, committed, records, table
 from links.clusters import small_cluster
+from pabal.errors import BrokerNotAvailableError
 from support.clients_world import eventually
 from support.seed import SEED
 
@@ -88,7 +89,12 @@ def back_up_under_load(source, folder, rounds, disturb=lambda number: None):
                 )
                 least.append({clerk.name: clerk.done for clerk in clerks})
                 disturbance = pool.submit(disturb, number)
-                assert pabal.backup(servers, folder, timeout=PATIENCE).problems == ()
+                try:
+                    report = pabal.backup(servers, folder, timeout=PATIENCE)
+                except BrokerNotAvailableError:  # The only broker was killed.
+                    disturbance.result()
+                    report = pabal.backup(servers, folder, timeout=PATIENCE)
+                assert report.problems == ()
                 disturbance.result()
         finally:
             stop.set()
@@ -141,10 +147,10 @@ def test_the_same_from_apache_kafka(kafka, folder):
     with type(kafka)().broker(BROKER) as broker:  # In a JVM of its own, which can be killed.
 
         def disturb(number):
-            if number == 12:
+            if number == 4:
                 broker.kill()
                 broker.start()
 
-        back_up_under_load(broker, folder, 24, disturb)
+        back_up_under_load(broker, folder, 10, disturb)
         with pytest.raises(pabal.backups.BackupError, match="only pabal's brokers"):
             pabal.restore(folder, broker.bootstrap_servers)

@@ -20,6 +20,7 @@ def test_a_deleted_topic_returns_from_an_earlier_backup(shop, folder, capsys, mo
     assert json.loads(run("backup create PATH --json"))["number"] == 2
     assert [line.split()[2] for line in run("backup list PATH").splitlines()[1:]] == ["1", "0"]
     assert "restore number 1" in run("restore PATH --topics orders", 1)
+    assert "has no group biling" in run("restore PATH --groups biling", 1)
     assert "until must be a time" in run("restore PATH --until 7", 1)
     assert "1 topic" in run("restore PATH --topics orders --number 1", 3)
     assert values(shop, "orders") == [b"tea", b"rice", b"soup"]

@@ -78,6 +78,20 @@ def test_a_key_stays_deleted_although_no_run_saw_its_tombstone(
     assert table(empty, "stock") == {b"filler": b"0"}
 
 
+def test_a_restored_tombstone_lives_for_its_whole_retention_again(shop, folder):
+    shop.create_topic("stock", compact=True, config=COMPACTED | {"delete.retention.ms": 600_000})
+    put(shop, b"tea", b"1")
+    put(shop, b"tea", None)
+    compact_away(shop, put(shop, b"filler", b"0"))
+    pabal.backup(shop, folder)
+    with small_cluster(config={"log.cleaner.backoff.ms": 10}) as later:
+        later.clock.advance("1h")
+        pabal.restore(folder, later)
+        compact_away(later, put(later, b"filler", b"0"))
+        assert records(later, "stock")[0] == records(shop, "stock")[0]
+        assert records(later, "stock")[0][1:4] == (1, b"tea", None)
+
+
 def test_a_key_is_kept_although_a_record_after_the_cut_replaces_it(shop, empty, folder, before):
     def replace():
         put(shop, b"tea", b"2")

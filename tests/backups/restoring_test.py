@@ -67,6 +67,21 @@ def test_an_open_transaction_is_aborted_and_returns_once_it_has_committed(shop, 
     assert values(empty, "orders")[3:] == [b"open", b"behind"]
 
 
+def test_a_transaction_that_outlives_its_topic_is_not_split_in_silence(shop, folder):
+    with shop.producer(transactional_id="till") as till:
+        till.begin_transaction()
+        till.send("orders", b"open").result()
+        pabal.backup(shop, folder)
+        shop.delete_topic("orders")
+        with pytest.raises(BackupError, match="open transaction of till has written orders"):
+            pabal.restore(folder, shop)
+        till.commit_transaction()
+    with shop.admin() as admin:
+        shop.wait_until(lambda: "Complete" in admin.describe_transactions(["till"])["till"].state)
+    with pytest.warns(RuntimeWarning, match="orders-0 are aborted, but may since have committed"):
+        pabal.restore(folder, shop)
+
+
 def test_a_queue_repeats_only_its_unfinished_jobs(shop, empty, folder):
     with shop.queue("orders", group="cooks", tries=7, retry_delay=0) as queue:
         tea, rice, soup = queue.poll(PATIENCE, 3)
@@ -228,6 +243,8 @@ def test_the_topics_of_a_killed_restore_are_named(shop, empty, folder, monkeypat
     pabal.restore(folder, empty)
     with pytest.raises(BackupError, match="another restore has not finished orders"):
         pabal.restore(folder, empty)
+    with pytest.raises(BackupError, match="a restore has not finished orders"):
+        pabal.backup(empty, folder / "other")
 
 
 def secured():

@@ -7,8 +7,10 @@ import pytest
 
 import pabal
 from backups.contents import committed, values
+from pabal import _requests
 from pabal.backups.manifest import Manifest, Remarks, SavedLog, SavedTopic
 from pabal.backups.rewinding import _Commit, _keep_whole
+from pabal.cluster.cluster import parts_of
 
 
 def moment(cluster):
@@ -51,6 +53,50 @@ def test_groups_and_deleted_topics_come_from_the_backup_before(shop, empty, fold
         pabal.restore(folder, empty, until=until)
     assert (values(empty, "orders")[3:], values(empty, "mails")) == ([b"cake"], [b"hello"])
     assert committed(empty, "billing", "orders") == 3
+
+
+@pytest.mark.parametrize("full", [False, True])
+def test_a_fast_clock_drops_nothing_that_the_backup_before_has(shop, empty, folder, full):
+    with shop.producer() as producer:
+        producer.send("orders", b"fast", timestamp=moment(shop) + timedelta(minutes=30)).result()
+        producer.send("orders", b"slow", timestamp=moment(shop) - timedelta(minutes=1))
+    pabal.backup(shop, folder)
+    until = moment(shop)
+    pabal.backup(shop, folder, full=full)
+    assert pabal.restore(folder, empty, until=until).problems == ()
+    assert values(empty, "orders") == values(shop, "orders")
+    empty.delete_topic("orders")
+    with pytest.warns(RuntimeWarning, match="follow a later one, in orders-0"):
+        pabal.restore(folder, empty, until=until, number=2)
+
+
+def test_later_settings_partitions_and_deletions_are_undone(shop, empty, folder):
+    pabal.backup(shop, folder)
+    shop.topic("orders").write([b"cake"])
+    until = moment(shop)
+    with shop.admin() as admin:
+        admin.delete_records({("orders", 0): 3})
+    _requests.configs.alter(parts_of(shop).admin(), "topic", "orders", {"retention.ms": "60000"})
+    shop.topic("orders").add_partitions(3)
+    pabal.backup(shop, folder)
+    assert "as in backup 1: retention.ms" in str(pabal.restore(folder, empty, until=until))
+    assert empty.topic("orders").offsets() == ((0, 4),)
+    settings = _requests.configs.describe(parts_of(empty).admin(), "topic", "orders")
+    assert settings["retention.ms"].source != "topic"
+
+
+def test_a_later_restore_does_not_replace_the_past(shop, empty, folder):
+    pabal.backup(shop, folder)
+    shop.topic("orders").write([b"cake"])
+    pabal.backup(shop, folder)
+    until = moment(shop)
+    shop.delete_topic("orders")
+    pabal.restore(folder, shop, number=1)
+    shop.topic("orders").write([b"other"] * 2)
+    pabal.backup(shop, folder)
+    with pytest.warns(RuntimeWarning, match="backup 3 does not continue them: orders-0"):
+        pabal.restore(folder, empty, until=until)
+    assert values(empty, "orders")[3:] == [b"cake"]
 
 
 def test_a_transaction_counts_when_it_commits(shop, empty, folder):

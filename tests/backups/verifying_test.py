@@ -44,8 +44,18 @@ def test_damaged_and_missing_chunks_are_named_and_replaced(shop, manifest, empty
     assert_refused(folder, empty, f"{chunk.name} is damaged: it has 9 bytes")
     chunk.unlink()
     assert_refused(folder, empty, f"{chunk.name} is missing")
+    with pytest.raises(BackupError, match="nothing is pruned"):
+        pabal.Backups(folder).prune(keep=1)
     pabal.backup(shop, folder)
     assert pabal.Backups(folder).verify(2) == [2]
+
+
+def test_a_damaged_manifest_blocks_no_other_backup(shop, manifest, folder):
+    manifest.write_text("")
+    assert pabal.backup(shop, folder).notes == ("the manifest of backup 1 is damaged",)
+    with pytest.warns(RuntimeWarning, match="is damaged: it is not JSON"):
+        assert [report.number for report in pabal.Backups(folder).list()] == [2]
+    assert pabal.Backups(folder).prune(older_than=0) == [1]
 
 
 def test_a_missing_manifest_is_named(shop, folder):
@@ -61,6 +71,8 @@ def test_a_newer_format_is_neither_read_nor_pruned(manifest, empty, folder):
     assert_refused(folder, empty, "has format 2, .*: upgrade pabal")
     with pytest.raises(BackupError, match="upgrade pabal"):
         pabal.Backups(folder).prune(keep=1)
+    with pytest.raises(BackupError, match="upgrade pabal"):
+        pabal.backup(empty, folder, full=True)
     assert any((folder / "data").iterdir())
 
 

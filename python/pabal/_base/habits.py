@@ -85,6 +85,8 @@ LINES = {
     },
     "pabal.connect": {_ELSEWHERE: "__call__"},
     "Cluster": {
+        'pabal.backup(cluster, "folder")': "backup back_up",
+        'pabal.restore("folder", cluster)': "restore",
         'cluster.topic("orders").write([{"id": 1}])': "send produce publish write",
         'cluster.topic("orders").read()': "consume read records messages",
         'cluster.topic("orders").add_partitions(total=6)': "add_partitions create_partitions",

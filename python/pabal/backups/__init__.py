@@ -66,6 +66,10 @@ def backup(
     """
     from pabal.backups.saving import save  # A restore starts sooner without it.
 
+    if wrong := config.keys() & {"keep", "older_than"}:
+        raise TypeError(
+            f"backup() deletes nothing: write pabal.Backups(path).prune({min(wrong)}=…)"
+        )
     repository, selection = repository_at(path), Selection(topics, exclude, groups)
     with closing(Client.configured(cluster, config)) as client:
         client.timeout = seconds(timeout, "timeout")
@@ -92,7 +96,7 @@ def restore(
     path, cluster, topics, exclude, groups, timeout, **config
         As in `backup`.
     number : int, optional
-        Which backup; by default the latest, or the first one after ``until``.
+        Which backup; by default the latest, or those around ``until``.
     until : str, datetime or timedelta, optional
         Restore only the records before this time. A duration such as ``"2h"`` counts back from now.
     acls : bool, optional

@@ -13,7 +13,7 @@ from pabal.files.batches import Batch, encoded_records
 _HEAD = struct.Struct(">qiiBI")  # Base offset, length, leader epoch, format, checksum.
 _CHECKED = struct.Struct(">hiqqqhii")
 _AFTER_LENGTH_BYTES = 9
-_MARKER, _TRANSACTIONAL, _DELETE_HORIZON = 0x30, 0x10, 0x40
+_MARKER, _TRANSACTIONAL = 0x30, 0x10
 # A record whose key says "abort", and whose value names coordinator epoch 0.
 _ABORT_RECORD = b"\x20\0\0\0" + b"\x08" + bytes(4) + b"\x0c" + bytes(6) + b"\0"
 
@@ -66,7 +66,7 @@ def head_of(batch: Batch, end: int) -> bytes:
     for _ in times:
         cursor.take(cursor.varint())
     header = _CHECKED.pack(
-        _TRANSACTIONAL * batch.transactional | _DELETE_HORIZON * (batch.delete_horizon is not None),
+        _TRANSACTIONAL * batch.transactional,
         end - 1 - batch.base_offset,
         batch.base_timestamp,
         max(times, default=-1),

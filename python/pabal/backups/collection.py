@@ -12,7 +12,7 @@ from pabal._base.duration import Duration, seconds
 from pabal._base.notices import warn
 from pabal._base.real_time import since_1970
 from pabal._base.stores import LocalStore, S3Store, check_location
-from pabal.backups.reports import BackupError, Report, report_of
+from pabal.backups.reports import BackupError, DamageError, Report, report_of
 from pabal.backups.repository import Repository
 from pabal.display import progress_line
 
@@ -74,9 +74,14 @@ class Backups:
         return f"<pabal.Backups {self._repository.path!r}>"
 
     def list(self) -> builtins.list[Report]:
-        """Return the report of each backup, oldest first."""
-        repository = self._repository
-        return [report_of(repository.manifest(number)) for number in repository.numbers()]
+        """Return the report of each backup, oldest first, and warn of damaged manifests."""
+        reports = []
+        for number in self._repository.existing():
+            try:
+                reports.append(report_of(self._repository.manifest(number)))
+            except DamageError as error:
+                warn(str(error))
+        return reports
 
     def verify(self, number: int | None = None) -> builtins.list[int]:
         """Read every object of one backup or of all, and return their numbers.
@@ -111,7 +116,7 @@ class Backups:
         """Backups share objects, so ``checked`` keeps the fault of each, or an empty text."""
         try:
             manifest = self._repository.manifest(number)
-        except BackupError as error:
+        except DamageError as error:
             return [str(error)]
         objects = manifest.objects()
         topics = {topic.id: name for name, topic in manifest.topics.items()}
@@ -122,7 +127,7 @@ class Backups:
                 try:
                     self._repository.read_chunk(name, objects[name])
                     checked[name] = ""
-                except BackupError as error:
+                except DamageError as error:
                     checked[name] = f"topic {topics[name.split('.')[1]]}: {error}"
         return [checked[name] for name in objects if checked[name]]
 
@@ -149,9 +154,10 @@ class Backups:
         deleted = numbers[: -1 if keep is None else -whole(keep, "keep", 1)]
         if older_than is not None:
             limit = (since_1970() - seconds(older_than, "older_than")) * 1000
-            deleted = [*takewhile(lambda number: repository.manifest(number).time < limit, deleted)]
-        if not flag(dry_run, "dry_run"):
-            repository.prune(deleted, numbers[len(deleted) :])
+            old = takewhile(lambda manifest: manifest.time < limit, repository.intact(numbers))
+            last = max((manifest.number for manifest in old), default=0)
+            deleted = [number for number in deleted if number <= last]
+        repository.prune(deleted, numbers[len(deleted) :], dry_run=flag(dry_run, "dry_run"))
         return deleted
 
 

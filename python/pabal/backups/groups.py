@@ -44,9 +44,9 @@ def read_progress(source: Source) -> Progress:
             if isinstance(error, errors.GroupAuthorizationFailedError):
                 progress.problems.append(f"group {name} is not saved: {error}")
         for name, offsets in found.items():
-            for partition, stored in offsets.items():
+            for (topic, index), stored in offsets.items():
                 fields = stored.offset, stored.leader_epoch, stored.metadata
-                progress.add(name, Position(*partition, *fields, []))
+                progress.add(name, Position(topic, index, *fields, []))
             if name in progress.queues and name in progress.positions:
                 starts = {at: offsets[at] for at in offsets if at in progress.positions[name]}
                 _add_jobs(source, name, starts, progress)

@@ -38,18 +38,25 @@ class _Piece(NamedTuple):
 
     start: int
     content: bytearray
+    is_abort: bool = False
 
 
-def load(client: Client, repository: Repository, manifest: Manifest) -> None:
-    """Fill all logs. Each request waits for the replicas, and can be repeated."""
+def load(client: Client, repository: Repository, manifest: Manifest) -> set[TopicPartition]:
+    """Fill all logs, and return those in which transactions were aborted.
+
+    Each request waits for the replicas, and can be repeated.
+    """
     starts = {partition: log.start for partition, log in manifest.logs() if log.start}
     _requests.offsets.delete_records(client.patient(client.timeout), starts).all()
     total, done, sent = report_of(manifest).size_bytes, 0, 0
     pieces: dict[TopicPartition, _Piece] = {}
+    aborted = {at for at, log in manifest.logs() if min(log.undone, default=log.end) < log.end}
     with progress_line() as show:
         for partition, log in manifest.logs():
             for piece in _pieces(repository, manifest, partition, log):
                 _core.disown_batches(piece.content)
+                if piece.is_abort:
+                    aborted.add(partition)
                 if partition in pieces:
                     pieces[partition].content.extend(piece.content)
                 else:
@@ -60,6 +67,7 @@ def load(client: Client, repository: Repository, manifest: Manifest) -> None:
                     pieces, sent = {}, done
                     show(min(done / total, 1), f"{size_text(done)} of {size_text(total)} restored")
         _send(client, manifest, pieces)
+    return aborted
 
 
 def _pieces(
@@ -82,7 +90,8 @@ def _pieces(
     # Where a time has ended the log within a gap, the groups must not pass its last batch.
     topic.partitions[partition.partition] = log._replace(end=end)
     for offset, producer in enumerate(open_epochs.items(), end):
-        yield _Piece(offset, bytearray(abort_marker(offset, leader_epoch, producer, manifest.time)))
+        marker = abort_marker(offset, leader_epoch, producer, manifest.time)
+        yield _Piece(offset, bytearray(marker), is_abort=True)
 
 
 def _run_of(content: bytes, chunk: Chunk, log: SavedLog) -> Run:

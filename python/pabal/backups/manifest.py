@@ -161,6 +161,8 @@ def decoded(content: bytes) -> Manifest:
             raise ValueError("its checksum is wrong")
         manifest: Manifest = _typed(Manifest, document["backup"])
         _check(manifest)
+    except json.JSONDecodeError:
+        raise ValueError("it is not JSON") from None
     except InvalidTopicError as error:
         raise ValueError(str(error)) from None
     except (LookupError, TypeError, RecursionError):

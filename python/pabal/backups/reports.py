@@ -17,6 +17,10 @@ class BackupError(PabalError):
     """A backup cannot be made, read or restored."""
 
 
+class DamageError(BackupError):
+    """An object is missing, or is not what was written."""
+
+
 @dataclass(frozen=True, repr=False)
 class Report:
     """What a backup has, or what was restored of it.
@@ -35,6 +39,8 @@ class Report:
         Why applications may lose or repeat work after a restore.
     notes : tuple of str
         What else is left out or has changed, such as passwords.
+    is_restore : bool
+        Whether a restore has made the report.
     """
 
     number: int
@@ -45,12 +51,14 @@ class Report:
     new_bytes: int
     problems: tuple[str, ...]
     notes: tuple[str, ...]
+    is_restore: bool = False
 
     def __repr__(self) -> str:
+        new = "restored" if self.is_restore else f"({size_text(self.new_bytes)} new)"
         lines = [
             f"backup {self.number} of {self.time:%Y-%m-%dT%H:%M:%SZ}: "
             f"{counted(len(self.topics), 'topic')}, {counted(len(self.groups), 'group')}, "
-            f"{size_text(self.size_bytes)} ({size_text(self.new_bytes)} new)",
+            f"{size_text(self.size_bytes)} {new}",
             *(f"problem: {text}" for text in self.problems),
             *(f"note: {text}" for text in self.notes),
         ]

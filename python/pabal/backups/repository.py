@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 from pabal import _core
+from pabal._base.arguments import whole
 from pabal._base.stores import Store
 from pabal.backups.manifest import Chunk, Manifest, NewerFormatError, decoded, encoded
-from pabal.backups.reports import BackupError
+from pabal.backups.reports import BackupError, DamageError
 
 _MANIFEST = re.compile(r"([0-9]{8})\.json")
 # Also the temporary name under which a folder writes it.
@@ -37,7 +38,7 @@ class Repository:
         """Return the same, but raise if there is no backup, or none with this number."""
         if not (numbers := self.numbers()):
             raise BackupError(f"there is no backup in {self.path}")
-        if number is not None and number not in numbers:
+        if number is not None and whole(number, "number") not in numbers:
             raise BackupError(
                 f"there is no backup {number!r} in {self.path}: the oldest is {numbers[0]}, and "
                 f"the latest is {numbers[-1]}"
@@ -56,6 +57,12 @@ class Repository:
         if manifest.number != number:
             raise self._damage(name, f"it describes backup {manifest.number}")
         return manifest
+
+    def intact(self, numbers: Iterable[int]) -> Iterator[Manifest]:
+        """Yield those of these manifests that are not damaged."""
+        for number in numbers:
+            with suppress(DamageError):
+                yield self.manifest(number)
 
     def object_names(self) -> set[str]:
         """Return the names of all stored chunks, including those of unfinished runs."""
@@ -96,13 +103,21 @@ class Repository:
             self._store.delete(name)
         return False
 
-    def prune(self, deleted: Iterable[int], kept: list[int]) -> None:
+    def prune(self, deleted: list[int], kept: list[int], *, dry_run: bool) -> None:
         """Delete backups, and then all chunks that neither the kept ones nor a run can need."""
-        used = {name for number in kept for name in self.manifest(number).objects()}
+        stored = self.object_names()
+        if missing := self.manifest(kept[-1]).objects().keys() - stored:
+            raise BackupError(
+                f"nothing is pruned, because the latest backup lacks {self.path}/data/"
+                f"{min(missing)}: back up again first"
+            )
+        used = {name for manifest in self.intact(kept) for name in manifest.objects()}
+        if dry_run:
+            return
         with self._explained():
             for number in deleted:
                 self._store.delete(_manifest_name(number))
-            for name in self.object_names() - used:
+            for name in stored - used:
                 if (found := _CHUNK.fullmatch(name)) and int(found[1]) <= kept[-1]:
                     self._store.delete(f"data/{name}")
 
@@ -115,10 +130,10 @@ class Repository:
             try:
                 return self._store.read(name)
             except FileNotFoundError:
-                raise BackupError(f"{self.path}/{name} is missing") from None
+                raise DamageError(f"{self.path}/{name} is missing") from None
 
     def _damage(self, name: str, reason: object) -> BackupError:
-        return BackupError(f"{self.path}/{name} is damaged: {reason}")
+        return DamageError(f"{self.path}/{name} is damaged: {reason}")
 
     @contextmanager
     def _explained(self) -> Iterator[None]:

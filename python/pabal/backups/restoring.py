@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Collection
+from dataclasses import replace
 from datetime import datetime
 
 from pabal._base.arguments import timestamp
@@ -38,7 +39,7 @@ def restore_into(
     until: int | None = None,
     acls: bool | None = None,
 ) -> Report:
-    """Restore a backup. If that fails before the topics accept writes, delete them again."""
+    """Restore a backup. If that fails, delete the topics that do not accept writes yet."""
     manifest = _chosen(repository, selection, number, until)
     existing = client.patient(client.timeout).topic_ids(internal=True)
     if SCHEMAS in existing.keys() & manifest.topics and not selection.names_topic(SCHEMAS):
@@ -52,29 +53,34 @@ def restore_into(
     target.check(existing)
     try:
         target.create_topics()
-        load(client, repository, manifest)
+        target.report_aborts(load(client, repository, manifest))
         target.add_groups()
+        target.release_topics()
     except BaseException:
         target.delete_topics()
         raise
-    target.release_topics()
     # In their own cluster, or for other topics, the ACLs may have been revoked on purpose.
-    is_new = selection.has_all_topics and target.cluster_id != manifest.cluster_id
+    is_new = (
+        selection.has_all_topics
+        and not selection.excludes
+        and target.cluster_id != manifest.cluster_id
+    )
     if is_new if acls is None else acls:
         target.add_access()
     elif acls is None and (manifest.acls or manifest.quotas):
         manifest.remarks.notes.append("ACLs and quotas are restored only with --acls or acls=True")
-    return report_of(manifest)
+    return replace(report_of(manifest), is_restore=True)
 
 
 def _chosen(
     repository: Repository, selection: Selection, number: int | None, until: int | None
 ) -> Manifest:
     numbers = repository.existing(number)
-    index = len(numbers)  # Of the first backup after the time.
-    if until is not None:
+    index = 0  # Of the first backup after the time, unless the caller has chosen one.
+    if until is not None and number is None:
         index = bisect_left(numbers, until, key=lambda each: repository.manifest(each).time)
-    number = number or numbers[min(index, len(numbers) - 1)]
+        number = numbers[min(index, len(numbers) - 1)]
+    number = number or numbers[-1]
     manifest = _narrowed(repository.manifest(number), selection)
     if until is not None and until < manifest.time:
         from pabal.backups.rewinding import rewind
@@ -88,6 +94,8 @@ def _chosen(
         other = next((each for each in others if not selection.unmatched(each.topics)), None)
         hint = f"; restore number {other.number}, the latest that has it" if other else ""
         raise BackupError(f"backup {number} has no topic {names_of(unmatched)}{hint}")
+    if unmatched := selection.unmatched_groups(manifest.groups):
+        raise BackupError(f"backup {number} has no group {names_of(unmatched)} in these topics")
     return manifest
 
 

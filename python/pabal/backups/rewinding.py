@@ -4,15 +4,18 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator
+from itertools import dropwhile
 from typing import NamedTuple
 
 from pabal.backups.batch_runs import commits, is_marker
+from pabal.backups.joining import join
 from pabal.backups.manifest import Manifest, Position, SavedLog, SavedTopic, object_name
 from pabal.backups.reports import names_of
 from pabal.backups.repository import Repository
 from pabal.descriptions import TopicPartition
 from pabal.files.batches import Batch, batches_in
 
+_DISORDER_MS = 1000  # The timestamps of several producers are never quite in order.
 _STEP_BACK_MS = 1000  # How far a producer may be set back to a time between its transactions.
 
 
@@ -40,10 +43,14 @@ def rewind(
     """Change the first backup after a time, with the help of the last one before it."""
     problems, notes = manifest.remarks
     by_producer = defaultdict[int, list[_Commit]](list)
-    compacted = []
+    floors = join(repository, manifest, earlier) if earlier else {}
+    compacted, unordered = [], []
     for partition, log in manifest.logs():
         topic = manifest.topics[partition.topic]
-        end = _end_at(repository, topic, partition, until, by_producer)
+        floor = max(log.start, floors.get(partition, 0))
+        end, drops_older = _end_at(repository, topic, partition, floor, until, by_producer)
+        if drops_older:
+            unordered.append(partition)
         chunks = [chunk for chunk in log.chunks if max(chunk.start, log.start) < end]
         topic.partitions[partition.partition] = SavedLog(log.start, end, chunks, log.undone)
         if end < log.end and any(chunk.has_gaps for chunk in chunks):
@@ -55,8 +62,16 @@ def rewind(
             "keys that were written again after this time may be missing, because these logs were "
             f"compacted: {names_of(compacted)}"
         )
-    if earlier:
-        _add_deleted(manifest, earlier)
+    if unordered:
+        problems.append(
+            "records with timestamps before this time are left out, because they follow a later "
+            f"one, in {names_of(unordered)}"
+        )
+    for name, old in earlier.topics.items() if earlier else ():
+        logs = manifest.topics[name].partitions
+        if (added := logs[len(old.partitions) :]) and not any(log.end for log in added):
+            del logs[len(old.partitions) :]
+            notes.append(f"topic {name} lacks its added partitions, which had no records yet")
     if inexact := _rewind_groups(manifest, earlier):
         effect = (
             f"go on from backup {earlier.number}, and may repeat work"
@@ -74,24 +89,31 @@ def _end_at(
     repository: Repository,
     topic: SavedTopic,
     partition: TopicPartition,
+    floor: int,
     until: int,
     by_producer: dict[int, list[_Commit]],
-) -> int:
-    """Return where a log ended at a time, and collect its commits around that time."""
-    log, end = topic.partitions[partition.partition], None
+) -> tuple[int, bool]:
+    """Return where a log ended at a time, and whether older records follow there.
+
+    The offsets below ``floor`` are known to have existed. Also collect the commits around the time.
+    """
+    log, end, drops_older = topic.partitions[partition.partition], None, False
     written: dict[int, int] = {}
     near = defaultdict[int, list[_Commit]](list)
     for chunk in log.chunks:
-        if not chunk.has_transactions and (end is not None or chunk.max_timestamp < until):
+        is_early = end is None and (chunk.end <= floor or chunk.max_timestamp < until)
+        if (is_early or drops_older) and not chunk.has_transactions:
             continue
         content = repository.read_chunk(object_name(topic.id, partition.partition, chunk), chunk)
         for batch in batches_in(content):
             time, producer_id, offset = batch.max_timestamp, batch.producer_id, batch.base_offset
-            if time >= until and end is None and batch.last_offset >= log.start:
-                end = max(_first_at(batch, until), log.start)
+            if time >= until and end is None and batch.last_offset >= floor:
+                end, drops_older = _end_within(batch, floor, until)
+            elif end is not None and batch.count and not batch.transactional:
+                drops_older |= time < until - _DISORDER_MS
             if is_marker(batch):
                 if time < until:  # By a broker's clock, all that precedes it existed by then.
-                    end = None
+                    end, drops_older = None, False
                 own, latest = near[producer_id], written.pop(producer_id, None)
                 is_past = bool(own) and own[-1].time >= until
                 if latest is None or is_past or offset in log.undone or not commits(batch):
@@ -103,14 +125,15 @@ def _end_at(
                 written[producer_id] = max(time, written.get(producer_id, time))
     for producer_id, own in near.items():
         by_producer[producer_id] += own
-    return log.end if end is None else end
+    return log.end if end is None else end, drops_older
 
 
-def _first_at(batch: Batch, time: int) -> int:
-    if batch.magic < 2 or batch.log_append_time:
-        return batch.base_offset
-    late = (record.offset for record in batch.records() if record.timestamp >= time)
-    return next(late, batch.base_offset)
+def _end_within(batch: Batch, floor: int, until: int) -> tuple[int, bool]:
+    records = (record for record in batch.records() if record.offset >= floor)
+    late = [*dropwhile(lambda record: record.timestamp < until, records)]
+    if batch.magic < 2 or batch.log_append_time or not late:
+        return max(batch.base_offset, floor), False
+    return late[0].offset, any(record.timestamp < until - _DISORDER_MS for record in late)
 
 
 def _keep_whole(manifest: Manifest, producer_id: int, own: list[_Commit], until: int) -> None:
@@ -143,47 +166,16 @@ def _split_at(own: list[_Commit], time: int) -> Iterator[_Commit]:
     return (commit for commit in following.values() if any(map(commit.may_continue, last)))
 
 
-def _add_deleted(manifest: Manifest, earlier: Manifest) -> None:
-    """Take from the earlier backup what was deleted before the later one."""
-    outdated, shortened = [], []
-    for name, old in earlier.topics.items():
-        topic = manifest.topics.get(name)
-        if not topic or (topic.id != old.id and not any(log.end for log in topic.partitions)):
-            manifest.topics[name] = old
-            outdated.append(name)
-        elif topic.id == old.id:
-            for index, (before, log) in enumerate(
-                zip(old.partitions, topic.partitions, strict=False)
-            ):
-                if before.chunks and not log.chunks:
-                    topic.partitions[index] = before
-                    outdated.append(f"{name}-{index}")
-                elif before.start < log.start:
-                    shortened.append(TopicPartition(name, index))
-    if outdated:
-        manifest.remarks.problems.append(
-            f"these logs end as in backup {earlier.number}, because backup {manifest.number} no "
-            f"longer has their records: {names_of(outdated)}"
-        )
-    if shortened:
-        manifest.remarks.notes.append(
-            f"backup {earlier.number} has older records, which were deleted before backup "
-            f"{manifest.number}, in {names_of(shortened)}"
-        )
-
-
 def _rewind_groups(manifest: Manifest, earlier: Manifest | None) -> list[str]:
     """Give the groups offsets that they had at the time or before, and return the inexact ones."""
     if earlier is None:
         return [name for name, group in manifest.groups.items() if group.positions]
     logs, inexact = dict(manifest.logs()), []
-    same = {name for name, old in earlier.topics.items() if manifest.topics[name].id == old.id}
     for name, group in (earlier.groups | manifest.groups).items():
         read = {TopicPartition(*position[:2]) for position in group.positions} & logs.keys()
         positions = {at: Position(*at, logs[at].start, -1, "", []) for at in read}
         for position in earlier.groups[name].positions if name in earlier.groups else ():
-            if position.topic in same:
-                positions[TopicPartition(*position[:2])] = position
+            positions[TopicPartition(*position[:2])] = position
         manifest.groups[name] = group._replace(positions=sorted(positions.values()))
         if manifest.groups[name] != group:
             inexact.append(name)

@@ -14,6 +14,7 @@ from pabal._base.real_time import attempts, monotonic
 from pabal._requests import Client
 from pabal.backups.cut import Cut, take_cut
 from pabal.backups.groups import Progress
+from pabal.backups.loading import RESTORE_LINK
 from pabal.backups.log_copies import LogCopies
 from pabal.backups.manifest import Manifest, Remarks, SavedGroup, SavedLog, SavedQuota, SavedTopic
 from pabal.backups.reports import BackupError, Report, names_of, report_of
@@ -26,6 +27,7 @@ T = TypeVar("T")
 Settings = Mapping[str, ConfigEntry]
 
 _LEAST_ATTEMPTS = 5
+_PASSING = (Changed, errors.UnknownTopicOrPartitionError, errors.BrokerNotAvailableError)
 # These decide what a log holds and when a job is given up, so even their defaults are saved.
 _DECISIVE = (
     *("cleanup.policy", "compression.type", "delete.retention.ms", "max.", "message.timestamp."),
@@ -41,12 +43,14 @@ def save(client: Client, repository: Repository, selection: Selection, *, full: 
     source = Source(client, selection)
     cluster_id = source.client.metadata([])[0]
     for _ in range(_LEAST_ATTEMPTS):
-        number = max(repository.numbers(), default=0) + 1
-        previous = _previous(repository, number, cluster_id, full=full)
+        numbers = repository.numbers()
+        number, previous = max(numbers, default=0) + 1, _previous(repository, numbers, cluster_id)
         manifest = Manifest(number, 0, cluster_id, {}, {}, [], [], Remarks([], []))
         copies = LogCopies(source, repository, number, None if full else previous)
         manifest = _add_contents(manifest, source, copies)
         _add_access(manifest, source)
+        if (previous.number if previous else 0) != number - 1:
+            manifest.remarks.notes.append(f"the manifest of backup {number - 1} is damaged")
         if previous:
             manifest.remarks.notes.extend(_losses(previous, manifest))
         if repository.commit(manifest):
@@ -54,15 +58,8 @@ def save(client: Client, repository: Repository, selection: Selection, *, full: 
     raise BackupError(f"other runs keep adding backups to {repository.path}: try again later")
 
 
-def _previous(
-    repository: Repository, number: int, cluster_id: str, *, full: bool
-) -> Manifest | None:
-    try:
-        previous = repository.manifest(number - 1) if number > 1 else None
-    except BackupError as error:
-        if full:
-            return None
-        raise BackupError(f"{error}; a backup with --full or full=True does not need it") from None
+def _previous(repository: Repository, numbers: list[int], cluster_id: str) -> Manifest | None:
+    previous = next(repository.intact(reversed(numbers)), None)
     # Otherwise the backups of an empty replacement would push those of a lost cluster out.
     if previous and previous.cluster_id != cluster_id:
         raise BackupError(
@@ -81,6 +78,8 @@ def _add_contents(manifest: Manifest, source: Source, copies: LogCopies) -> Mani
             unmatched = source.selection.unmatched(source.selected)
             if unmatched and not any(map(source.selection.names_topic, source.selected)):
                 raise BackupError(f"no topic of the cluster matches {names_of(unmatched)}")
+            if source.selection.excludes and not source.selected:
+                raise BackupError("all topics of the cluster are excluded")
             copies.follow_metadata()
             copies.catch_up(_tombstone_seconds(_topic_settings(source)))
             source.refresh()
@@ -89,12 +88,11 @@ def _add_contents(manifest: Manifest, source: Source, copies: LogCopies) -> Mani
             copies.finish(cut.ends)
             settings = _topic_settings(source)
             break
-        except (Changed, errors.UnknownTopicOrPartitionError) as change:
+        except _PASSING as change:
             deadline = min(deadline, monotonic() + source.client.timeout)
             if next(failures) >= _LEAST_ATTEMPTS and monotonic() > deadline:
                 raise BackupError(
-                    f"no consistent backup was possible, because {change}: try again with a longer "
-                    "timeout"
+                    f"no consistent backup was possible: {change}; try again with a longer timeout"
                 ) from None
     problems, notes = manifest.remarks
     problems += cut.progress.problems
@@ -104,11 +102,20 @@ def _add_contents(manifest: Manifest, source: Source, copies: LogCopies) -> Mani
     if linked := [name for name, own in settings.items() if _is_copy(own)]:
         notes.append(f"transactions may be cut where a link has copied them: {names_of(linked)}")
     _add_groups(manifest, source, cut.progress)
+    if unmatched := source.selection.unmatched_groups(manifest.groups):
+        problems.append(f"no group of these topics matches {names_of(unmatched)}")
     return manifest._replace(time=cut.time)
 
 
 def _topic_settings(source: Source) -> Mapping[str, Settings]:
-    return _requests.configs.describe_each(source.client, "topic", source.selected).all()
+    found = _requests.configs.describe_each(source.client, "topic", source.selected).all()
+    links = {name: own["pabal.link"].value for name, own in found.items() if _is_copy(own)}
+    if unfinished := [name for name, link in links.items() if link == RESTORE_LINK]:
+        raise BackupError(
+            f"a restore has not finished {names_of(unfinished)}: wait for it, or if it was killed, "
+            "delete these topics and restore again"
+        )
+    return found
 
 
 def _tombstone_seconds(settings: Mapping[str, Settings]) -> dict[str, float]:

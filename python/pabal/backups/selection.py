@@ -21,6 +21,7 @@ class Selection:
         self._exclude = _alternatives(exclude, "exclude") or []
         self._groups = _alternatives(groups, "groups")
         self.has_all_topics = topics is None
+        self.excludes = bool(exclude)
 
     def names_topic(self, name: str) -> bool:
         """Return whether the patterns select a topic."""
@@ -36,8 +37,15 @@ class Selection:
 
     def unmatched(self, topics: Collection[str]) -> list[str]:
         """Return the patterns that match none of these topics."""
-        patterns = self._topics or ()
-        return [part for part in patterns if not any(_matches([part], name) for name in topics)]
+        return _unmatched(self._topics, topics)
+
+    def unmatched_groups(self, groups: Collection[str]) -> list[str]:
+        """Return the same for groups. The patterns for all and for none cannot be misspelled."""
+        return _unmatched(self._groups, ["", *groups])
+
+
+def _unmatched(patterns: list[str] | None, names: Collection[str]) -> list[str]:
+    return [part for part in patterns or () if not any(_matches([part], name) for name in names)]
 
 
 def _alternatives(patterns: Patterns, name: str) -> list[str] | None:

@@ -9,7 +9,7 @@ from functools import partial
 from pabal import _requests, errors
 from pabal._base.notices import warn
 from pabal._base.real_time import since_1970
-from pabal._requests import Client, configs, group_offsets
+from pabal._requests import Client, configs, group_offsets, transactions
 from pabal._requests.results import Message
 from pabal.backups.loading import RESTORE_LINK
 from pabal.backups.manifest import Manifest, Position, SavedGroup, SavedTopic
@@ -64,7 +64,29 @@ class Target:
                 f"the offsets of groups with members cannot be restored: stop {names_of(busy)}, or "
                 "choose other groups"
             )
+        if transactions.STATE_TOPIC in existing:
+            self._check_transactions()
         self._await("drop the deleted topics", self._has_no_old_logs)
+
+    def _check_transactions(self) -> None:
+        """One that has written a deleted topic would commit without those records."""
+        listed = transactions.list_all(self._client, transactions.OPEN_STATES)
+        for name, described in transactions.describe_each(self._client, listed).all().items():
+            if (
+                written := {topic for topic, _ in described.partitions}
+                & self._manifest.topics.keys()
+            ):
+                raise BackupError(
+                    f"the open transaction of {name} has written {names_of(written)}: abort it"
+                )
+
+    def report_aborts(self, partitions: Collection[TopicPartition]) -> None:
+        """Name the partitions whose transactions had not committed at the time of the backup."""
+        text = f"the transactions that were open in {names_of(partitions)} are aborted"
+        if partitions and self.cluster_id == self._manifest.cluster_id:
+            self._problems.append(f"{text}, but may since have committed in other topics")
+        elif partitions:
+            self._notes.append(text)
 
     def _has_no_old_logs(self, client: Client) -> bool:
         return not any(
@@ -146,11 +168,11 @@ class Target:
     def release_topics(self) -> None:
         """Let clients write the topics, and wait until the running brokers know that."""
         change = {_STATE: None, "pabal.link.since": str(int(since_1970() * 1000))}
-        for name in self._created:
-            configs.alter(self._client, "topic", name, change)
+        last = self._created[:1]
+        while self._created:  # A topic that may have accepted a write is never deleted again.
+            configs.alter(self._client, "topic", self._created.pop(), change)
 
         def is_known(client: Client) -> bool:
-            last = self._created[-1:]
             return not any(
                 any(configs.values(client, "topic", last, [_STATE], broker=broker).found.values())
                 for broker in _requests.cluster.running_brokers(client)

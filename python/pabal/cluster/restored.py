@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pabal.backups.collection import Location, repository_at
-from pabal.backups.reports import warn_of
+from pabal.backups.reports import BackupError, warn_of
 from pabal.backups.restoring import restore_into
 from pabal.backups.selection import Selection
 from pabal.cluster import access
@@ -21,6 +21,11 @@ def open_restored(parts: Parts, location: Location, deadline: float) -> None:
 
     def prepare(parts: Parts, deadline: float) -> None:
         access.add_first_users(parts, deadline)
+        if parts.admin().topic_ids():
+            raise BackupError(
+                f"the cluster in {parts.data_dir} already has topics: open it without restore=, or "
+                "choose another data_dir"
+            )
         warn_of(restore_into(parts.admin(), repository_at(location), Selection()))
         hold.end()
         parts.fault_table.start_anew()
