@@ -12,6 +12,7 @@ from pathlib import Path
 import pabal
 from benchmarks import servers
 from benchmarks.damage import running
+from benchmarks.load import touch_free_memory
 from benchmarks.options import Options
 from benchmarks.report import Report
 from support.server_processes import Server
@@ -28,6 +29,7 @@ sys.exit(status)"""
 
 def measure(report: Report, title: str, gigabytes: float, node: Server, *words: str) -> None:
     """Runs a command of pabal, and reports its cost and that of the server."""
+    touch_free_memory()
     before = os.times()
     with servers.measured(node.process.pid) as load:
         output = subprocess.check_output([sys.executable, "-c", COMMAND, *words])
@@ -37,7 +39,7 @@ def measure(report: Report, title: str, gigabytes: float, node: Server, *words: 
         ("command, processor s/GB", own / gigabytes, ""),
         ("command and server, processor s/GB", (own + load.cpu) / gigabytes, "≤ 4"),
         ("command's peak memory, MB", int(output.split()[-1]) * 1024 / 1e6, "< 300"),
-        ("server's peak memory, MB", servers.peak_megabytes(node.process.pid), ""),
+        ("server's peak memory, MB", servers.peak_megabytes(node.process.pid), "< 300"),
     ):
         report.add(f"{title} of {gigabytes:g} GB: {what}", "pabal", value, aim)
 

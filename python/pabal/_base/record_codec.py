@@ -337,6 +337,8 @@ def _encode_field(
     for item in items:
         if field.type == "struct":
             _encode(field.fields, version, flexible, item, parts)
+        elif field.type == "records":  # Too large for one more copy.
+            parts += [_length(len(item), ">i", flexible), item]
         else:
             parts.append(_encoded_scalar(field.type, flexible, item))
 
@@ -344,7 +346,7 @@ def _encode_field(
 def _encoded_scalar(kind: str, flexible: bool, value: Any) -> bytes:
     if kind == "uuid":
         return base64.urlsafe_b64decode(value + "==")
-    if kind not in ("string", "bytes", "records"):
+    if kind not in ("string", "bytes"):
         return _NUMBERS["int8" if kind == "bool" else kind].pack(value)
     form = ">h" if kind == "string" else ">i"
     if value is None:

@@ -78,6 +78,8 @@ class LocalStore(Store):
                 file.write(data)
                 file.flush()
                 sync_file(file.fileno())
+                if hasattr(os, "posix_fadvise"):  # Leaves the page cache to the brokers' logs.
+                    os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
             os.link(partial, path)  # Unlike a rename, this never replaces a file.
         except FileExistsError:
             return False

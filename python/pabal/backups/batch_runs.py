@@ -42,6 +42,15 @@ class Run(NamedTuple):
         return _core.crc32c(self.content[self.last_position :])
 
 
+def reuse_buffers() -> None:
+    """Let the allocator keep freed runs, instead of mapping fresh pages for each.
+
+    glibc keeps blocks up to the size of the largest that was freed; see mallopt(3). This one is
+    never touched, and so costs no memory.
+    """
+    bytes(24 << 20)
+
+
 def is_marker(batch: Batch) -> bool:
     """Return whether a batch ends a transaction."""
     return batch.control and batch.transactional and batch.count > 0

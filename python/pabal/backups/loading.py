@@ -10,7 +10,7 @@ from pabal._requests import Client
 from pabal._requests.results import Message
 from pabal._requests.routes import LEADER, by_topic, of_partition
 from pabal._requests.sending import Api, ask
-from pabal.backups.batch_runs import Run, abort_marker, head_of
+from pabal.backups.batch_runs import Run, abort_marker, head_of, reuse_buffers
 from pabal.backups.manifest import Chunk, Manifest, SavedLog, object_name
 from pabal.backups.reports import BackupError, names_of, report_of
 from pabal.backups.repository import Repository
@@ -46,6 +46,7 @@ def load(client: Client, repository: Repository, manifest: Manifest) -> set[Topi
 
     Each request waits for the replicas, and can be repeated.
     """
+    reuse_buffers()
     starts = {partition: log.start for partition, log in manifest.logs() if log.start}
     _requests.offsets.delete_records(client.patient(client.timeout), starts).all()
     total, done, sent = report_of(manifest).size_bytes, 0, 0
@@ -75,22 +76,27 @@ def _pieces(
 ) -> Iterator[_Piece]:
     """Yield the batches of a log, and then a marker for each transaction that is still open."""
     topic = manifest.topics[partition.topic]
-    end, leader_epoch, open_epochs = log.start, topic.leader_epoch, dict[int, int]()
+    end, open_epochs = log.start, dict[int, int]()
     for chunk in log.chunks:
         name = object_name(topic.id, partition.partition, chunk)
+        content = repository.read_chunk(name, chunk)
+        if not chunk.has_transactions and chunk.end < log.end:
+            yield _Piece(end, bytearray(content))
+            end = chunk.end
+            continue
         try:
-            run = _run_of(repository.read_chunk(name, chunk), chunk, log)
+            run = _run_of(content, chunk, log)
         except ValueError as error:
             raise BackupError(f"{repository.path}/data/{name} is damaged: {error}") from None
         if run.end > end:
             yield _Piece(end, bytearray(run.content))
-            end, leader_epoch = run.end, run.last_epoch
+            end = run.end
             epochs = open_epochs | run.transactions
             open_epochs = {producer: epoch for producer, epoch in epochs.items() if epoch >= 0}
     # Where a time has ended the log within a gap, the groups must not pass its last batch.
     topic.partitions[partition.partition] = log._replace(end=end)
     for offset, producer in enumerate(open_epochs.items(), end):
-        marker = abort_marker(offset, leader_epoch, producer, manifest.time)
+        marker = abort_marker(offset, topic.leader_epoch, producer, manifest.time)
         yield _Piece(offset, bytearray(marker), is_abort=True)
 
 

@@ -9,7 +9,7 @@ from collections.abc import Collection, Mapping
 from pabal import _core
 from pabal._base.arguments import LOG_START
 from pabal._base.real_time import monotonic
-from pabal.backups.batch_runs import Run
+from pabal.backups.batch_runs import Run, reuse_buffers
 from pabal.backups.manifest import Chunk, Manifest, object_name
 from pabal.backups.reports import names_of
 from pabal.backups.repository import Repository
@@ -74,6 +74,7 @@ class LogCopies:
     def __init__(
         self, source: Source, repository: Repository, number: int, previous: Manifest | None
     ) -> None:
+        reuse_buffers()
         self._source = source
         self._repository = repository
         self._number = number

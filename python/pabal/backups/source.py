@@ -22,7 +22,7 @@ from pabal.descriptions import TopicDescription, TopicPartition
 Offsets = dict[TopicPartition, int]
 
 _PARTITIONS_AT_ONCE = 4
-_FETCH_BYTES = 2 << 20  # For each of them.
+_FETCH_BYTES = 1 << 20  # For each of them.
 _PAUSE_SECONDS = 0.02
 
 
