@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
+from contextlib import closing, suppress
 from random import Random
 
 import pytest
@@ -14,11 +14,13 @@ from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 import pabal
 from backups.contents import PATIENCE, committed, records, table
 from links.clusters import small_cluster
+from pabal import _requests
 from pabal.errors import BrokerNotAvailableError
 from support.clients_world import eventually
 from support.seed import SEED
 
 INPUTS = 100_000
+STEP_SECONDS = 10
 BROKER = {
     "log.cleaner.backoff.ms": "200",
     "offsets.topic.num.partitions": "2",
@@ -43,31 +45,35 @@ def writes_of(name, number):
 class Clerk:
     """Handles one input in each transaction without a pause, and aborts some."""
 
-    def __init__(self, name, servers):
-        self.name, self.servers, self.done = name, servers, 0
+    def __init__(self, name, source):
+        self.name, self.source, self.done = name, source, 0
 
     def work(self, stop):
-        address = {"bootstrap.servers": self.servers, "log_level": 0}
+        while not stop.is_set():
+            with suppress(KafkaException):  # A new producer goes on from the committed offset.
+                self._transact(stop)
+
+    def _transact(self, stop):
+        address = {"bootstrap.servers": self.source.bootstrap_servers, "log_level": 0}
         quick = {"linger.ms": 0, "retry.backoff.ms": 1, "reconnect.backoff.max.ms": 200}
         producer, random = Producer(address | quick | {"transactional.id": self.name}), Random(SEED)
         with closing(Consumer(address | {"group.id": self.name})) as consumer:
             group = consumer.consumer_group_metadata()
-        producer.init_transactions(PATIENCE)
+        producer.init_transactions(STEP_SECONDS)
+        self.done = committed(self.source, self.name, "inputs")
         while not stop.is_set():
             producer.begin_transaction()
-            try:
-                for topic, index, key, value in writes_of(self.name, self.done):
-                    producer.produce(topic, value, key, index)
-                offsets = [TopicPartition("inputs", 0, self.done + 1)]
-                producer.send_offsets_to_transaction(offsets, group, PATIENCE)
-                if random.random() < 0.8:
-                    producer.commit_transaction(PATIENCE)
-                    self.done += 1
-                    continue
-            except KafkaException as error:
-                if not error.args[0].txn_requires_abort():
-                    raise
-            producer.abort_transaction(PATIENCE)
+            for topic, index, key, value in writes_of(self.name, self.done):
+                producer.produce(topic, value, key, index)
+            offsets = [TopicPartition("inputs", 0, self.done + 1)]
+            producer.send_offsets_to_transaction(offsets, group, STEP_SECONDS)
+            if producer.flush(STEP_SECONDS):
+                return
+            if random.random() < 0.8:
+                producer.commit_transaction(STEP_SECONDS)
+                self.done += 1
+            else:
+                producer.abort_transaction(STEP_SECONDS)
 
 
 def back_up_under_load(source, folder, rounds, disturb=lambda number: None):
@@ -77,7 +83,7 @@ def back_up_under_load(source, folder, rounds, disturb=lambda number: None):
         admin.create_topic("ledger", 4)
         admin.create_topic("stock", config=COMPACTED)
     pabal.Topic("inputs", servers).write([b""] * INPUTS)
-    clerks, least = [Clerk(name, servers) for name in ("ann", "bob", "cy")], []
+    clerks, least = [Clerk(name, source) for name in ("ann", "bob", "cy")], []
     with ThreadPoolExecutor(4) as pool:
         working = [pool.submit(clerk.work, stop) for clerk in clerks]
         try:
@@ -100,6 +106,9 @@ def back_up_under_load(source, folder, rounds, disturb=lambda number: None):
             stop.set()
             for future in working:
                 future.result()
+    with closing(_requests.Client(servers)) as client:
+        for clerk in clerks:  # It may have left a transaction open.
+            _requests.transactions.fence(client, clerk.name)
     original = set(records(source, "ledger"))
     for number, counts in enumerate(least, 1):
         with small_cluster() as restored:
