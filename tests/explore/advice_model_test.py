@@ -61,7 +61,7 @@ def windows(arrivals: list[tuple[int, Any]], length: int) -> list[Counter[int]]:
 def test_options_equal_a_plain_queue(seed: int) -> None:
     chance = random.Random(seed)
     rows, work, growth = traffic(chance), chance.randint(1, 6), chance.randint(1, 3)
-    goal, times = chance.randint(20, 300), [row["ms"] for row in rows]
+    goal, times = chance.randint(20, 150), [row["ms"] for row in rows]
     partitioner: Any = chance.choice(["java", "librdkafka", "fnv1a"])
     frame = pl.DataFrame(chance.sample(rows, len(rows)) if seed % 2 else rows)
     frame = frame.with_columns(pl.from_epoch("ms", "ms"))
@@ -75,6 +75,8 @@ def test_options_equal_a_plain_queue(seed: int) -> None:
         partitioner=partitioner,
     )
     window = max(goal, min(late - early for early, late in zip(times, times[50:], strict=False)))
+    middle = times[len(times) // 100 : -(len(times) // 100)]
+    duration = min(times[-1] - times[0], (middle[-1] - middle[0]) / 0.98)
     assert len(advice.options) == 3 * len(COUNTS)
     for option in advice.options:
         keys = pl.DataFrame(rows).select(option.key)
@@ -89,7 +91,7 @@ def test_options_equal_a_plain_queue(seed: int) -> None:
         assert option.busy == len(rows) / sum(busiest)
         assert option.busy_at_peak == max(load.total() for load in loads) / max(busiest)
         assert option.busy_on_backlog == len(rows) / max(option.counts)
-        keeps_up = max(option.counts) * work * growth <= times[-1] - times[0]
+        keeps_up = max(option.counts) * work * growth <= duration
         assert option.is_enough == (keeps_up and grown <= goal)
     if enough := [option for option in advice.options if option.is_enough]:
         assert advice.partitions == min(one.partitions for one in enough if one.key == advice.key)

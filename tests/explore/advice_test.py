@@ -56,7 +56,7 @@ def test_a_key_that_follows_the_time_keeps_one_consumer_busy(pabal_cluster: paba
 
 def test_a_hot_key_is_named_with_the_real_gain_of_splitting_it() -> None:
     advice = explore.advise(ORDERS, ["guest", "id"], order="shop", work="20ms")
-    assert advice.key == "shop" and "MISSES" in advice.recommendation
+    assert advice.key == "shop" and "never catches up" in advice.recommendation
     hot = advice.hot_key
     assert hot and (hot.key, hot.share) == (b"<big>", 0.5)
     salted = pl.when(ID % 2 == 1).then(pl.format("<big>#{}", ID // 2 % hot.parts)).otherwise("shop")
@@ -100,7 +100,7 @@ def test_all_forms_of_data_and_times_agree(tmp_path: Path) -> None:
         AT.cast(str),
         AT.dt.convert_time_zone("Asia/Seoul"),
     ]
-    expected = waits(ORDERS, rate=100)
+    expected = waits(ORDERS)
     for data in (
         *tmp_path.iterdir(),
         *map(ORDERS.with_columns, times),
@@ -129,7 +129,9 @@ def test_rows_without_a_time_are_left_out_and_counted() -> None:
     [
         (ORDERS[:1], {}, "chance decides"),
         (ORDERS.drop("at"), {}, "does not tell how fast"),
-        (ORDERS, {"rate": 1e6}, "covers only 2 ms"),
+        (ORDERS, {"rate": 1e6}, "bring more rows"),
+        (ORDERS.with_columns(at=pl.from_epoch(ID // 100, "d")), {}, "dates do not tell"),
+        (ORDERS.with_columns(at=pl.from_epoch(ID // 1000 * 60)), {}, "loaded in bulk"),
         (ORDERS, {"work": "50ms", "partitions": 2}, "up to 2 partitions"),
         (ORDERS, {"order": "guest", "partitioner": "random"}, "scatters"),
     ],
@@ -156,6 +158,7 @@ def test_weak_data_gets_no_answer(data: object, options: Any, reason: str) -> No
         (ORDERS.select(pl.concat_list(ID)), {"keys": "id"}, "has lists"),
         (ORDERS.select("price"), {}, "no key to try.*fractions"),
         ({"at": ["2026-01-01", "9999-12-31"]}, {}, "placeholders"),
+        (ORDERS.with_columns(born=AT), {}, "several columns have times"),
         (ORDERS.clear(), {}, "no rows"),
         ([], {}, "no rows"),
         ("orders", {}, "no file 'orders'; for a topic"),
@@ -205,11 +208,11 @@ def test_a_replay_agrees_or_names_the_delay() -> None:
 
 
 def test_a_replay_contradicts_a_wrong_model(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(replay, "_predicted", lambda *_: (1e-4, 1e-4))
+    monkeypatch.setattr(replay, "_predicted", lambda *_: (60.0, 60.0))
     advice = explore.advise([{"id": 1}] * 4, "id", work="0.1ms")
-    found = advice.replay(duration="0.1s")
+    found = advice.replay(duration="1m")
     assert found.measured.work_off >= 4e-4
-    assert not found.agrees
+    assert found.agrees is False
 
 
 def test_only_a_measured_delay_excuses_a_difference() -> None:
@@ -234,3 +237,36 @@ def test_a_bad_record_is_named_and_can_be_skipped(pabal_topic: pabal.Topic) -> N
     assert "at offset 500" in explore.advise(pabal_topic).assumptions[0]
     with pytest.warns(RuntimeWarning, match="at offset 500"):
         assert waits(pabal_topic, time="at", on_error="skip") == waits(ORDERS)
+
+
+def test_doubts_stand_in_the_first_sentence() -> None:
+    advice = explore.advise(ORDERS.with_columns(at=pl.from_epoch(ID // 200 * 3600)), "guest")
+    assert "(if 'at' is the time of arrival; 1 may do if" in advice.recommendation
+
+
+def test_a_consumer_at_its_limit_is_not_enough() -> None:
+    assert not explore.advise(ORDERS, "id", rate=24.9, work="20ms").option("id", 1).is_enough
+    stray = pl.concat([ORDERS[:1].with_columns(AT - timedelta(1)), ORDERS])
+    assert not explore.advise(stray, "id", work="5.1ms").option("id", 1).is_enough
+
+
+def test_an_id_beats_a_column_that_is_as_good() -> None:
+    rows = ORDERS.select(AT, price=pl.format("${}", ID % 900), guest_id="guest")
+    assert explore.advise(rows, work="20ms").key == "guest_id"
+
+
+@pytest.mark.pabal_topic(partitions=12)
+def test_a_topic_whose_producers_name_the_partition_is_not_healthy(
+    pabal_topic: pabal.Topic,
+) -> None:
+    pabal_topic.write(ORDERS, key="guest", partition=0)
+    advice = explore.advise(pabal_topic, time="at")
+    assert advice.key is None and "really has 100% of the records" in advice.recommendation
+
+
+@pytest.mark.exhaustive
+def test_a_long_replay_confirms_the_grown_wait() -> None:
+    advice = explore.advise(ORDERS, "shop", work="100ms", partitions=3)
+    found = advice.replay(duration="10s", grown=True)
+    assert found.predicted.longest_wait == advice.option().grown_wait
+    assert found.agrees is True, found

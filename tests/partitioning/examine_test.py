@@ -97,3 +97,14 @@ def test_the_command_sees_a_member_without_commits(
     assert backlog["records"] == explore.add_partitions(KEYS, 2, 4).moved_records
     assert main([*command, "2"]) == 1
     assert "already has 2" in capsys.readouterr().err
+
+
+def test_records_behind_an_open_transaction_are_unread(
+    pabal_cluster: pabal.Cluster, pabal_topic: pabal.Topic
+) -> None:
+    pabal_cluster.group("waiting").reset(pabal_topic.name, to="earliest")
+    with pabal_cluster.producer(transactional_id="open") as producer, producer.transaction():
+        producer.send(pabal_topic.name, b"v").result()
+        pabal_topic.write(KEYS, keys=KEYS, partitioner="java")
+        (backlog,) = explore.examine(pabal_topic, 5).backlogs
+    assert backlog.records == explore.add_partitions(KEYS, pabal_topic.partitions, 5).moved_records

@@ -195,13 +195,15 @@ def _print_description(topic: dict[str, Any]) -> None:
 
 
 def _keys(options: Namespace) -> int:
-    from pabal.partitioning.examination import LIMIT, examination_of  # These are slow to import.
+    from pabal.partitioning.backlogs import TO_THE_END  # These are slow to import.
+    from pabal.partitioning.examination import LIMIT, examination_of
     from pabal.tables.scan import Scan
 
     login = {"bootstrap_servers": servers_of(options), **security_settings(options)}
+    reading = TO_THE_END | {"timeout": options.timeout}
     limit = LIMIT if options.limit is None else options.limit
     with connected(options) as admin, nearest_topic(admin, options.name), user_errors():
-        scan = Scan(options.name, login, None, {"timeout": options.timeout}, lambda: admin)
+        scan = Scan(options.name, login, None, reading, lambda: admin)
         found = examination_of(admin, scan, options.partitions, options.partitioner, limit)
     if not options.json:
         print(found)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pabal.cluster.topic import Topic, admin_of, scan_of
+from pabal.partitioning.backlogs import TO_THE_END
 from pabal.partitioning.examination import LIMIT, Examination, examination_of
 from pabal.settings import PartitionerName
 
@@ -43,4 +44,6 @@ def examine(
     """
     if not isinstance(topic, Topic):
         raise TypeError(f"topic must be a pabal.Topic(name, servers), not {type(topic).__name__}")
-    return examination_of(admin_of(topic), scan_of(topic, {}), partitions, partitioner, limit)
+    return examination_of(
+        admin_of(topic), scan_of(topic, TO_THE_END.copy()), partitions, partitioner, limit
+    )

@@ -13,10 +13,13 @@ from pabal._client.placement import Rule
 from pabal._requests import Client
 from pabal.partitioning.key_counts import key_text
 from pabal.partitioning.sampling import newest_share
+from pabal.tables.options import ReadOptions
 from pabal.tables.scan import Scan
 
-__all__ = ["Backlog", "backlogs_of", "positions_of"]
+__all__ = ["TO_THE_END", "Backlog", "backlogs_of", "positions_of"]
 
+# Records behind an open transaction are unread too, so a scan for backlogs has this option.
+TO_THE_END: ReadOptions = {"isolation_level": "read_uncommitted"}
 _KEYS_NAMED = 3
 
 

@@ -12,7 +12,7 @@ from pabal.console.pages.key_parts import Asked
 from pabal.console.readings.key_sample import MOST_BYTES
 from pabal.console.source import TIMEOUT
 from pabal.console.watch import Reading, subject
-from pabal.partitioning.backlogs import Backlog, backlogs_of, positions_of
+from pabal.partitioning.backlogs import TO_THE_END, Backlog, backlogs_of, positions_of
 from pabal.tables.scan import Scan
 
 __all__ = ["at_risk"]
@@ -21,7 +21,13 @@ __all__ = ["at_risk"]
 @subject(every=2.0)
 def _backlogs(reading: Reading, asked: Asked, after: Rule) -> tuple[Backlog, ...]:
     client = client_of(reading.answering_admin()).within(TIMEOUT)
-    scan = Scan(asked.topic, reading.source.connection, None, {"timeout": TIMEOUT}, lambda: client)
+    scan = Scan(
+        asked.topic,
+        reading.source.connection,
+        None,
+        TO_THE_END | {"timeout": TIMEOUT},
+        lambda: client,
+    )
     scan.shows_progress = False
     scan.locate()
     positions = positions_of(client, scan)

@@ -6,7 +6,7 @@ import textwrap
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
-from pabal._base.arguments import text, topic_name
+from pabal._base.arguments import flag, text, topic_name
 from pabal._base.duration import Duration, seconds
 from pabal._base.libraries import library
 from pabal._client.partitioners import key_partitioner
@@ -57,10 +57,10 @@ def advise(
         The columns to compare; a list among them is one key of several columns. By default, the
         plausible columns. The present key of a topic is always tried.
     time : str, optional
-        The column that tells when each record arrives. By default, the finest column of times,
+        The column that tells when each record arrives. By default, the only column of times,
         or the timestamps of a topic.
     rate : float, optional
-        Instead of ``time``: the records per second, in the order of the rows.
+        Instead of ``time``: the records per second, at random moments in the order of the rows.
     work : str, timedelta or float
         How long a consumer takes for one record.
     max_wait : str, timedelta or float, optional
@@ -214,11 +214,13 @@ class Advice:
         partitions: int | None = None,
         *,
         duration: Duration = "4s",
+        grown: bool = False,
     ) -> Replay:
         """Send the peak through a temporary cluster and a real group, and measure its waits.
 
         The peak is the time in which the longest queue builds up. Its arrivals and its work are
-        sped up alike, to take at most about ``duration``.
+        sped up alike, to take at most about ``duration``. ``grown`` multiplies the work by the
+        growth, to try the load that has decided the number of partitions.
 
         Examples
         --------
@@ -230,7 +232,8 @@ class Advice:
         from pabal.explore.advising.replay import replay_of
 
         found, length = self._inquiry, positive(seconds(duration, "duration"), "duration")
-        return replay_of(found.writer, found.model, *found.chosen(key, partitions), length)
+        model = found.model.grown() if flag(grown, "grown") else found.model
+        return replay_of(found.writer, model, *found.chosen(key, partitions), length)
 
     def __repr__(self) -> str:
         recommendation, code, hot_key, table, assumptions = self._report
@@ -252,8 +255,8 @@ class Advice:
             f"<p><b>{escaped(recommendation)}</b></p>",
             code and f"<pre>{escaped(code)}</pre>",
             hot_key and f"<p>{escaped(hot_key)}</p>",
-            f'<div style="white-space:nowrap;overflow-x:auto">{html_table("", *table)}</div>',
+            html_table("", *table).replace("<td>", '<td style="white-space:nowrap">'),
             f"<p><small>{_LEGEND}</small></p>{self.plot().svg}",
             f"<p><b>Assumptions</b></p><ul>{listed}</ul>",
         )
-        return in_page(f'<div style="max-width:900px">{"".join(parts)}</div>')
+        return in_page(f'<div style="max-width:1000px">{"".join(parts)}</div>')

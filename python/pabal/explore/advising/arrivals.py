@@ -32,6 +32,7 @@ class Arrivals:
     column: str | None = None
     rows: Any = None  # The row of each record; None if the rows are in order.
     start: datetime | None = None  # In UTC if the column has a zone.
+    is_guessed: bool = False
 
     def ordered(self, by_row: Any) -> Any:
         """Return an array with an item for each row in the order of arrival."""
@@ -53,8 +54,10 @@ def arrivals_of(data: Dataset, time: str | None, rate: float | None) -> Arrivals
     if rate is not None:
         if time is not None:
             raise TypeError("give either time or rate; growth= multiplies the traffic of the times")
-        note = f"The rows arrive evenly and in their order, {rate:,g} in a second."
-        return Arrivals((np.arange(len(data)) * (SECOND / rate)).astype(np.int64), (note,))
+        note = f"The rows arrive in their order, at random moments, {rate:,g} in a second."
+        moments = np.random.RandomState(0).exponential(size=len(data)).cumsum()
+        moments = (moments - moments[0]) * (len(data) * SECOND / rate / moments[-1])
+        return Arrivals(moments.astype(np.int64), (note,))
     name = _likeliest(data) if time is None else time
     if name is None:
         note = "No column has times, so the waits are those of one backlog with all records."
@@ -88,11 +91,11 @@ def arrivals_of(data: Dataset, time: str | None, rate: float | None) -> Arrivals
         )
     start = _start(int(times[0]), decoded(data.sample[name]))
     times -= int(times[0])
-    return Arrivals(times, tuple(notes), name, rows, start)
+    return Arrivals(times, tuple(notes), name, rows, start, time is None and not data.live)
 
 
 def _likeliest(data: Dataset) -> str | None:
-    """Return the column of times that has the most different ones."""
+    """Return the only column of times, if there is one."""
     if data.live:
         return data.live.timestamp
     names = [name for name in data.sample.column_names if has_times(data.sample[name])]
@@ -100,7 +103,11 @@ def _likeliest(data: Dataset) -> str | None:
         with suppress(ValueError):
             if data.sample[name].null_count < len(data.sample) and _unit(data.sample[name]):
                 names.append(name)
-    return max(names, key=lambda name: len(data.sample[name].unique()), default=None)
+    if names[1:]:
+        raise ValueError(
+            f"several columns have times ({', '.join(names)}): name that of the arrival as time="
+        )
+    return names[0] if names else None
 
 
 def has_times(column: Any) -> bool:

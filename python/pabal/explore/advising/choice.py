@@ -15,6 +15,7 @@ _FEWEST_HOT = 10  # Records in one queue; fewer may meet by chance.
 _MOST_NULLS = 0.05
 # The partitions of a key count so many times if it keeps no order, or has a hot key.
 _WITHOUT_ORDER, _WITH_HEAT = 2, 1.5
+_AS_ID = 0.6  # A lucky hash must not put another column before an id that repeats.
 
 
 class Heat(NamedTuple):
@@ -46,7 +47,10 @@ def candidate_of(model: Model, keyed: Keyed, counts: Sequence[int], fewest: int 
 
 
 def ranked(
-    candidates: Sequence[Candidate], doubtful: Collection[Columns], present: Columns | None
+    candidates: Sequence[Candidate],
+    ids: Collection[Columns],
+    doubtful: Collection[Columns],
+    present: Columns | None,
 ) -> list[Candidate]:
     """Return the best first. ``doubtful`` keys may be measurements, and a topic has ``present``."""
 
@@ -60,6 +64,8 @@ def ranked(
         pick, factor = candidate.pick, _WITH_HEAT if candidate.heat else 1
         if not candidate.keyed.repeats:
             factor = _WITHOUT_ORDER
+        elif candidate.keyed.columns in ids:
+            factor *= _AS_ID
         price = pick.partitions if pick.is_enough else pick.grown_wait
         room = max(option.busy for option in candidate.options)
         return factor * price, -room * candidate.keyed.repeats
@@ -88,7 +94,7 @@ def split(model: Model, candidate: Candidate, heat: Heat, new_hashes: Any) -> Op
 
 def _strain(model: Model, part: Model) -> float:
     """Return how much of a consumer some records take: with more than 1, they miss the goal."""
-    load = len(part.times) * model.goal.grown_work / max(model.span, 1)
+    load = len(part.times) * model.goal.grown_work / max(model.duration, 1)
     return max(load, part.together.grown_wait / model.goal.max_wait)
 
 

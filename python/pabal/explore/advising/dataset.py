@@ -36,6 +36,8 @@ class Live(NamedTuple):
     key: str  # The column with the bytes of the present keys.
     timestamp: str
     sizes: Any
+    is_sampled: bool
+    misplacement: str  # Why the present keys do not lie where the partitioner puts them, if so.
 
 
 @dataclass

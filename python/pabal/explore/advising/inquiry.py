@@ -16,7 +16,13 @@ from pabal.display import progress_line
 from pabal.explore.advising.choice import Candidate, candidate_of, ranked, split, split_parts
 from pabal.explore.advising.dataset import Dataset, dataset_of
 from pabal.explore.advising.hashing import Writer
-from pabal.explore.advising.key_columns import Tried, columns_of, plausible, spelling_notes
+from pabal.explore.advising.key_columns import (
+    LIKE_AN_ID,
+    Tried,
+    columns_of,
+    plausible,
+    spelling_notes,
+)
 from pabal.explore.advising.model import SECOND, Goal, Keyed, Model
 from pabal.explore.advising.results import Columns, HotKey, key_name, wait_text
 from pabal.explore.advising.topic_sample import sample_of
@@ -26,6 +32,8 @@ from pabal.rows.arrow_types import pa
 _COUNTS = (1, 2, 3, 4, 6, 8, 10, 12, 16, 20, 24, 30, 36, 48, 60, 72, 96, 120, 180, 240)
 _MOST_PARTITIONS = 100_000
 _FEWEST_RECORDS = 100
+_FEWEST_PERIODS = 5
+_SHORTEST_DAY = 23 * 3600 * SECOND
 _QUEUED_RECORDS = 50  # The default wait allows for so many, or chance would decide the answer.
 _TOPIC_OPTIONS = (
     "since",
@@ -62,20 +70,42 @@ class Inquiry:
                 f"the partitioner {self.writer.partitioner} scatters records that must stay in "
                 "order"
             )
-        if model.span < model.goal.max_wait:
-            covers = (
-                f"covers only {wait_text(model.span / SECOND)}"
-                if model.span
-                else "does not tell how fast records arrive"
+        if weakness := self._weakness_of_times():
+            return weakness
+        if (live := self.writer.data.live) and live.misplacement and best.pick.key == live.key:
+            return (
+                f"{live.misplacement}; see explore.examine(topic). The table shows what would "
+                f"happen if all producers hashed like {self.writer.partitioner}"
             )
-            return f"the data {covers}; name a column as time=, or pass rate= in records per second"
         if not best.pick.is_enough and not best.heat:
             most = counted(best.options[-1].partitions, "partition", commas=True)
-            return (
-                f"no key meets the goal with up to {most}; pass larger numbers as partitions=, "
-                "less work or a longer max_wait"
+            way = (
+                "pass larger numbers as partitions="
+                if best.limit is best.options[-1]
+                else "try other keys"
             )
+            if self.writer.arrivals.column is None:
+                way += ", or shuffle the rows if they are sorted by a key"
+            return f"no key meets the goal with up to {most}; {way}"
         return ""
+
+    def _weakness_of_times(self) -> str:
+        model = self.model
+        way = "name a column of exact times as time=, or pass rate= in records per second"
+        if not model.span:
+            return f"the data does not tell how fast records arrive; {way}"
+        if model.step >= _SHORTEST_DAY and model.step > model.goal.max_wait:
+            return f"dates do not tell how a day's records are spread; {way}"
+        if model.has_periods(_FEWEST_PERIODS):
+            return ""
+        other_way = (
+            f". If the data was loaded in bulk, {way}" if self.writer.arrivals.column else ""
+        )
+        return (
+            f"records arrive for less than {_FEWEST_PERIODS} times the max_wait of "
+            f"{wait_text(model.goal.max_wait / SECOND)}; bring more rows, or shorten "
+            f"max_wait{other_way}"
+        )
 
     @cached_property
     def hot_key(self) -> HotKey | None:
@@ -132,12 +162,13 @@ def inquire(writer: Writer, goal: Goal, keys: Any, order: object, counts: list[i
             candidates.append(
                 candidate_of(model, writer.keyed(model, columns, ordered), counts, fewest)
             )
+    ids = [columns for columns in listed if keys is None and LIKE_AN_ID.search(columns[0])]
     doubtful = [columns for columns in tried.doubtful if columns != ordered]
     return Inquiry(
         writer,
         model,
         ordered,
-        ranked(candidates, doubtful, present),
+        ranked(candidates, ids, doubtful, present),
         tried.notes + spelling_notes(data, listed),
     )
 

@@ -13,7 +13,7 @@ from pabal.rows.arrow_types import pa, pc
 
 _MOST_TRIED = 8
 _LONGEST_KEY = 100  # Mean bytes. Longer texts are content.
-_LIKE_AN_ID = re.compile(
+LIKE_AN_ID = re.compile(
     r"(?i:(^|[^a-z])(id|key|no|nr)($|[^a-z])|(num|number|code|[ur]id)$)|[a-z]I[dD]$"
 )
 
@@ -51,7 +51,7 @@ def plausible(data: Dataset, time: str | None) -> Tried:
         if reason := _objection(column := decoded(sample[name])):
             omitted[reason].append(name)
         else:
-            is_doubtful = not is_text(column.type) and not _LIKE_AN_ID.search(name)
+            is_doubtful = not is_text(column.type) and not LIKE_AN_ID.search(name)
             ranks[name] = is_doubtful, -len(column.unique())
     names = sorted(ranks, key=ranks.__getitem__)
     if names[_MOST_TRIED:]:

@@ -72,6 +72,28 @@ class Model:
         """The time from the first arrival to the last."""
         return int(self.times[-1] - self.times[0])
 
+    @property
+    def duration(self) -> float:
+        """The span at the pace of the middle 98% of the records, which ignores stray times."""
+        cut = len(self.times) // 100
+        return min(self.span, int(self.times[-1 - cut] - self.times[cut]) / 0.98)
+
+    @cached_property
+    def step(self) -> int:
+        """The unit to which the times appear to be rounded; 0 if it is too fine to matter."""
+        gaps = np.diff(self.times)
+        step = int(gaps.min(where=gaps > 0, initial=self.span))
+        return step if step >= self.goal.max_wait and not gaps.all() else 0
+
+    def has_periods(self, count: int) -> bool:
+        """Return whether records arrive in so many separate periods of ``max_wait``."""
+        at = 0
+        for _ in range(count - 1):
+            at = self.times.searchsorted(self.times[at] + self.goal.max_wait)
+            if at == len(self.times):
+                return False
+        return True
+
     @cached_property
     def window(self) -> int:
         """The time within which records count as arriving together."""
@@ -82,6 +104,10 @@ class Model:
     def together(self) -> _Outcome:
         """What happens if all records go to one partition."""
         return self._run(np.zeros(len(self.times), np.uint32), 1, self.goal.work)
+
+    def grown(self) -> Model:
+        """Return the model after the growth."""
+        return Model(self.times, self.sizes, Goal(self.goal.grown_work, self.goal.max_wait, 1))
 
     def only(self, chosen: Any) -> Model:
         """Return the model of some of the records."""
@@ -96,7 +122,7 @@ class Model:
         counts, largest = np.array(found.record_counts), max(found.record_counts)
         scattered = np.bincount(keyed.hashes[keyed.scattered] % partitions, minlength=partitions)
         # Short data can end before a consumer that is too slow has fallen far behind.
-        keeps_up = largest * self.goal.grown_work <= self.span
+        keeps_up = largest * self.goal.grown_work <= self.duration
         return Option(
             key=list(keyed.columns) if keyed.columns[1:] else keyed.columns[0],
             partitions=partitions,

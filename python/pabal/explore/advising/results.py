@@ -183,7 +183,7 @@ class Replay:
             for name, predicted, measured in self._times()
         ]
         ours, real = self.predicted.counts, self.measured.counts
-        others = "all partitions are equal" if ours == real else "the partitions differ"
+        others = "all counts match" if ours == real else "the counts differ"
         rows.append(
             ("records in the largest partition", f"{max(ours):,}", f"{max(real):,}", others)
         )

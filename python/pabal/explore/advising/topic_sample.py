@@ -6,6 +6,7 @@ from contextlib import closing
 from typing import Any
 
 from pabal._client.placement import explain
+from pabal.display import percent
 from pabal.explore.advising.dataset import Dataset, Live
 from pabal.explore.advising.model import np
 from pabal.partitioning.sampling import newest_share, offset_count
@@ -53,7 +54,24 @@ def sample_of(whole: Scan, partitions: int) -> Dataset:
     columns = {key: records["key"], time: records["timestamp"]}
     columns |= zip(fields.column_names, fields.columns, strict=True)
     sizes = records["size"].to_numpy().astype(np.uint32)
-    live = Live(scan.topic, partitions, placement.likeliest, key, time, sizes)
+    misplacement, rules = "", placement.rules
+    hashes = {rule.partitioner for rule in rules if rule.partition_count > 1}
+    if partitions > 1 and len(hashes) != 1 and any(row["key"] for row in probe):
+        busiest = np.bincount(records["partition"].to_numpy()).max() / len(records)
+        misplacement = (
+            "no single partitioner has placed the present keys, and the busiest of "
+            f"{partitions:,} partitions really has {percent(busiest)} of the records"
+        )
+    live = Live(
+        scan.topic,
+        partitions,
+        placement.likeliest,
+        key,
+        time,
+        sizes,
+        scan.ranges != whole.ranges,
+        misplacement,
+    )
     return Dataset(pa.table(columns), notes, live=live)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator
 from typing import NamedTuple
 
@@ -9,8 +10,8 @@ from pabal._base.plurals import counted
 from pabal.display import percent, size_text
 from pabal.explore.advising.choice import Candidate
 from pabal.explore.advising.inquiry import Inquiry
-from pabal.explore.advising.model import SECOND, Model, np
-from pabal.explore.advising.results import Columns, key_name, wait_text
+from pabal.explore.advising.model import SECOND, Model
+from pabal.explore.advising.results import Columns, Option, key_name, wait_text
 from pabal.partitioning.key_counts import key_text
 
 
@@ -52,7 +53,7 @@ def _time(microseconds: float) -> str:
 
 
 def _decision(inquiry: Inquiry) -> str:
-    pick, goal, live = inquiry.candidates[0].pick, inquiry.model.goal, inquiry.writer.data.live
+    pick, live = inquiry.candidates[0].pick, inquiry.writer.data.live
     key = (
         "Keep the present key"
         if live and pick.key == live.key
@@ -60,12 +61,43 @@ def _decision(inquiry: Inquiry) -> str:
     )
     if pick.null_keys == len(inquiry.model.times):
         key = "Send records without keys,"
-    grown = f", or {wait_text(pick.grown_wait)} with {goal.growth:g} times the traffic"
+    caveats = "; ".join(_caveats(inquiry))
     return (
-        f"{key} with {counted(pick.partitions, 'partition')}: at {_time(goal.work)} of work each, "
-        f"records wait at most {wait_text(pick.longest_wait)}{grown * (goal.growth > 1)}, "
-        f"{'within' if pick.is_enough else 'which MISSES'} the goal of "
-        f"{'keeping up within ' * (not pick.is_enough)}{_time(goal.max_wait)}."
+        f"{key} with {counted(pick.partitions, 'partition')}{caveats and f' ({caveats})'}: "
+        f"at {_time(inquiry.model.goal.work)} of work each, {_outcome(inquiry.model, pick)}."
+    )
+
+
+def _caveats(inquiry: Inquiry) -> Iterator[str]:
+    """Yield what a reader of only the first sentence must know."""
+    model, live, arrivals = inquiry.model, inquiry.writer.data.live, inquiry.writer.arrivals
+    if live:
+        yield f"the topic has {live.partitions:,}"
+    if live and live.is_sampled:
+        yield f"judging by a sample of the newest {_time(model.span)}"
+    if arrivals.is_guessed:
+        yield f"if {arrivals.column!r} is the time of arrival"
+    if model.step:
+        needed = math.ceil(
+            model.together.peak_count * model.goal.grown_work / max(model.step, model.window)
+        )
+        if 2 * needed < inquiry.candidates[0].pick.partitions:
+            yield f"{needed:,} may do if the times are only rounded to {_time(model.step)}"
+
+
+def _outcome(model: Model, pick: Option) -> str:
+    goal = model.goal
+    grown = f" with {goal.growth:g} times the traffic" * (goal.growth > 1)
+    load = len(model.times) / pick.busy_on_backlog * goal.grown_work / max(model.duration, 1)
+    if load > 1 and not pick.is_enough:
+        return (
+            f"that MISSES the goal, since{grown} one consumer gets {load:.0%} of what it can do, "
+            "and never catches up"
+        )
+    return (
+        f"records wait at most {wait_text(pick.longest_wait)}"
+        f"{grown and f', or {wait_text(pick.grown_wait)}{grown}'}, "
+        f"{'within' if pick.is_enough else 'which MISSES'} the goal of {_time(goal.max_wait)}"
     )
 
 
@@ -80,8 +112,8 @@ def _limit(inquiry: Inquiry) -> str:
     if best.limit is best.options[-1]:
         return f"No limit showed up to {counted(count, 'partition')}, the most that were tried."
     return (
-        f"More partitions stop helping at {count:,}, with a wait of "
-        f"{wait_text(best.limit.longest_wait)}."
+        f"More partitions stop helping at {count:,}, with a grown wait of "
+        f"{wait_text(best.limit.grown_wait)}."
     )
 
 
@@ -143,7 +175,8 @@ def _assumptions(inquiry: Inquiry) -> Iterator[str]:
             f"The data has {len(model.times):,} records in {_time(model.span)}, and at its peak "
             f"{model.together.peak_count:,} within {_time(model.window)}."
         )
-        yield from _coarseness(model)
+    if model.step:
+        yield f"The times have steps of {_time(model.step)}, whose records arrive at once."
     yield (
         f"Each partition has its own consumer, which takes {_time(model.goal.work)} for each "
         "record (work=). Growth multiplies the records of each key (growth=)."
@@ -159,16 +192,3 @@ def _assumptions(inquiry: Inquiry) -> Iterator[str]:
             "No order is required. If some records must stay in order, name their column (order=)."
         )
     yield from inquiry.notes
-
-
-def _coarseness(model: Model) -> Iterator[str]:
-    """Rounded times look like bursts, and the data cannot tell which they are."""
-    gaps = np.diff(model.times)
-    step = int(gaps.min(where=gaps > 0, initial=model.span))
-    if step >= model.goal.max_wait and not gaps.all():
-        most = model.together.peak_count * step / max(step, model.window)
-        needed = int(-(-most * model.goal.grown_work // step))
-        yield (
-            f"The times have steps of {_time(step)}, and the records of a step arrive at once. If "
-            f"the times are only rounded, {counted(needed, 'partition')} may be enough."
-        )
