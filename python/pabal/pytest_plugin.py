@@ -514,7 +514,7 @@ def pabal_cluster_factory(request: pytest.FixtureRequest) -> Iterator[ClusterFac
         security: Security | None = None,
         like_kafka: bool | None = None,
     ) -> Cluster:
-        from pabal.cluster import Cluster
+        from pabal.cluster.cluster import Cluster, parts_of
 
         is_marked = request.node.get_closest_marker("pabal_security")
         if security is None and is_marked and "pabal_secure_cluster" not in request.fixturenames:
@@ -531,6 +531,7 @@ def pabal_cluster_factory(request: pytest.FixtureRequest) -> Iterator[ClusterFac
         )
         arguments.update(port=port, data_dir=data_dir, security=security)
         cluster = Cluster(**arguments)
+        parts_of(cluster).fault_table.file.identify_processes()
         used.clusters.append(cluster)
         return cluster
 

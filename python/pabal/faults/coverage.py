@@ -71,6 +71,8 @@ class Coverage:
         argument = f"{'spare' if kind == 'reading' else 'disturb'}=[{name!r}]"
         if traffic.role == "test":
             left_out = "taken for the test's own, so at most delayed briefly"
+        elif traffic.role == "fragile":
+            left_out = "role unclear, so no response was lost and no write failed for good"
         elif kind == "writing":
             left_out = "role unclear, so no write failed for good"
         else:

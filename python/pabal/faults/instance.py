@@ -43,6 +43,8 @@ class Instance:
     ----------
     is_terminated, is_killed : bool
         Whether it was sent SIGTERM, and SIGKILL, while it ran.
+    is_overdue : bool
+        Whether it was killed because its grace was over.
     """
 
     def __init__(self, target: FaultTarget, program: Program) -> None:
@@ -63,7 +65,7 @@ class Instance:
             )
         self.pid = self._process.pid
         watchdog.watch_process_group(self.pid)
-        self.is_terminated = self.is_killed = False
+        self.is_terminated = self.is_killed = self.is_overdue = False
         self._deadline = math.inf
         self._status: int | None = None
 
@@ -77,6 +79,7 @@ class Instance:
                 self._signal(signal.SIGKILL)  # For the children that it has left behind.
                 self._status = self._process.returncode
             elif monotonic() >= self._deadline:
+                self.is_overdue = True
                 self.kill()
         return self._status
 

@@ -20,7 +20,8 @@ from pabal.faults.target import is_selected
 
 __all__ = ["JOINS", "Activity", "Role", "activities_of", "roles_of", "unknown_names"]
 
-Role = Literal["application", "unclear", "test", "spared"]
+# A "fragile" writer is unclear too, and no fault may make it repeat its records.
+Role = Literal["application", "unclear", "fragile", "test", "spared"]
 
 JOINS = ("JoinGroup", "ConsumerGroupHeartbeat")
 _PABALS_OWN = "pabal"  # The client id of `cluster.producer()` and `cluster.consumer()`.
@@ -59,6 +60,12 @@ class _Flow:
         self.of_group: dict[str, list[TracedRequest]] = defaultdict(list)
         self.inputs: dict[str, set[str]] = defaultdict(set)  # Of each group.
         self._delivered: dict[str, float] = {}  # When a reader first got records.
+        self._lookups = Counter(
+            partition
+            for sent in requests
+            if sent.name == "ListOffsets"
+            for partition in sent.offsets
+        )
         for request in requests:
             if request.name in ("Produce", "Fetch", "ShareFetch"):
                 by_topic = self.writes if request.name == "Produce" else self.fetches
@@ -90,6 +97,10 @@ class _Flow:
 
     def _left(self, topic: str) -> float:
         return max((leave.time for leave in self.sent(topic, "LeaveGroup")), default=math.inf)
+
+    def is_measured(self, topic: str) -> bool:
+        """Whether a reader looks up more offsets than the one at which it starts."""
+        return any(count > 1 for (name, _), count in self._lookups.items() if name == topic)
 
     def commits_as_it_reads(self, topic: str) -> bool:
         """Whether a partition gets several commits, and not only the one of ``close()``."""
@@ -133,7 +144,7 @@ def roles_of(
             reader = given(topic) or reader
         elif topic in flow.fetches and "spared" not in (reader, given(topic)):
             writer, reader = _writer_and_reader(flow, topic, lasting)
-            if "application" in of_groups and writer == "unclear":
+            if "application" in of_groups and writer in ("unclear", "fragile"):
                 writer = "test"
         roles[Activity("writing", topic)] = given(topic) or writer
         roles[Activity("reading", topic)] = "application" if "application" in of_groups else reader
@@ -181,7 +192,10 @@ def _writer_and_reader(flow: _Flow, topic: str, lasting: set[str]) -> tuple[Role
     # If a repeated record fails the test, then this writer or its reader is wrong in either role.
     if groups & lasting:
         return "test", "application"
-    return "unclear", "unclear" if groups else "application"
+    if groups:
+        return "unclear", "unclear"
+    is_like_input = len(writes) == 1 and not flow.is_measured(topic)
+    return "fragile" if is_like_input else "unclear", "application"
 
 
 def unknown_names(patterns: Iterable[str], requests: Sequence[Request]) -> list[str]:

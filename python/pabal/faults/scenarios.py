@@ -45,6 +45,7 @@ _ABORTABLE = "TransactionAbortable"  # For a write. kafka-python and aiokafka ca
 # all further records of the topic, which stops a program that would have gone on.
 _FOR_GOOD, _FORBIDDEN = "UnknownServer", "TopicAuthorizationFailed"
 _CRASH = step("crash")
+_OUTAGE = step("cut_clients", end_after=_OUTAGE_SECONDS)
 
 
 class Children(NamedTuple):
@@ -163,7 +164,7 @@ def is_for_good(fault: Step) -> bool:
 
 
 def _is_unclear_write(traffic: Traffic) -> bool:
-    return (traffic.role, traffic.request) == ("unclear", "Produce")
+    return traffic.role in ("unclear", "fragile") and traffic.request == "Produce"
 
 
 def _is_divisible(fetches: Traffic) -> bool:
@@ -239,6 +240,10 @@ class _Application:
             yield Mishap("telling", 1, _pause(aim, _SLOW_LINE_SECONDS))
         elif aim not in self.traffic:
             return
+        elif aim.role == "fragile":  # What is refused, or never arrives, is not written twice.
+            election = aim.step("fail", error="NotLeaderOrFollower", end_after=_ELECTION_SECONDS)
+            yield Mishap("slow", 1, [election])
+            yield Mishap("slow", 1, [aim.step("before", do=_OUTAGE)])
         elif aim.request == "Produce":
             yield from self._at_writes(aim)
         elif aim.request == "Fetch":
@@ -327,7 +332,6 @@ class _Application:
         written = Counter(index for one in aim.requests for _, index in one.offsets)
         partition = max(sorted(written), key=written.__getitem__, default=0)
         overtaken = [fail(error="NotEnoughReplicas", times=1), late(_SLOW_LINE_SECONDS)]
-        outage = step("cut_clients", end_after=_OUTAGE_SECONDS)
         is_idempotent = all(write.is_idempotent for write in aim.requests)
         yield from self._crashes_before(aim)
         lost = [aim.step("lose_response")]
@@ -348,7 +352,7 @@ class _Application:
         # An impatient program loses its last records, because it ends before they are sent.
         is_refused_as_long = self.children.are_services and any(self._crashes_after_commits())
         rank = self._unless_crashed("slow") if is_refused_as_long else "slow"
-        yield Mishap(rank, count, [before(do=outage)], count - 1)
+        yield Mishap(rank, count, [before(do=_OUTAGE)], count - 1)
         yield Mishap("telling", count, [aim.step("after", do=_CRASH)], sweeps=not self._commits)
         for group in self.groups:
             yield Mishap(self._unless_crashed("telling"), count, [before(do=step("expel", group))])

@@ -157,7 +157,8 @@ class Supervisor:
             self.note(f"{subject} died of {self.deaths[-1]}")
         elif not instance.is_killed:
             self.note(f"{subject} ended")
-        elif instance.is_terminated:
+        elif instance.is_overdue:
+            self.deaths.append("SIGKILL, because it had not ended in time after SIGTERM")
             self.note(f"{subject} had not ended in time, and was killed")
 
     def _replace(self, reason: str) -> None:
