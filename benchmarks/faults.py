@@ -26,7 +26,11 @@ from benchmarks.workload import Workload
 
 EXAMPLES = Path(__file__).parents[1] / "docs" / "examples" / "bugs"
 PLANTED = Path(__file__).parents[1] / "tests" / "faults" / "planted"
-SERVICES = {"copies": "delivery_error_only_logged", "adds up": "cache_kept_for_a_lost_partition"}
+SERVICES = {
+    "copies four records": "[commit_before_delivery-",
+    "copies six of two partitions": "delivery_error_only_logged",
+    "adds these up": "cache_kept_for_a_lost_partition",
+}
 # Many short turns, because the speed of a shared machine changes by more than the hook costs.
 TURNS, WARM_UP_TURNS, TURN_SECONDS = 40, 4, 0.03
 
@@ -54,7 +58,7 @@ def search_seconds(folder: Path, name: str) -> float:
 
 
 def searching(report: Report) -> None:
-    """Measures the applications of the manual, and two services in child processes."""
+    """Measures the applications of the manual, and services in child processes."""
     for name in ("payment", "order", "sale"):
         report.add(f"twenty rounds, {name}s, s", "pabal", search_seconds(EXAMPLES, name), "≤ 40")
     for work, name in SERVICES.items():

@@ -246,7 +246,8 @@ def pytest_configure(config: pytest.Config) -> None:
     early = cast("EarlyCluster | None", config.pluginmanager.get_plugin(_EARLY))
     config.pluginmanager.register(SharedClusters(config, early), _SHARING)
     config.pluginmanager.register(ForgottenAwaits(), "pabal-forgotten-awaits")
-    config.pluginmanager.register(FaultSearch(), "pabal-fault-search")
+    search = FaultSearch(_shared(config).renew_fixtures)
+    config.pluginmanager.register(search, "pabal-fault-search")
 
 
 @pytest.hookimpl(hookwrapper=True)
@@ -259,7 +260,7 @@ def pytest_runtest_makereport(
         return
     report = outcome.get_result()
     applications = _applications(item)
-    if applications is not None and report.when != "teardown":
+    if applications is not None:
         applications.add_to(report)
     if report.failed:
         used = _used_by.get(item, _Used())
@@ -374,9 +375,10 @@ def pabal_topic_factory(
     ) -> Topic:
         from pabal.errors import TopicAlreadyExistsError
 
-        is_kept = name is not None and _shared(request.config).has_records_in(name)
-        if (is_kept or name in used.topics) and name in pabal_cluster.topics():
-            owner = "a wider fixture" if is_kept else "this test"
+        owner = _shared(request.config).owner_of(name) if isinstance(name, str) else None
+        if name in used.topics and name in pabal_cluster.topics():
+            owner = "this test"
+        if owner:
             raise TopicAlreadyExistsError(
                 f"topic {name} already exists, and belongs to {owner}: "
                 f"use pabal_cluster.topic({name!r})"

@@ -195,6 +195,8 @@ def test_an_application_from_getfixturevalue_is_crashed(search: Search) -> None:
         ("send(pabal_cluster); orders.assert_count(1, timeout=0)", "failed"),
         ("assert send(pabal_cluster); orders.assert_count(1)", "passed"),  # It has told its caller.
         ("copy(commits_anyway=True); assert orders.count() == 1", "failed"),
+        ("copy(True, dead); assert orders.count() == 1", "passed"),
+        ("copy(True, dead); assert orders.count() + 2 * dead.count() == 1", "failed"),
         ("copy(commits_anyway=False); assert orders.count() == 1", "passed"),
     ],
 )
@@ -204,13 +206,17 @@ def test_a_write_that_fails_for_good_may_stop_a_program_but_not_get_lost(
     source = f"""
         @pytest.mark.pabal_faults(rounds=1)
         def test_it(pabal_cluster, pabal_topic, pabal_topic_factory):
-            def copy(commits_anyway):
+            def copy(commits_anyway, outlet=None):
                 pabal_topic.write(["tea"])
                 with pabal_cluster.consumer(pabal_topic, group="g", enable_auto_commit=False) as me:
-                    if list(me.read()) and (send(pabal_cluster) or commits_anyway):
+                    is_sent = list(me.read()) and send(pabal_cluster)
+                    if outlet is not None and not is_sent:
+                        with pabal_cluster.producer() as producer:
+                            producer.send(outlet.name, b"tea")
+                    if is_sent or commits_anyway:
                         me.commit()
 
-            orders = pabal_topic_factory("orders")
+            orders, dead = pabal_topic_factory("orders"), pabal_topic_factory("dead")
             {body}
         """
     result = search("UnknownServer", source)
@@ -254,3 +260,28 @@ def test_a_member_that_a_fixture_has_started_is_expelled_and_its_death_is_named(
     result = search("group='books', do=lambda: .expel", source)
     result.assert_outcomes(passed=1)
     result.stdout.fnmatch_lines(["*KafkaException*UNKNOWN_MEMBER*", "*in 1 round, first*expel*"])
+
+
+def test_a_wider_fixture_whose_application_has_stopped_is_set_up_again(search: Search) -> None:
+    source = """
+        @pytest.fixture(scope="module")
+        def failures(pabal_cluster):
+            return []
+
+        @pytest.mark.pabal_faults(rounds=1)
+        def test_it(pabal_cluster, failures):
+            if failures or not send(pabal_cluster):
+                failures.append(1)
+                raise RuntimeError
+        """
+    search("UnknownServer", source).assert_outcomes(passed=1)
+
+
+def test_a_death_in_the_last_shutdown_is_named(search: Search) -> None:
+    source = """
+        def test_it(pabal_cluster, pabal_application):
+            script = "trap 'echo DiskError; exit 3' TERM; echo; while :; do sleep 0.01; done"
+            service = pabal_application(["sh", "-c", script])
+            pabal_cluster.wait_until(lambda: service.output)
+        """
+    search("", source).stdout.fnmatch_lines(["*applications that died*", "  DiskError"])

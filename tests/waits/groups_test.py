@@ -241,6 +241,7 @@ def test_its_own_changelog_is_no_input(pabal_cluster: Cluster, name: str, is_inp
 
 
 def test_skipped_input_does_not_pass_in_silence(pabal_cluster: Cluster, pabal_topic: Topic) -> None:
+    parts_of(pabal_cluster).clients.note_listening("late")  # As in an earlier test.
     (orders := pabal_cluster.create_topic("orders")).write(["tea"])
     settings = {"group": "late", "auto_offset_reset": "latest", "fetch_max_wait_ms": 20}
     with pabal_cluster.consumer(orders, **settings) as consumer:

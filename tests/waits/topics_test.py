@@ -68,6 +68,8 @@ def test_a_failure_shows_what_was_there(pabal_topic: Topic) -> None:
         pabal_topic.assert_count(0, key="bob", timeout=HOUR)
     with pytest.warns(RuntimeWarning, match="has the field 'failure'"):
         pabal_topic.assert_count(0, "failure is not None and failure == 'late'")
+    with pytest.warns(RuntimeWarning, match="has the field 'refund'"):
+        pabal_topic.assert_count(0, "drink == 'rum' or refund > 0")
     with pytest.raises(ValueError, match="did you mean 'drink'"):
         pabal_topic.assert_count(0, "drnk == 'tea'", key="ann", key_deserializer=bytes.decode)
     with pytest.raises(ValueError, match="did you mean 'drink'"):
@@ -243,6 +245,8 @@ def test_output_after_the_commit_is_reported(
         ({"status": "failed"}, "status == failed"),
         ({"payload": {"status": "failed"}}, "status == 'failed'"),
         (b"\0\0\0\0\1\x0cfailed", "status == 'failed'"),
+        ({"status": "failed"}, "status is not None and status == failed"),
+        ({"order": {"id": 1}}, "order.total < 0 or refund > 0"),
         ({"amount": "many"}, "amount > 100"),
     ],
 )

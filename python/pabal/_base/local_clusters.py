@@ -34,8 +34,8 @@ class FetchWatch(Protocol):
 class KnownClients(Protocol):
     """What the brokers have noted of groups; see ``faults/clients.py``."""
 
-    awaited: set[str]
-
+    def note_listening(self, group: str) -> None: ...
+    def was_awaited(self, group: str, topic_id: str, partition: int) -> bool: ...
     def subscription(
         self, group: str, present: Collection[str], topics: Callable[[], Iterable[str]]
     ) -> set[str]: ...

@@ -109,7 +109,8 @@ def _check_earlier_readers(
     for request in requests:
         named = map(TopicPartition._make, request.offsets)
         places = {place for place in named if readers.get(place) == request.client_id}
-        has_joined |= request.name in _JOINING and group_id in request.groups
+        # A member that joins again knows its coordinator, and the earlier fetches are its own.
+        has_joined |= request.name == "FindCoordinator" and group_id in request.groups
         if not has_joined:
             if request.name == "Fetch":
                 fetched |= places

@@ -38,16 +38,10 @@ class Fact(NamedTuple):
 
 
 class Clients:
-    """The facts about the clients of one cluster. Each call first reads the new ones.
-
-    Attributes
-    ----------
-    awaited : set of str
-        The groups that a test has waited for until they listened. Their input begins there.
-    """
+    """The facts about the clients of one cluster. Each call first reads the new ones."""
 
     def __init__(self, file: _core.FaultFile) -> None:
-        self.awaited: set[str] = set()
+        self._awaited: dict[str, int] = {}
         self._file = file
         self._lock = threading.Lock()
         self._next = 0
@@ -115,6 +109,15 @@ class Clients:
                 if fetch.position > self._joined[group]
             ]
         return min(offsets, default=None)
+
+    def note_listening(self, group: str) -> None:
+        """Note that a test has waited until a group listened, so that its input begins here."""
+        self._awaited[group] = self._file.facts_end()
+
+    def was_awaited(self, group: str, topic_id: str, partition: int) -> bool:
+        """Whether a partition was fetched by the time of the group's `note_listening`."""
+        mark = self._awaited.get(group, 0)
+        return any(fetch.position < mark for fetch in self._fetches[topic_id, partition])
 
     def has_fetched(self, group: str, member: str, topic_id: str, partition: int) -> bool:
         """Whether a group's only member has begun to fetch a partition since it last joined."""

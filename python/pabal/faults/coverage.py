@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 
-from pabal._base.plurals import counted
 from pabal.faults.roles import JOINS
 from pabal.faults.scenarios import Mishap, is_gentle
 from pabal.faults.steps import Step
@@ -16,6 +15,14 @@ __all__ = ["Coverage"]
 _OCCASIONAL = (*JOINS, "Heartbeat", "Metadata", "ApiVersions", "GetTelemetrySubscriptions")
 
 
+def _name(fault: Step) -> str:
+    """Such as ``expel at Produce``."""
+    action = fault
+    while action.option("do"):
+        action = action.option("do")
+    return f"{fault.option('error') or action.method} at {fault.arguments[0]}"
+
+
 class Coverage:
     """Compares the faults that have fired with the traffic of a test."""
 
@@ -24,26 +31,29 @@ class Coverage:
         self._aims = {one.aim for one in mishaps}
         self._mishaps = mishaps
         self._fired: set[Step] = set()
+        self._tried: set[tuple[Step, ...]] = set()
 
-    def add(self, fired: Iterable[Step]) -> None:
+    def add(self, steps: Sequence[Step], fired: Sequence[Step]) -> None:
         """Count the faults that have fired in a round."""
         self._fired.update(fired)
+        if steps and steps[-1] in fired:
+            self._tried.add(tuple(steps))
 
     def untried(self) -> str:
         """How many faults have not fired, counting each at each of its places; empty for none."""
-        kinds = {
-            tuple(tuple(mishap.at(place)) for place in range(mishap.places))
+        plans = {
+            tuple(mishap.at(place))
             for mishap in self._mishaps
             if mishap.rank != "gentle"
+            for place in range(mishap.places)
         }
-        plans = {plan for kind in kinds for plan in kind}
-        if not (left := {plan for plan in plans if plan[-1] not in self._fired}):
+        if not (left := plans - self._tried):
             return ""
-        whole = counted(sum(map(left.issuperset, kinds)), "kind")
-        return (
-            f"{len(left)} of {len(plans)} faults, among them {whole} at no request; "
-            f"rounds={len(plans) + 1} sets each"
+        names = sorted(
+            {_name(plan[-1]) for plan in left} - {_name(plan[-1]) for plan in self._tried}
         )
+        never = f"\n    never tried: {', '.join(names)}" if names else ""
+        return f"{len(left)} of {len(plans)} faults; rounds={len(plans) + 1} sets each{never}"
 
     def _hits(self, traffic: Traffic) -> list[Step]:
         return [one for one in self._fired if traffic.is_hit_by(one)]

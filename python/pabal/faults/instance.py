@@ -74,7 +74,7 @@ class Instance:
         if self._status is None:
             # A shell ends at SIGTERM, while the program that it has started still shuts down.
             if self._process.poll() is not None and not (
-                self.is_terminated and self._has_clients()
+                self.is_terminated and self._has_children()
             ):
                 self._signal(signal.SIGKILL)  # For the children that it has left behind.
                 self._status = self._process.returncode
@@ -126,8 +126,18 @@ class Instance:
     def _owned(self) -> list[Fact]:
         return self._target.fault_table.clients.held(lambda fact: self._is_of(self.pid, fact))
 
-    def _has_clients(self) -> bool:
-        return any(map(watchdog.start_time, {fact.process for fact in self._owned()} - {self.pid}))
+    def _has_children(self) -> bool:
+        try:
+            os.killpg(self.pid, 0)
+        except (ProcessLookupError, PermissionError):
+            return False
+        # In a container without an init process, the dead stay in the group as zombies.
+        pids = [int(path.name) for path in Path("/proc").glob("[0-9]*")]
+        for pid in pids:
+            with suppress(OSError):
+                if os.getpgid(pid) == self.pid and watchdog.start_time(pid):
+                    return True
+        return not pids
 
     def _signal(self, number: int) -> None:
         with suppress(ProcessLookupError, PermissionError):  # macOS gives the second for a zombie.

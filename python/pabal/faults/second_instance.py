@@ -46,6 +46,7 @@ class SecondInstance:
         self._is_cancelled = False
         self.is_under_way = False
         self.obstacle = ""
+        self.processes: set[int] = set()
         self._background: Background | None = None
         if any(member.instance_id for group in self._described() for member in group.members):
             self.obstacle = "it would have the same group.instance.id"
@@ -89,6 +90,7 @@ class SecondInstance:
                 self._wait(second, _WORKING_SECONDS)
             else:
                 self._wait(second, _REBALANCING_SECONDS, lambda: self._has_joined(second))
+            self.processes = {second.pid, *(fact.process for fact in second.memberships())}
             self._end(second, then)
         self.is_under_way = False
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Sequence
 from itertools import groupby
 from typing import NamedTuple
 
@@ -39,10 +39,19 @@ def event_of(action: Step) -> str:
 
 
 def story_of(
-    requests: Sequence[TracedRequest], events: Iterable[tuple[float, str]], error: str
+    requests: Sequence[TracedRequest],
+    events: Iterable[tuple[float, str]],
+    error: str,
+    second: Container[int],
 ) -> str:
-    """The fetches, writes and commits around the faults, and the test's error."""
-    timed = [*filter(None, map(_line, requests)), *(_Line(*event, True) for event in events)]
+    """The fetches, writes and commits around the faults, and the test's error.
+
+    ``second`` has the processes of a second instance.
+    """
+    timed = [
+        *filter(None, (_line(sent, sent.process in second) for sent in requests)),
+        *(_Line(*event, True) for event in events),
+    ]
     lines = []
     for text, same in groupby(sorted(timed), key=lambda line: line.text):
         first, *repeats = same
@@ -58,7 +67,7 @@ def story_of(
     return "\n".join(["What happened:", *shown, f"{'then':>8}  the test failed: {error}"])
 
 
-def _line(request: TracedRequest) -> _Line | None:
+def _line(request: TracedRequest, is_second: bool) -> _Line | None:
     positions = ", ".join(
         f"{topic}-{index}{'' if offset is None else f' at offset {offset}'}"
         for (topic, index), offset in request.offsets.items()
@@ -82,6 +91,8 @@ def _line(request: TracedRequest) -> _Line | None:
             )
         case _:
             return None
+    subject = "the second instance" if is_second else "the program"
+    attempt += f" by {subject}" if is_second else ""
     if request.fault == "dropped":
         return _Line(request.time, f"{attempt} was sent, but never arrived", True)
     time = request.time + request.duration
@@ -92,4 +103,4 @@ def _line(request: TracedRequest) -> _Line | None:
         "response delayed": "; the response was held",
     }
     remark = remarks.get(request.fault or "", "")
-    return _Line(time, f"the program {done}{remark}", bool(remark))
+    return _Line(time, f"{subject} {done}{remark}", bool(remark))

@@ -56,7 +56,7 @@ class Sieve:
         condition = all_of(conditions if where is None else [*conditions, condition_of(where)])
         terms = list(walk(condition))
         self._functions = {term._function for term in terms}
-        self._asks_for_absence = _asks_for_absence(condition)
+        self._condition = condition
         from pabal.search.declarations import HEADERS, Declarations  # They load the formats.
         from pabal.search.decoding import decoder_for
 
@@ -158,10 +158,10 @@ class Sieve:
             return ""
         if max(undecoded_count + incomparable_count, self._failure_count) >= record_count:
             return notes[0]
-        fields = [name for is_header, name, _ in self._filter.findings()[2] if not is_header]
-        if not fields or self._asks_for_absence:
+        unseen = (name for is_header, name, _ in self._filter.findings()[2] if not is_header)
+        name = _needed_field(self._condition, [name.decode(errors="replace") for name in unseen])
+        if name is None:
             return ""
-        name = fields[0].decode(errors="replace")
         return (
             f"No record has the field {name!r}: a text needs quotes, and a nested field its path. "
             f'For an optional field, begin with "{name} is not None and".'
@@ -181,12 +181,31 @@ class Sieve:
         return notes
 
 
-def _asks_for_absence(condition: Term) -> bool:
-    """Whether the user has compared with None. Each comparison of two fields does so, too."""
+def _needed_field(condition: Term, missing: list[str]) -> str | None:
+    """One of these fields without which no record can match, unless it is compared with None."""
     terms = list(walk(condition))
+    # Each comparison of two fields asks whether both are None, which is not the user's question.
     fallbacks = (term._arguments[1] for term in terms if term._function == "fill_null")
     implied = {id(term) for fallback in fallbacks for term in walk(fallback)}
-    return any(term._function == "is_null" and id(term) not in implied for term in terms)
+    tests = (term for term in terms if term._function == "is_null" and id(term) not in implied)
+    optional = {_field(term) for test in tests for term in walk(test)}
+    needs: dict[int, str | None] = {}
+
+    def needed_by(term: Term) -> str | None:
+        if id(term) not in needs:
+            found = list(map(needed_by, term._arguments))
+            if (field := _field(term)) and field not in optional:
+                found += [name for name in missing if f".{name}".endswith(f".{field}")]
+            has_other_way = term._function == "any" and not all(found)
+            needs[id(term)] = None if has_other_way else next(filter(None, found), None)
+        return needs[id(term)]
+
+    return needed_by(condition)
+
+
+def _field(term: Term) -> str:
+    name = term._value if term._function == "member" else ""
+    return name if isinstance(name, str) else name.decode(errors="replace")
 
 
 def _records(count: int) -> str:

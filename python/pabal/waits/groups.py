@@ -72,7 +72,7 @@ def until_listening(wait: Wait, group_id: str, topics: Sequence[str], members: i
     with ExitStack() as stack:
         wait.until(look, f"group {group_id} did not listen")
     if wait.cluster is not None:
-        wait.cluster.clients.awaited.add(group_id)
+        wait.cluster.clients.note_listening(group_id)
 
 
 def _assigned(
@@ -132,14 +132,14 @@ def final_commits(
         raise NotYet(f"{state}, and has committed no record of {unread}")
     if not known or not (skipped := inputs.skipped(client, group_id, commits, known)):
         return Commits(commits)
-    starts = (f"{topic}-{index} at offset {gap.stop}" for (topic, index), gap in skipped.items())
+    starts = (f"{topic}-{index} at offset {gap.offset}" for (topic, index), gap in skipped.items())
     omission = (
         f"group {group_id} has skipped input: it began to read {_listed(starts)}. Call "
         "wait_until_listening() before you write, or set auto.offset.reset=earliest"
     )
-    if all(at in skipped and skipped[at].stop >= offset for at, offset in commits.items()):
+    if all(at in skipped and skipped[at].offset >= offset for at, offset in commits.items()):
         raise NotYet(f"it has fetched no record; {omission}")
-    return Commits(commits, "" if group_id in known.awaited else omission)
+    return Commits(commits, "" if all(gap.is_expected for gap in skipped.values()) else omission)
 
 
 def _is_at_end(one: GroupPartition) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Mapping
+from typing import NamedTuple
 
 from pabal import _requests
 from pabal._base.arguments import LOG_START
@@ -12,6 +13,13 @@ from pabal._requests import Client
 from pabal.descriptions import TopicPartition
 
 __all__ = ["changelogs", "skipped"]
+
+
+class Skip(NamedTuple):
+    """Where a group began to fetch, and whether the test has waited for that before it wrote."""
+
+    offset: int
+    is_expected: bool
 
 
 def changelogs(
@@ -37,8 +45,8 @@ def changelogs(
 
 def skipped(
     client: Client, group_id: str, commits: Mapping[TopicPartition, int], known: KnownClients
-) -> dict[TopicPartition, range]:
-    """Return the offsets that the group has committed, although it began to fetch after them."""
+) -> dict[TopicPartition, Skip]:
+    """Return the partitions in which the group began to fetch behind records."""
     described = _requests.topics.describe_each(client, {topic for topic, _ in commits}).all()
     firsts = {
         TopicPartition(topic, index): first
@@ -46,4 +54,8 @@ def skipped(
         if (first := known.first_offset(group_id, described[topic].id, index))
     }
     starts = _requests.offsets.at(client, firsts, LOG_START).all() if firsts else {}
-    return {at: range(start, firsts[at]) for at, start in starts.items() if start < firsts[at]}
+    return {
+        at: Skip(firsts[at], known.was_awaited(group_id, described[at.topic].id, at.partition))
+        for at, start in starts.items()
+        if start < firsts[at]
+    }
