@@ -376,8 +376,6 @@ def pabal_topic_factory(
         from pabal.errors import TopicAlreadyExistsError
 
         owner = _shared(request.config).owner_of(name) if isinstance(name, str) else None
-        if name in used.topics and name in pabal_cluster.topics():
-            owner = "this test"
         if owner:
             raise TopicAlreadyExistsError(
                 f"topic {name} already exists, and belongs to {owner}: "

@@ -458,6 +458,7 @@ class Cluster:
             exist_ok=flag(exist_ok, "exist_ok"),
             replace=flag(replace, "replace"),
         )
+        self._parts.created_topics.add(name)
         wait_for_topic(self.brokers, name, topic_id, self._parts.connect_to)
         return self._topic(name, topic_id)
 

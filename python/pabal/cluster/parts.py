@@ -105,6 +105,7 @@ class Parts:
         self.services: list[Callable[[], object]] = []  # Called before the brokers stop.
         # Each raises if waiting has become pointless, because an application has died.
         self.wait_checks: list[Callable[[], None]] = []
+        self.created_topics: set[str] = set()  # By `Cluster.create_topic`, for the plugin.
         self.registries: list[Registry] = []
         self._pid = os.getpid()
         self.has_chosen_id = self.layout.first_id != 0
