@@ -55,22 +55,22 @@ class LocalStore(Store):
     """A `Store` in a folder."""
 
     def __init__(self, root: Path) -> None:
-        self._root = root.absolute()
+        self.root = root.absolute()
 
     def names(self, folder: str) -> Iterator[str]:
         try:
-            yield from os.listdir(self._root / folder)
+            yield from os.listdir(self.root / folder)
         except FileNotFoundError:
             return
 
     def read(self, name: str, last_bytes: int | None = None) -> bytes:
-        with (self._root / name).open("rb") as file:
+        with (self.root / name).open("rb") as file:
             if last_bytes is not None:
                 file.seek(max(0, file.seek(0, os.SEEK_END) - last_bytes))
             return file.read()
 
     def create(self, name: str, data: bytes) -> bool:
-        path = self._root / name
+        path = self.root / name
         make_folder(path.parent)
         partial = path.with_name(f".{path.name.lstrip('.')}.{uuid.uuid4().hex}.partial")
         try:
@@ -91,7 +91,7 @@ class LocalStore(Store):
         return True
 
     def delete(self, name: str) -> None:
-        (self._root / name).unlink(missing_ok=True)
+        (self.root / name).unlink(missing_ok=True)
 
 
 def make_folder(path: Path) -> None:

@@ -55,11 +55,11 @@ class LocalStore(stores.LocalStore):
     """A folder whose subfolders are named after topics."""
 
     def names(self, folder: str) -> Iterator[str]:
-        check_spelling(self._root / folder)
+        check_spelling(self.root / folder)
         yield from super().names(folder)
 
     def create(self, name: str, data: bytes) -> bool:
-        folder = (self._root / name).parent
+        folder = (self.root / name).parent
         make_folder(folder)
         check_spelling(folder)
         return super().create(name, data)
