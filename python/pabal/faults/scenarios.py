@@ -377,6 +377,10 @@ class _Application:
         is_anonymous = in_transaction and aim.requests[0].version < _FIRST_VERSION_WITH_MEMBER
         has_member = group in self.groups and not is_anonymous
         yield from self._crashes_before(aim)
+        if has_member:
+            yield Mishap(
+                "telling", count, [before(do=expel)], 0, sweeps=not self.children.crashable
+            )
         if not in_transaction:
             # After its last commit, a job's successor might wait for records without end.
             places = count if self.children.are_services else max(1, count - 1)
@@ -384,9 +388,6 @@ class _Application:
             yield Mishap("telling", places, after, 0, sweeps=not self.sending("Produce"))
         yield Mishap("telling", count, [before(do=step("restart", wait=_SLOW_LINE_SECONDS))], 0)
         if has_member:
-            yield Mishap(
-                "telling", count, [before(do=expel)], 0, sweeps=not self.children.crashable
-            )
             if in_transaction:
                 yield Mishap(
                     "telling", count, [fail(error="IllegalGeneration")]
