@@ -69,13 +69,27 @@ def test_a_key_stays_deleted_although_no_run_saw_its_tombstone(
     shop.create_topic("stock", compact=True, config=COMPACTED)
     put(shop, b"tea", b"1")
     if is_during_the_run:
-        before(Repository, "write_chunk", delete)
+        before(LogCopies, "settle", delete)
     else:
         pabal.backup(shop, folder)
         delete()
     pabal.backup(shop, folder, topics="stock")
     pabal.restore(folder, empty)
     assert table(empty, "stock") == {b"filler": b"0"}
+
+
+def test_a_restored_tombstone_lives_for_its_whole_retention_again(shop, folder):
+    shop.create_topic("stock", compact=True, config=COMPACTED | {"delete.retention.ms": 600_000})
+    put(shop, b"tea", b"1")
+    put(shop, b"tea", None)
+    compact_away(shop, put(shop, b"filler", b"0"))
+    pabal.backup(shop, folder)
+    with small_cluster(config={"log.cleaner.backoff.ms": 10}) as later:
+        later.clock.advance("1h")
+        pabal.restore(folder, later)
+        compact_away(later, put(later, b"filler", b"0"))
+        assert records(later, "stock")[0] == records(shop, "stock")[0]
+        assert records(later, "stock")[0][1:4] == (1, b"tea", None)
 
 
 def test_a_key_is_kept_although_a_record_after_the_cut_replaces_it(shop, empty, folder, before):
@@ -85,8 +99,10 @@ def test_a_key_is_kept_although_a_record_after_the_cut_replaces_it(shop, empty, 
 
     shop.create_topic("stock", compact=True, config=COMPACTED)
     put(shop, b"rice", b"1")
-    before(Repository, "write_chunk", lambda: [put(shop, key, b"1") for key in (b"tea", b"soup")])
-    before(LogCopies, "finish", replace)
+    before(
+        LogCopies, "_may_lack_tombstone", lambda: put(shop, b"tea", b"1") + put(shop, b"pie", b"1")
+    )
+    before(LogCopies, "follow", replace)
     pabal.backup(shop, folder, topics="stock")
     pabal.restore(folder, empty)
     assert b"tea" in table(empty, "stock")
@@ -145,7 +161,8 @@ def test_a_run_that_dies_leaves_the_earlier_backups_whole(shop, folder, before):
     before(Repository, "commit", die)
     with pytest.raises(SystemExit):
         pabal.backup(shop, backups)
-    assert backups.verify() == [1]
+    with pytest.warns(RuntimeWarning, match="backup 2 has data but no manifest"):
+        assert backups.verify() == [1]
     shop.topic("orders").write([b"pie"])
     size = pabal.backup(shop, backups).size_bytes
     assert (backups.prune(keep=2), backups.verify()) == ([], [1, 2])

@@ -13,7 +13,7 @@ from pabal.files.batches import Batch, encoded_records
 _HEAD = struct.Struct(">qiiBI")  # Base offset, length, leader epoch, format, checksum.
 _CHECKED = struct.Struct(">hiqqqhii")
 _AFTER_LENGTH_BYTES = 9
-_MARKER, _TRANSACTIONAL, _DELETE_HORIZON = 0x30, 0x10, 0x40
+_MARKER, _TRANSACTIONAL = 0x30, 0x10
 # A record whose key says "abort", and whose value names coordinator epoch 0.
 _ABORT_RECORD = b"\x20\0\0\0" + b"\x08" + bytes(4) + b"\x0c" + bytes(6) + b"\0"
 
@@ -21,6 +21,7 @@ _ABORT_RECORD = b"\x20\0\0\0" + b"\x08" + bytes(4) + b"\x0c" + bytes(6) + b"\0"
 class Run(NamedTuple):
     """Whole batches with right checksums; see ``cpp/embedded/batch_runs.h``."""
 
+    start: int
     content: bytes
     last_position: int
     end: int
@@ -34,11 +35,20 @@ class Run(NamedTuple):
     def of(cls, content: bytes, start: int, bound: int = INT64) -> Run:
         """Return the batches that end at ``bound`` or before. Damage raises a `ValueError`."""
         found = _core.scan_batches(content, start, bound)
-        return cls(content[: found[0]], *found[1:])
+        return cls(start, content[: found[0]], *found[1:])
 
     def last_batch(self) -> int:
         """Return a checksum by which the last batch can be recognized."""
         return _core.crc32c(self.content[self.last_position :])
+
+
+def reuse_buffers() -> None:
+    """Let the allocator keep freed runs, instead of mapping fresh pages for each.
+
+    glibc keeps blocks up to the size of the largest that was freed; see mallopt(3). This one is
+    never touched, and so costs no memory.
+    """
+    bytes(24 << 20)
 
 
 def is_marker(batch: Batch) -> bool:
@@ -65,7 +75,7 @@ def head_of(batch: Batch, end: int) -> bytes:
     for _ in times:
         cursor.take(cursor.varint())
     header = _CHECKED.pack(
-        _TRANSACTIONAL * batch.transactional | _DELETE_HORIZON * (batch.delete_horizon is not None),
+        _TRANSACTIONAL * batch.transactional,
         end - 1 - batch.base_offset,
         batch.base_timestamp,
         max(times, default=-1),

@@ -9,9 +9,10 @@ from pathlib import Path
 
 from pabal._base.arguments import flag, whole
 from pabal._base.duration import Duration, seconds
+from pabal._base.notices import warn
 from pabal._base.real_time import since_1970
 from pabal._base.stores import LocalStore, S3Store, check_location
-from pabal.backups.reports import BackupError, Report, report_of
+from pabal.backups.reports import BackupError, DamageError, Report, report_of
 from pabal.backups.repository import Repository
 from pabal.display import progress_line
 
@@ -73,9 +74,14 @@ class Backups:
         return f"<pabal.Backups {self._repository.path!r}>"
 
     def list(self) -> builtins.list[Report]:
-        """Return the report of each backup, oldest first."""
-        repository = self._repository
-        return [report_of(repository.manifest(number)) for number in repository.numbers()]
+        """Return the report of each backup, oldest first, and warn of damaged manifests."""
+        reports = []
+        for number in self._repository.existing():
+            try:
+                reports.append(report_of(self._repository.manifest(number)))
+            except DamageError as error:
+                warn(str(error))
+        return reports
 
     def verify(self, number: int | None = None) -> builtins.list[int]:
         """Read every object of one backup or of all, and return their numbers.
@@ -86,7 +92,14 @@ class Backups:
             If an object is missing, damaged or of a newer format, or if there is no backup.
         """
         numbers = self._repository.existing(number)
-        numbers = numbers if number is None else [number]
+        if unfinished := self._repository.unfinished_after(numbers[-1]):
+            warn(
+                f"backup {unfinished} has data but no manifest: its run was killed or has not "
+                "finished yet, or the manifest was deleted"
+            )
+        # Pruning leaves no hole in the numbers.
+        successors = {each + 1 for each in numbers[:-1]}
+        numbers = sorted({*numbers, *successors}) if number is None else [number]
         checked: dict[str, str] = {}
         faults = {number: self._faults(number, checked) for number in numbers}
         if broken := [str(number) for number in numbers if faults[number]]:
@@ -103,7 +116,7 @@ class Backups:
         """Backups share objects, so ``checked`` keeps the fault of each, or an empty text."""
         try:
             manifest = self._repository.manifest(number)
-        except BackupError as error:
+        except DamageError as error:
             return [str(error)]
         objects = manifest.objects()
         topics = {topic.id: name for name, topic in manifest.topics.items()}
@@ -114,7 +127,7 @@ class Backups:
                 try:
                     self._repository.read_chunk(name, objects[name])
                     checked[name] = ""
-                except BackupError as error:
+                except DamageError as error:
                     checked[name] = f"topic {topics[name.split('.')[1]]}: {error}"
         return [checked[name] for name in objects if checked[name]]
 
@@ -141,9 +154,10 @@ class Backups:
         deleted = numbers[: -1 if keep is None else -whole(keep, "keep", 1)]
         if older_than is not None:
             limit = (since_1970() - seconds(older_than, "older_than")) * 1000
-            deleted = [*takewhile(lambda number: repository.manifest(number).time < limit, deleted)]
-        if not flag(dry_run, "dry_run"):
-            repository.prune(deleted, numbers[len(deleted) :])
+            old = takewhile(lambda manifest: manifest.time < limit, repository.intact(numbers))
+            last = max((manifest.number for manifest in old), default=0)
+            deleted = [number for number in deleted if number <= last]
+        repository.prune(deleted, numbers[len(deleted) :], dry_run=flag(dry_run, "dry_run"))
         return deleted
 
 

@@ -10,7 +10,7 @@ from pabal._requests import Client
 from pabal._requests.results import Message
 from pabal._requests.routes import LEADER, by_topic, of_partition
 from pabal._requests.sending import Api, ask
-from pabal.backups.batch_runs import Run, abort_marker, head_of
+from pabal.backups.batch_runs import Run, abort_marker, head_of, reuse_buffers
 from pabal.backups.manifest import Chunk, Manifest, SavedLog, object_name
 from pabal.backups.reports import BackupError, names_of, report_of
 from pabal.backups.repository import Repository
@@ -38,18 +38,26 @@ class _Piece(NamedTuple):
 
     start: int
     content: bytearray
+    is_abort: bool = False
 
 
-def load(client: Client, repository: Repository, manifest: Manifest) -> None:
-    """Fill all logs. Each request waits for the replicas, and can be repeated."""
+def load(client: Client, repository: Repository, manifest: Manifest) -> set[TopicPartition]:
+    """Fill all logs, and return those in which transactions were aborted.
+
+    Each request waits for the replicas, and can be repeated.
+    """
+    reuse_buffers()
     starts = {partition: log.start for partition, log in manifest.logs() if log.start}
     _requests.offsets.delete_records(client.patient(client.timeout), starts).all()
     total, done, sent = report_of(manifest).size_bytes, 0, 0
     pieces: dict[TopicPartition, _Piece] = {}
+    aborted = {at for at, log in manifest.logs() if min(log.undone, default=log.end) < log.end}
     with progress_line() as show:
         for partition, log in manifest.logs():
             for piece in _pieces(repository, manifest, partition, log):
                 _core.disown_batches(piece.content)
+                if piece.is_abort:
+                    aborted.add(partition)
                 if partition in pieces:
                     pieces[partition].content.extend(piece.content)
                 else:
@@ -60,6 +68,7 @@ def load(client: Client, repository: Repository, manifest: Manifest) -> None:
                     pieces, sent = {}, done
                     show(min(done / total, 1), f"{size_text(done)} of {size_text(total)} restored")
         _send(client, manifest, pieces)
+    return aborted
 
 
 def _pieces(
@@ -67,22 +76,28 @@ def _pieces(
 ) -> Iterator[_Piece]:
     """Yield the batches of a log, and then a marker for each transaction that is still open."""
     topic = manifest.topics[partition.topic]
-    end, leader_epoch, open_epochs = log.start, topic.leader_epoch, dict[int, int]()
+    end, open_epochs = log.start, dict[int, int]()
     for chunk in log.chunks:
         name = object_name(topic.id, partition.partition, chunk)
+        content = repository.read_chunk(name, chunk)
+        if not chunk.has_transactions and chunk.end < log.end:
+            yield _Piece(end, bytearray(content))
+            end = chunk.end
+            continue
         try:
-            run = _run_of(repository.read_chunk(name, chunk), chunk, log)
+            run = _run_of(content, chunk, log)
         except ValueError as error:
             raise BackupError(f"{repository.path}/data/{name} is damaged: {error}") from None
         if run.end > end:
             yield _Piece(end, bytearray(run.content))
-            end, leader_epoch = run.end, run.last_epoch
+            end = run.end
             epochs = open_epochs | run.transactions
             open_epochs = {producer: epoch for producer, epoch in epochs.items() if epoch >= 0}
     # Where a time has ended the log within a gap, the groups must not pass its last batch.
     topic.partitions[partition.partition] = log._replace(end=end)
     for offset, producer in enumerate(open_epochs.items(), end):
-        yield _Piece(offset, bytearray(abort_marker(offset, leader_epoch, producer, manifest.time)))
+        marker = abort_marker(offset, topic.leader_epoch, producer, manifest.time)
+        yield _Piece(offset, bytearray(marker), is_abort=True)
 
 
 def _run_of(content: bytes, chunk: Chunk, log: SavedLog) -> Run:

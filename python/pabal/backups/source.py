@@ -22,12 +22,20 @@ from pabal.descriptions import TopicDescription, TopicPartition
 Offsets = dict[TopicPartition, int]
 
 _PARTITIONS_AT_ONCE = 4
-_FETCH_BYTES = 2 << 20  # For each of them.
+_FETCH_BYTES = 1 << 20  # For each of them.
 _PAUSE_SECONDS = 0.02
 
 
 class Changed(Exception):
     """The cluster has changed during a step, which has to be repeated."""
+
+
+def compacted_meanwhile(partitions: Iterable[TopicPartition]) -> Changed:
+    """Return the error for logs that have lost records which a cut depends on."""
+    return Changed(
+        f"{names_of(partitions)} was compacted while it was read (higher values of "
+        "min.compaction.lag.ms and delete.retention.ms avoid that)"
+    )
 
 
 def _unless_deleted(mark: Mark, error: errors.KafkaError) -> errors.KafkaError:
