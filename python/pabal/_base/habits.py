@@ -87,6 +87,7 @@ LINES = {
     "Cluster": {
         'pabal.backup(cluster, "folder")': "backup back_up",
         'pabal.restore("folder", cluster)': "restore",
+        'cluster.create_topic("orders").write("orders.csv")': "load",
         'cluster.topic("orders").write([{"id": 1}])': "send produce publish write",
         'cluster.topic("orders").read()': "consume read records messages",
         'cluster.topic("orders").add_partitions(total=6)': "add_partitions create_partitions",
