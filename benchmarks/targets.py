@@ -17,7 +17,11 @@ from benchmarks.workload import Workload
 from support.server_processes import launcher_of
 
 # Settings of both brokers, so that they free disk space promptly.
-CONFIG = {"log.segment.delete.delay.ms": "100", "log.retention.check.interval.ms": "250"}
+CONFIG = {
+    "log.segment.delete.delay.ms": "100",
+    "log.retention.check.interval.ms": "250",
+    "pabal.deleted.topics.retention.ms": "0",
+}
 # By default, Kafka deletes nothing in its first 30 s, and drops bursts of new connections.
 KAFKA_CONFIG = {**CONFIG, "log.initial.task.delay.ms": "0", "socket.listen.backlog.size": "4096"}
 

@@ -21,7 +21,7 @@ TIMEOUT = 120  # Seconds without a result.
 WARM_UP_COUNT = 500_000
 AT_LEAST_ONCE = {"processing_guarantee": "at_least_once", "commit_interval_ms": 1000}
 EXACTLY_ONCE = {"processing_guarantee": "exactly_once_v2", "commit_interval_ms": 100}
-BROKER = {"group.initial.rebalance.delay.ms": "0"}
+BROKER = {"group.initial.rebalance.delay.ms": "0", "pabal.deleted.topics.retention.ms": "0"}
 
 
 @dataclass(frozen=True)

@@ -31,7 +31,11 @@ PACED_RATE = 1000
 PACED_RECORD_BYTES = 8192
 PACED_SEGMENT_BYTES = 64 << 20
 # Each run has a new topic, whose files are deleted at once.
-CONFIG = {"log.segment.delete.delay.ms": "100", "log.initial.task.delay.ms": "0"}
+CONFIG = {
+    "log.segment.delete.delay.ms": "100",
+    "log.initial.task.delay.ms": "0",
+    "pabal.deleted.topics.retention.ms": "0",
+}
 # The collector's settings are those of Kafka's start script, and the heap starts at its full size.
 # The time of a compiler thread that has ended could not be counted.
 JAVA_OPTIONS = (

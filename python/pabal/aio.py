@@ -846,6 +846,8 @@ class Admin(_Client[blocking_admin.Admin]):
 
     create_topic = _awaited(blocking_admin.Admin.create_topic)
     delete_topic = _awaited(blocking_admin.Admin.delete_topic)
+    list_deleted_topics = _awaited(blocking_admin.Admin.list_deleted_topics)
+    undelete_topic = _awaited(blocking_admin.Admin.undelete_topic)
     list_topics = _awaited(blocking_admin.Admin.list_topics)
     describe_topic = _awaited(blocking_admin.Admin.describe_topic)
     create_partitions = _awaited(blocking_admin.Admin.create_partitions)

@@ -136,6 +136,8 @@ LINES = {
         "topic.read().values": "to_dicts to_list",
     },
     "Topic": {
+        'pabal.explore.advise(topic, work="20ms")': "advise",
+        "pabal.explore.examine(topic)": "examine",
         'topic.write([{"id": 1}], key="id")': (
             "send send_many produce publish append insert put load from_polars from_pandas"
         ),

@@ -34,7 +34,7 @@ class Backups:
     Examples
     --------
     >>> import pabal, tempfile
-    >>> with tempfile.TemporaryDirectory() as folder:
+    >>> with pabal.Cluster() as cluster, tempfile.TemporaryDirectory() as folder:
     ...     backups = pabal.Backups(folder)
     ...     reports = [pabal.backup(cluster, backups) for _ in range(3)]
     ...     backups.prune(keep=2), backups.verify(), backups.list() == reports[1:]

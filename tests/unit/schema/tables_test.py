@@ -125,5 +125,6 @@ def test_dynamic_settings_equal_kafkas(
 ) -> None:
     dynamic = {row[1] for row in facts if row[0] == "dynamic"}
     for row in table[0]:
-        if row.scope == "broker" and row.name not in STATIC_HERE:
+        is_kafkas = row.scope == "broker" and not row.name.startswith("pabal.")
+        if is_kafkas and row.name not in STATIC_HERE:
             assert (row.update != "read-only") == (row.name in dynamic), row.name
