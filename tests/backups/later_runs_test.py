@@ -84,8 +84,10 @@ def test_a_restored_tombstone_lives_for_its_whole_retention_again(shop, folder):
     put(shop, b"tea", None)
     compact_away(shop, put(shop, b"filler", b"0"))
     pabal.backup(shop, folder)
-    with small_cluster(config={"log.cleaner.backoff.ms": 10}) as later:
-        later.clock.advance("1h")
+    with small_cluster() as later, later.admin() as admin:
+        later.clock.advance("1h")  # With a short back-off, this would take a step for each round.
+        admin.alter_configs("broker", "", {"log.cleaner.backoff.ms": 10})
+        later.clock.advance("1m")
         pabal.restore(folder, later)
         compact_away(later, put(later, b"filler", b"0"))
         assert records(later, "stock")[0] == records(shop, "stock")[0]

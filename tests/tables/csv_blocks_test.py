@@ -7,6 +7,7 @@ from random import Random
 from typing import Any
 from unittest.mock import patch
 
+import pandas as pd
 import pytest
 
 from pabal.rows.json_values import from_json
@@ -76,7 +77,10 @@ def outcome(path: Path, options: dict[str, Any]) -> object:
         except ValueError as error:
             return str(error)
     for chunk in chunks:
-        assert chunk.keys == [recipe.key_of(from_json(value)) for value in chunk.values]
+        for key, value in zip(chunk.keys, chunk.values, strict=True):
+            # The key of a time is spelled as in a frame.
+            plain = recipe.key_of(from_json(value))
+            assert key == plain or pd.Timestamp(key.decode()) == pd.Timestamp(plain.decode())
     # Why a column is text is judged by a sample of its cells, which depends on the batches.
     notes = [str(w.message) for w in caught if "stays text, because" not in str(w.message)]
     return [(value, chunk.headers) for chunk in chunks for value in chunk.values], notes

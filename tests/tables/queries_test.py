@@ -96,8 +96,7 @@ def test_declared_columns_are_found_without_the_values(topic: Topic, decoded: li
 def test_only_the_ends_of_a_whole_frame_are_fetched(
     topic: Topic, wide: Topic, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pabal.tables.frame_writing.CHUNK_ROWS", 300)
-    wide.write(pl.select(n=pl.int_range(1000)), key="n")
+    wide.write(pl.select(n=pl.int_range(20_000)), key="n")  # More than one chunk.
     monkeypatch.delattr("pabal.tables.examples.RecordExamples")
     assert wide.scan_polars(metadata=False).collect_schema() == {"n": pl.Int64}
     rows = wide.read()
