@@ -130,6 +130,12 @@ def _complete(notes: Notes) -> list[int]:
     ]
 
 
+def _in_sync(notes: Notes) -> list[int]:
+    """Returns the brokers that take their folders back, the leader first."""
+    # The end of a replica that lagged may be records that were never committed.
+    return _complete(notes) or sorted(notes, key=lambda broker: notes[broker]["highWatermark"])[-1:]
+
+
 def _shortfalls(name: str, partitions: Sequence[Notes]) -> Iterator[str]:
     for index, notes in enumerate(partitions):
         if not notes:
@@ -143,15 +149,12 @@ def _planned(notes: Notes, sibling: Message) -> Message:
     """Returns a partition of the request. One without notes gets the brokers of ``sibling``."""
     newest = _newest(notes) if notes else sibling
     epoch = newest["leaderEpoch"] + _SKIPPED_EPOCHS
-    complete = _complete(notes) if notes else []
-    # The end of a replica that lagged may be records that were never committed.
-    furthest = sorted(notes, key=lambda broker: notes[broker]["highWatermark"])[-1:]
-    in_sync = complete or furthest or newest["replicas"]
+    in_sync = _in_sync(notes) if notes else newest["replicas"]
     return {
         "replicas": list(dict.fromkeys([*newest["replicas"], in_sync[0]])),
         "inSync": in_sync,
         "leaderEpoch": epoch,
-        "uncleanEpoch": newest["uncleanEpoch"] if complete else epoch,
+        "uncleanEpoch": newest["uncleanEpoch"] if notes and _complete(notes) else epoch,
     }
 
 
@@ -208,7 +211,7 @@ def _losses_since(client: Client, name: str, partitions: Sequence[Notes]) -> Ite
             continue
         if logs[index].damage or logs[index].end_offset < _committed_end(notes):
             yield f"{name}-{index} ended at {_committed_end(notes)}, but now has {logs[index]}"
-        for first in notes[_planned(notes, {})["inSync"][0]]["openTransactions"]:
+        for first in notes[_in_sync(notes)[0]]["openTransactions"]:
             yield (
                 f"the transaction from offset {first} of {name}-{index} was open at the deletion, "
                 "and is aborted there, however it ended elsewhere"
