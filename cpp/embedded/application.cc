@@ -100,11 +100,6 @@ Application::~Application() {
     stop(default_stop_timeout);
 }
 
-State Application::wait_until_running(Duration timeout) {
-    return parts_->board->wait(
-        [](State state) { return state == State::running || is_over(state); }, timeout);
-}
-
 State Application::wait_until_ended(Duration timeout) {
     return parts_->board->wait(is_over, timeout);
 }

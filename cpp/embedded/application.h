@@ -26,9 +26,7 @@ public:
     // the plan is then freed on one of them.
     ~Application();
 
-    // Waits until the instance is running or has ended, and returns its state.
-    application::State wait_until_running(Duration timeout);
-    // Waits until it has stopped or failed, and returns its state.
+    // Waits until the instance has stopped or failed, and returns its state.
     application::State wait_until_ended(Duration timeout);
     // Commits, saves the state, leaves the group and unlocks the directory. Returns false if that
     // has not ended in time, as when a function hangs. The instance then leaves the group without

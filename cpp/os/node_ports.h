@@ -39,7 +39,6 @@ public:
     // For use on that shard only.
     io::Ports& ports(std::size_t shard = 0) { return shards_[shard].ports; }
     Shard& shard(std::size_t shard = 0) { return shards_[shard].shard; }
-    bool is_killed() const { return power_->is_off(); }
 
     // Disables all ports at once, whatever the shards are doing. kill() does this too, and then
     // closes the connections.

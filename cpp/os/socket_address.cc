@@ -79,10 +79,4 @@ io::Address local_address(int socket) {
     return address.address();
 }
 
-io::Address peer_address(int socket) {
-    SocketAddress address;
-    if (getpeername(socket, address.get(), &address.length) != 0) return {};
-    return address.address();
-}
-
 }  // namespace pabal::os

@@ -29,6 +29,5 @@ std::vector<SocketAddress> parse_address(const io::Address& address, Purpose pur
 IoResult<std::vector<SocketAddress>> resolve(const io::Address& address, Purpose purpose);
 
 io::Address local_address(int socket);
-io::Address peer_address(int socket);
 
 }  // namespace pabal::os

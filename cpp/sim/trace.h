@@ -20,7 +20,6 @@ public:
 
     // Sets the receiver of the lines. There is none by default.
     void set_sink(Sink sink) { sink_ = std::move(sink); }
-    bool has_sink() const { return static_cast<bool>(sink_); }
 
     // Records an action of the lane whose name has this fingerprint. This is by far the most
     // frequent event: it is counted and mixed into the hash, but not written as a line.
