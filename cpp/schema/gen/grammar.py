@@ -361,9 +361,19 @@ def read_records(path):
     return messages
 
 
+def struct_names(fields):
+    """Yields the name of each struct that the fields contain, at any depth."""
+    for member in fields:
+        if member.struct:
+            yield member.struct.name
+            yield from struct_names(member.struct.fields)
+
+
 def drop_own_fields(message):
     for owner in [message, *message.structs]:
         owner.fields = [one for one in owner.fields if (one.tag or 0) < FIRST_OWN_TAG]
+    used = set(struct_names(message.fields))
+    message.structs = [struct for struct in message.structs if struct.name in used]
 
 
 def read_schema(schema, with_own_fields=False):
