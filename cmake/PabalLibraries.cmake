@@ -42,7 +42,7 @@ if(NOT re2_FOUND)
     pabal_find(re2 re2/re2.h re2)
 endif()
 
-if(PABAL_SIMULATOR)
+if(PABAL_SIMULATOR OR PABAL_TESTS)
     pabal_find(tomlplusplus toml++/toml.h)
 endif()
 

@@ -26,6 +26,8 @@ add_subdirectory(os)
 add_subdirectory(kv)
 if(PABAL_SIMULATOR)
     add_subdirectory(sim)
+elseif(PABAL_TESTS)
+    add_subdirectory(sim EXCLUDE_FROM_ALL)  # The unit tests run on the simulated ports.
 endif()
 add_subdirectory(embedded)
 add_subdirectory(bin)
