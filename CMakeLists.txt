@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.22)
-project(pabal VERSION 0.1.0 LANGUAGES NONE)
+project(pabal LANGUAGES NONE)
 
 if(WIN32)
     message(FATAL_ERROR "pabal runs on Linux; on Windows, use WSL.")
@@ -70,6 +70,7 @@ endif()
 
 include(PabalLibraries)
 include(PabalTargets)
+include(PabalVersion)
 
 add_subdirectory(cpp)
 if(PABAL_TESTS)

@@ -1,16 +1,16 @@
 add_executable(pabal-server pabal_server.cc outside_settings.cc)
-target_compile_definitions(pabal-server PRIVATE PABAL_VERSION="${PROJECT_VERSION}")
+target_compile_definitions(pabal-server PRIVATE PABAL_VERSION="${PABAL_VERSION}")
 if(PABAL_SHARED)
     target_compile_options(pabal-server PRIVATE $<$<CONFIG:Release>:-Os>)  # It only parses options.
 endif()
-target_link_libraries(pabal-server PRIVATE pabal CLI11::CLI11)
+target_link_libraries(pabal-server PRIVATE pabal pabal_commit CLI11::CLI11)
 set(programs pabal-server)
 
 if(PABAL_SIMULATOR)
     list(APPEND programs pabal-sim)
     add_executable(pabal-sim pabal_sim.cc json_text.cc)
-    target_compile_definitions(pabal-sim PRIVATE PABAL_VERSION="${PROJECT_VERSION}")
-    target_link_libraries(pabal-sim PRIVATE pabal_sim_node)
+    target_compile_definitions(pabal-sim PRIVATE PABAL_VERSION="${PABAL_VERSION}")
+    target_link_libraries(pabal-sim PRIVATE pabal_sim_node pabal_commit)
     if(PABAL_SHARED AND NOT APPLE)
         # For the wheel: no relocations, similar functions side by side, and equal ones only once.
         target_link_options(pabal-sim PRIVATE -no-pie LINKER:--sort-section=name)

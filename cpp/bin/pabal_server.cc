@@ -1,6 +1,7 @@
 // pabal-server: one broker as a process, with Kafka's property names. SIGTERM and SIGINT shut it
 // down cleanly; a second SIGINT ends it immediately. With --faults, SIGUSR1 says that the faults
 // have changed.
+#include <fmt/format.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -19,6 +20,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "bin/commit.h"
 #include "bin/outside_settings.h"
 #include "embedded/broker.h"
 #include "embedded/fault_file.h"
@@ -183,7 +185,8 @@ int main(int argument_count, char** arguments) try {
     app.add_option(
         "--ready-fd", ready_descriptor,
         "The file descriptor that receives one line when the broker is ready; stdout by default");
-    app.set_version_flag("--version", "pabal-server " PABAL_VERSION);
+    app.set_version_flag(
+        "--version", fmt::format("pabal-server {} (commit {})", PABAL_VERSION, pabal::bin::commit));
     CLI11_PARSE(app, argument_count, arguments);
     if (app.count("--cluster-id") > 0 && !is_storable(cluster_id.value_or("")))
         return refuse("invalid --cluster-id '" + cluster_id.value_or("") +

@@ -21,6 +21,7 @@
 #include <utility>
 #include <vector>
 
+#include "bin/commit.h"
 #include "bin/json_text.h"
 #include "sim/cluster/sabotage.h"
 #include "sim/cluster/scenario_files.h"
@@ -403,7 +404,7 @@ int main(int count, char** words) {
         return misused;
     }
     if (arguments.version) {
-        std::puts("pabal-sim " PABAL_VERSION);
+        std::printf("pabal-sim %s (commit %s)\n", PABAL_VERSION, bin::commit);
         return passed;
     }
     if (arguments.list) return list_all(arguments);

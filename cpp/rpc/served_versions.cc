@@ -20,7 +20,7 @@ ServedVersions::ServedVersions() : served_(wire::api_table().size()) {
 wire::ApiVersionsRequest ServedVersions::request() {
     wire::ApiVersionsRequest request;
     request.client_software_name = "pabal";
-    request.client_software_version = "0.1.0";
+    request.client_software_version = PABAL_VERSION;
     return request;
 }
 

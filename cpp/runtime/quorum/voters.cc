@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "log/partition_log.h"
 #include "metadata/features.h"
+#include "rpc/served_versions.h"
 #include "runtime/quorum/quorum.h"
 #include "wire/add_raft_voter.h"
 #include "wire/api_versions.h"
@@ -127,9 +128,7 @@ io::Task<Status> Quorum::append_voter(raft::Voter voter, bool until_committed, I
 io::Task<Status> Quorum::ask_version(raft::Voter* voter, Instant deadline) {
     const raft::VoterEndpoint* listener = listener_of(*voter, options_.listener);
     io::Address address{listener->host, listener->port};
-    wire::ApiVersionsRequest request;
-    request.client_software_name = "pabal";
-    request.client_software_version = "0.1.0";
+    wire::ApiVersionsRequest request = rpc::ServedVersions::request();
     const Instant patience = std::min(deadline, ports_.clock.now() + options_.request_timeout);
     // A connection that is still open may lead to an earlier node with this address.
     peers_.hang_up(address, Purpose::quorum);
