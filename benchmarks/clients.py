@@ -15,7 +15,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable
-from itertools import islice
+from itertools import cycle, islice
 from typing import Any
 
 import pabal
@@ -97,15 +97,15 @@ def produce_confluent(address: str, topic: str, count: int) -> None:
     send_by_confluent(Producer({"bootstrap.servers": address, "acks": "all"}), topic, count, VALUE)
 
 
-def send_by_confluent(producer: Any, topic: str, count: int, value: bytes) -> None:
-    """Sends equal records, and waits until all are acknowledged."""
+def send_by_confluent(producer: Any, topic: str, count: int, *values: bytes) -> None:
+    """Sends records with these values in turn, and waits until all are acknowledged."""
     failures: list[object] = []
 
     def delivered(error: object, _: object) -> None:
         if error is not None:
             failures.append(error)
 
-    for _ in range(count):
+    for value in islice(cycle(values), count):
         while True:
             try:
                 producer.produce(topic, value, on_delivery=delivered)

@@ -26,17 +26,19 @@ def produce_by_java(
     count: int,
     *,
     properties: Sequence[str] = (),
+    values: Sequence[bytes] = (),
 ) -> Produced | None:
-    """Produces ``count`` equal records; returns None if Kafka is unavailable.
+    """Produces ``count`` records; returns None if Kafka is unavailable.
 
-    The ``properties`` have the form ``name=value``.
+    The ``properties`` have the form ``name=value``. Records are drawn from ``values``, which have
+    ``record_bytes`` each; without these, all are equal.
     """
     try:
         kafka = KafkaReference()
     except KafkaMissing:
         return None
-    with tempfile.NamedTemporaryFile("w", suffix=".txt") as payload:
-        payload.write("x" * record_bytes + "\n")
+    with tempfile.NamedTemporaryFile(suffix=".txt") as payload:
+        payload.writelines(value + b"\n" for value in values or [b"x" * record_bytes])
         payload.flush()
         with measured(*pids) as load:
             done = kafka.tool(

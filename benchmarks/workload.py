@@ -51,7 +51,7 @@ class Workload:
         return [f"group-{number}" for number in range(self.groups)]
 
 
-def _value(generator: random.Random, size: int) -> bytes:
+def event_text(generator: random.Random, size: int) -> bytes:
     """Text that resembles JSON events, and compresses about as well."""
     text = ""
     while len(text) < size:
@@ -63,7 +63,7 @@ def _value(generator: random.Random, size: int) -> bytes:
 
 def _encode(record_bytes: int, count: int, codec: str) -> bytes:
     generator = random.Random(0)
-    values = [_value(generator, record_bytes) for _ in range(count)]
+    values = [event_text(generator, record_bytes) for _ in range(count)]
 
     def compress(records: bytes) -> bytes:
         return records if codec == "none" else bytes(pyarrow.compress(records, codec))

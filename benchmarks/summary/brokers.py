@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import random
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 from uuid import uuid4
 
@@ -17,7 +18,7 @@ from benchmarks.java_producer import produce_by_java
 from benchmarks.latency import Probe, Schedule, java_probe
 from benchmarks.summary.turns import PABAL, Run, Sides, Stage, charged
 from benchmarks.targets import Brokers
-from benchmarks.workload import Workload
+from benchmarks.workload import Workload, event_text
 from pabal.cluster.certificates import LOOPBACK, CertificateAuthority
 from support.kafka import FULL_SPEED, KafkaReference, free_ports
 
@@ -44,6 +45,8 @@ JAVA_OPTIONS = (
     *("-XX:InitialRAMPercentage=100", "-XX:-UseDynamicNumberOfCompilerThreads"),
 )
 SMALL_FETCH_BYTES = 16_384
+# Java compiles code by the number of its calls, so small requests warm Kafka up much sooner.
+WARM_UP_RECORDS = 50_000
 
 
 @dataclass(frozen=True)
@@ -106,10 +109,29 @@ def three_brokers(stage: Stage) -> dict[str, Side]:
     return sides
 
 
-def java_producer(side: Side, topic: str, count: int, *, tls: bool = False) -> float:
-    """Runs ``kafka-producer-perf-test`` at full speed."""
-    properties = side.tls_properties if tls else ()
-    produced = produce_by_java(side.address, (), topic, RECORD_BYTES, count, properties=properties)
+@cache
+def _values(codec: str) -> list[bytes]:
+    """Equal values would compress to almost nothing."""
+    generator = random.Random(0)
+    return [event_text(generator, RECORD_BYTES) for _ in range(1 if codec == "none" else 1000)]
+
+
+def java_producer(
+    side: Side,
+    topic: str,
+    count: int,
+    *,
+    tls: bool = False,
+    codec: str = "none",
+    small: bool = False,
+) -> float:
+    """Runs ``kafka-producer-perf-test`` at full speed. A small batch has one record."""
+    properties = [f"compression.type={codec}", *(side.tls_properties if tls else ())]
+    if small:
+        properties += ["batch.size=0", "linger.ms=0"]
+    produced = produce_by_java(
+        side.address, (), topic, RECORD_BYTES, count, properties=properties, values=_values(codec)
+    )
     assert produced, "the Java producer needs Java and Kafka's jars"
     return produced.records_per_second
 
@@ -129,15 +151,19 @@ def java_consumer(side: Side, topic: str, count: int, *, fetch_bytes: int = 0) -
     return float(result["fetch.nMsg.sec"])
 
 
-def confluent_producer(side: Side, topic: str, count: int) -> float:
+def confluent_producer(
+    side: Side, topic: str, count: int, *, codec: str = "none", small: bool = False
+) -> float:
     """Produces with idempotence; the time until the first acknowledgement does not count."""
     from confluent_kafka import Producer
 
-    producer = Producer({"bootstrap.servers": side.address, "enable.idempotence": True})
-    value = b"x" * RECORD_BYTES
-    send_by_confluent(producer, topic, 1, value)
+    config = {"bootstrap.servers": side.address, "enable.idempotence": True}
+    if small:
+        config |= {"batch.num.messages": 1, "linger.ms": 0}
+    producer = Producer({**config, "compression.type": codec})
+    send_by_confluent(producer, topic, 1, *_values(codec))
     began = time.perf_counter()
-    send_by_confluent(producer, topic, count, value)
+    send_by_confluent(producer, topic, count, *_values(codec))
     return count / (time.perf_counter() - began)
 
 
@@ -174,6 +200,9 @@ def producing(start: Start, client: Client, stage: Stage, count: int) -> Sides:
         with side.topic() as topic:
             return _measure(client, side, topic, count)
 
+    if kafka := stage.shared(start).get(KAFKA):
+        with kafka.topic() as topic:
+            client(kafka, topic, min(count, WARM_UP_RECORDS), small=True)
     return {name: partial(measure, side) for name, side in stage.shared(start).items()}
 
 

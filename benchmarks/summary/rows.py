@@ -22,6 +22,7 @@ from benchmarks.report import progress
 from benchmarks.summary import page, programs
 from benchmarks.summary.brokers import (
     PACED_RATE,
+    Client,
     confluent_consumer,
     confluent_producer,
     consuming,
@@ -51,26 +52,38 @@ class Row:
     seconds: float  # Including start and warm-up. Time that is left goes to the next row.
 
 
-_one, _three = partial(producing, one_broker), partial(producing, three_brokers)
-# Three replicas come last, because their warm-up gains the most from time that is left.
+def _producer(client: Client, count: int, seconds: float, **settings: object) -> Row:
+    return Row("one", partial(producing, one_broker, partial(client, **settings)), count, seconds)
+
+
+def _consumer(client: Client, count: int, seconds: float) -> Row:
+    return Row("one", partial(consuming, client, BACKLOG_COUNT), count, seconds)
+
+
+# A row ends as soon as it has enough warm runs, which usually takes a part of its time. Small
+# batches come first, because they warm Kafka up for the other rows.
 ROWS = {
-    "Streams, filter and map": Row("streams", partial(programs.streams, "map"), 1_000_000, 40),
-    "Streams, windowed sums": Row("streams", partial(programs.streams, "window"), 1_000_000, 65),
-    "changes of PostgreSQL": Row("postgres", programs.postgres_changes, 100_000, 60),
+    "Streams, filter and map": Row("streams", partial(programs.streams, "map"), 1_000_000, 300),
+    "Streams, windowed sums": Row("streams", partial(programs.streams, "window"), 1_000_000, 300),
+    "changes of PostgreSQL": Row("postgres", programs.postgres_changes, 100_000, 300),
     "JSON into Parquet": Row("python", programs.parquet_files, 500_000, 15),
     "Python producer": Row("python", programs.python_producers, 1_000_000, 20),
     "Python consumer": Row("python", programs.python_consumers, 2_000_000, 15),
     "broker under a raw client": Row("raw", programs.raw_client, 1_000_000, 20),
-    "Java producer": Row("one", partial(_one, java_producer), 1_000_000, 170),
-    "librdkafka producer": Row("one", partial(_one, confluent_producer), 500_000, 55),
-    "Java consumer": Row("one", partial(consuming, java_consumer, BACKLOG_COUNT), 2_000_000, 145),
-    "librdkafka consumer": Row(
-        "one", partial(consuming, confluent_consumer, BACKLOG_COUNT), 400_000, 65
+    "librdkafka producer, small batches": _producer(confluent_producer, 30_000, 300, small=True),
+    "Java producer, small batches": _producer(java_producer, 60_000, 200, small=True),
+    "Java producer": _producer(java_producer, 1_000_000, 300),
+    "librdkafka producer": _producer(confluent_producer, 500_000, 200),
+    "Java producer, lz4": _producer(java_producer, 400_000, 200, codec="lz4"),
+    "librdkafka producer, zstd": _producer(confluent_producer, 300_000, 200, codec="zstd"),
+    "Java producer, TLS": _producer(java_producer, 400_000, 300, tls=True),
+    f"1 replica, {PACED}": Row("one", partial(paced, one_broker), PACED_COUNT, 300),
+    "Java consumer": _consumer(java_consumer, 2_000_000, 300),
+    "librdkafka consumer": _consumer(confluent_consumer, 400_000, 200),
+    "3 replicas, full speed": Row(
+        "three", partial(producing, three_brokers, java_producer), 400_000, 900
     ),
-    "Java producer, TLS": Row("one", partial(_one, partial(java_producer, tls=True)), 400_000, 105),
-    f"1 replica, {PACED}": Row("one", partial(paced, one_broker), PACED_COUNT, 150),
-    "3 replicas, full speed": Row("three", partial(_three, java_producer), 400_000, 360),
-    f"3 replicas, {PACED}": Row("three", partial(paced, three_brokers), PACED_COUNT, 200),
+    f"3 replicas, {PACED}": Row("three", partial(paced, three_brokers), PACED_COUNT, 600),
 }
 
 
