@@ -16,7 +16,7 @@ import statistics
 import tempfile
 import time
 import urllib.request
-from collections import deque
+from collections import Counter, deque
 from pathlib import Path
 
 from benchmarks.clusters import Cluster, cluster_makers, create_topic
@@ -129,12 +129,13 @@ def paced(server: Server, topic: str, bytes_per_second: float) -> tuple[float, f
 
 
 def counters(port: int) -> dict[str, int]:
-    """The counters in the broker's metrics."""
+    """The counters in the broker's metrics, summed over their labels."""
     with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=10) as answer:
         text = answer.read().decode()
-    return {
-        name: int(value) for name, value in re.findall(r"^(pabal_\w+) (\d+)$", text, re.MULTILINE)
-    }
+    totals: Counter[str] = Counter()
+    for name, value in re.findall(r"^(pabal_\w+)(?:\{.*\})? (\d+)$", text, re.MULTILINE):
+        totals[name] += int(value)
+    return dict(totals)
 
 
 def syncs_per_thousand(before: dict[str, int], after: dict[str, int]) -> float:

@@ -37,6 +37,7 @@ class Sample:
     seconds: float = 0.0
     produced_bytes: int = 0
     fetched_bytes: int = 0
+    fetch_count: int = 0
     server_cpu: float = 0.0
     client_cpu: float = 0.0
     stolen_cpu: float = 0.0  # Taken by the host of a virtual machine.
@@ -150,6 +151,7 @@ class Clients:
         for program in self._programs:
             counts = json.loads(program.receive())
             sample.fetched_bytes += counts["fetched_bytes"]
+            sample.fetch_count += counts["fetch_count"]
             sample.latencies.update(dict(counts["latencies"]))
         request_bytes = len(self._workload.batch) * self._workload.batches_per_request
         sample.produced_bytes = sample.latencies.total() * request_bytes

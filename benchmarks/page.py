@@ -28,7 +28,7 @@ INTRODUCTION = (
     "machine and talk over loopback. The load comes from a raw client, which sends prebuilt "
     "requests without idempotence, checks their error codes and discards fetched records. The "
     "*raw server* stands for the limit of the machine: it moves the same bytes through sockets "
-    "and files, with one write for each batch, and does nothing else. Bytes are those of batches "
+    "and files, in large aligned writes, and does nothing else. Bytes are those of batches "
     "as sent. At a fixed rate, latency counts from the time at which a request was due until its "
     "acknowledgement. Unless noted, figures are medians of the runs. To bound the disk space, "
     "both brokers check retention four times a second and delete files promptly."

@@ -1,4 +1,4 @@
-"""Where the time of a produce request goes, from perf's samples of the server's call stacks."""
+"""What a request costs: its counts, and its time by perf's samples of the server's call stacks."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
+from benchmarks import request_counts
 from benchmarks.load import Figures, loading, medians
 from benchmarks.options import Options
 from benchmarks.plots import stacks
@@ -18,6 +19,8 @@ from benchmarks.raw import CORES
 from benchmarks.report import progress, table
 from benchmarks.targets import RawServer, Target, pinned_pabal
 from benchmarks.workload import Workload
+
+Table = dict[str, dict[str, Figures]]
 
 BATCH = Workload(record_bytes=100, producers=1, partitions=1, in_flight=1)
 WORKLOADS = {
@@ -92,11 +95,11 @@ def microseconds(target: Target, workload: Workload, seconds: float, runs: int) 
     return {stage: share * 1e6 / figures["requests"] for stage, share in cores.items()}
 
 
-def measure(options: Options) -> Iterator[dict[str, dict[str, Figures]]]:
-    """Yields microseconds by workload, server and stage."""
+def measure_times(options: Options) -> Table:
+    """Returns microseconds by workload, server and stage."""
     with pinned_pabal(CORES[:1]) as pabal:
         targets: dict[str, Target] = {"pabal": pabal, "raw": RawServer(CORES[:1])}
-        yield {
+        return {
             name: {
                 server: microseconds(target, WORKLOADS[name], options.seconds or 0.5, options.runs)
                 for server, target in targets.items()
@@ -105,8 +108,21 @@ def measure(options: Options) -> Iterator[dict[str, dict[str, Figures]]]:
         }
 
 
-def describe(results: dict[str, dict[str, Figures]], folder: Path) -> Iterator[str]:
+def measure(options: Options) -> Iterator[dict[str, Table]]:
+    """Yields the counts, and the times unless ``--cell`` selects some of the counts."""
+    counts = request_counts.measure(options)
+    yield {"counts": counts, "times": {} if options.cells else measure_times(options)}
+
+
+def describe(results: dict[str, Table], folder: Path) -> Iterator[str]:
     """Yields the paragraphs of the page."""
+    yield from request_counts.describe(results["counts"])
+    if results["times"]:
+        yield from describe_times(results["times"], folder)
+
+
+def describe_times(results: Table, folder: Path) -> Iterator[str]:
+    """Yields the paragraphs on the stages of a produce request."""
     yield "## Where the time of a produce request goes"
     yield (
         "One connection writes 100 B records to one partition. The client and one shard are pinned "

@@ -43,6 +43,7 @@ class RawServer:
 
     cores: Sequence[int] = raw.CORES
     direct: bool = False  # Whether it writes past the page cache.
+    launcher: Sequence[str] = ()
 
     @contextmanager
     def topic(self, workload: Workload) -> Iterator[Topic]:
@@ -50,6 +51,7 @@ class RawServer:
         with raw.running(
             "server",
             self.cores,
+            self.launcher,
             directory=tempfile.gettempdir(),
             direct=int(self.direct),
             partitions=workload.partitions,

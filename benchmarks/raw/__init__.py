@@ -11,7 +11,7 @@ from pathlib import Path
 
 SOURCES = Path(__file__).parent
 BUILD = SOURCES.parents[1] / "build" / "raw"
-LIBRARIES = {"tls_server": ("-lssl", "-lcrypto")}
+LINKING = {"tls_server": ("-lssl", "-lcrypto"), "count_allocations": ("-shared", "-fPIC")}
 CORES = tuple(sorted(os.sched_getaffinity(0)))
 
 
@@ -28,7 +28,7 @@ def compiled(name: str) -> Path:
         BUILD.mkdir(parents=True, exist_ok=True)
         partial = program.with_suffix(f".{os.getpid()}")
         flags = ["-std=c++20", "-O2", "-Wall", "-Wextra", "-pthread"]
-        subprocess.run(["c++", *flags, source, "-o", partial, *LIBRARIES.get(name, ())], check=True)
+        subprocess.run(["c++", *flags, source, "-o", partial, *LINKING.get(name, ())], check=True)
         partial.replace(program)
     return program
 
@@ -61,10 +61,12 @@ class Program:
 
 
 @contextmanager
-def running(name: str, cores: Sequence[int], **options: object) -> Iterator[Program]:
+def running(
+    name: str, cores: Sequence[int], launcher: Sequence[str] = (), /, **options: object
+) -> Iterator[Program]:
     """Runs one of the programs on these cores, with as many open files as are allowed."""
     _, files = resource.getrlimit(resource.RLIMIT_NOFILE)
-    command = ["prlimit", f"--nofile={files}", *pinned(cores), str(compiled(name))]
+    command = ["prlimit", f"--nofile={files}", *pinned(cores), *launcher, str(compiled(name))]
     command += [f"{option}={value}" for option, value in options.items()]
     pipe = subprocess.PIPE
     with subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True) as process:

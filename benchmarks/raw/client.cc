@@ -86,6 +86,7 @@ struct Load {
     std::int64_t rate = 0;
     Histogram latencies{};
     std::int64_t fetched_bytes = 0;
+    std::int64_t fetch_count = 0;
 };
 
 // A non-blocking socket with its buffers.
@@ -309,6 +310,7 @@ private:
         input.take(8);  // Session, topic count.
         input.text();
         unread_partition_count_ = input.number(4);
+        ++load_.fetch_count;
         awaited_ = Awaited::partition;
     }
 
@@ -387,10 +389,12 @@ public:
 
 private:
     void report() {
-        std::cout << R"({"fetched_bytes":)" << load_.fetched_bytes << R"(,"latencies":[)";
+        std::cout << R"({"fetched_bytes":)" << load_.fetched_bytes << R"(,"fetch_count":)"
+                  << load_.fetch_count << R"(,"latencies":[)";
         load_.latencies.print();
         std::cout << "]}" << std::endl;
         load_.fetched_bytes = 0;
+        load_.fetch_count = 0;
         load_.latencies = {};
     }
 

@@ -161,6 +161,15 @@ def test_the_figures_on_stored_state_are_part_of_the_page(tmp_path: Path) -> Non
     assert "| 200 partitions: start after a clean stop, s |" in page
 
 
+@pytest.mark.exhaustive
+def test_the_work_for_a_small_request_is_counted_and_bounded(tmp_path: Path) -> None:
+    run_benchmarks("request_cost", "--no-kafka", "--cell=50 conn", "--output", tmp_path / "out")
+    saved = json.loads((tmp_path / "out" / "request_cost.json").read_text(encoding="utf-8"))
+    counts = saved["results"]["counts"]["Produce, 50 connections"]
+    assert counts["the raw server"]["allocations"] < 1 < counts["pabal"]["allocations"] < 10
+    assert counts["pabal"]["messages between shards"] < 0.1
+
+
 def page_of_shards(folder: Path, *cells: str) -> str:
     if len(os.sched_getaffinity(0)) < 2:
         pytest.skip("two shards need two cores")
