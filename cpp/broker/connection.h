@@ -91,7 +91,7 @@ public:
     }
 
 private:
-    struct Work {
+    struct Work : io::InCachedBlock {
         Dispatch::Call call;
         Dispatch::Answer answer;
         Bytes buffer;  // The one that holds the frame, if this request has to return it.

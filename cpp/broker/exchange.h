@@ -29,7 +29,7 @@ inline std::string_view text_or_empty(const std::optional<std::string>& text) {
     return text ? *text : std::string_view();
 }
 
-class Exchange {
+class Exchange : public io::InCachedBlock {
 public:
     explicit Exchange(wire::ApiKey api) : api_(api) {}
     virtual ~Exchange() = default;

@@ -1,7 +1,5 @@
 #include "io/condition.h"
 
-#include <utility>
-
 #include "io/gate.h"
 
 namespace pabal::io {
@@ -19,7 +17,8 @@ Task<bool> Condition::wait(Clock* clock, Instant deadline) {
 }
 
 void Condition::notify_all() {
-    for (Gate* gate : std::exchange(gates_, {})) gate->open();
+    for (Gate* gate : gates_) gate->open();
+    gates_.clear();
 }
 
 }  // namespace pabal::io

@@ -4,7 +4,7 @@ namespace pabal::io {
 namespace {
 
 struct Detached {
-    struct promise_type {
+    struct promise_type : InCachedBlock {
         Detached get_return_object() const noexcept { return {}; }
         std::suspend_never initial_suspend() const noexcept { return {}; }
         std::suspend_never final_suspend() const noexcept { return {}; }

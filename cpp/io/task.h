@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "io/block_cache.h"
 
 namespace pabal::io {
 
@@ -30,7 +31,7 @@ struct ResumeAwaiter {
     void await_resume() const noexcept {}
 };
 
-struct PromiseBase {
+struct PromiseBase : InCachedBlock {
     std::coroutine_handle<> awaiter;
 
     std::suspend_always initial_suspend() const noexcept { return {}; }
@@ -59,7 +60,7 @@ public:
             return Task(std::coroutine_handle<promise_type>::from_promise(*this));
         }
         void return_value(T result) {
-            new (&value) T(std::move(result));
+            ::new (&value) T(std::move(result));
             has_value = true;
         }
     };
