@@ -13,6 +13,9 @@
 namespace pabal::os {
 namespace {
 
+// After this many bytes, the socket probably has more, and asking it costs less than a wait.
+constexpr std::size_t long_read_bytes = 4096;
+
 // Returns an output of OpenSSL that appends to `into`.
 BIO* appending_to(std::string* into) {
     static BIO_METHOD* const method = [] {
@@ -143,7 +146,7 @@ IoResult<io::ReadSome> TlsSession::read(MutableByteView into) {
         needs_bytes_ = kind == SSL_ERROR_WANT_READ || kind == SSL_ERROR_WANT_WRITE;
         ended_ = kind == SSL_ERROR_ZERO_RETURN;
         if (result != 1 && !needs_bytes_ && !ended_) failure_ = failure(kind);
-        if (!has_input()) break;
+        if (needs_bytes_ || (filled < long_read_bytes && !has_input())) break;
     }
     if (filled == 0 && failure_) return *failure_;
     return io::ReadSome{filled, filled == 0 && ended_};
