@@ -13,7 +13,6 @@ dependencies:
   - binutils
   - cmake>=3.22
   - ninja
-  - asio
   - cli11
   - fmt
   - libutf8proc

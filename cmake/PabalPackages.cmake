@@ -87,7 +87,7 @@ if(EXISTS ${environment}/conda-meta)
     list(PREPEND CMAKE_PREFIX_PATH ${environment})
 endif()
 
-foreach(library Asio benchmark CLI11 fmt GTest lz4 nlohmann_json OpenSSL re2 RocksDB Snappy
+foreach(library benchmark CLI11 fmt GTest lz4 nlohmann_json OpenSSL re2 RocksDB Snappy
         tomlplusplus utf8proc xxHash ZLIB zstd)
     pabal_collect_hints(${library})
     list(APPEND all_hints ${${library}_ROOT})

@@ -29,7 +29,6 @@ BUILD = ROOT / "build" / "release"
 DIST = ROOT / "dist"
 # Compiled in, so auditwheel cannot see them: Debian's packages of headers.
 HEADERS = (
-    "libasio-dev",
     "libcli11-dev",
     "libtomlplusplus-dev",
     "libxxhash-dev",

@@ -140,6 +140,11 @@ Task<IoStatus> write_all(std::shared_ptr<Socket> socket, std::shared_ptr<TlsSess
     const auto what = [&peer] { return "sending to " + text(peer); };
     SendCursor cursor(std::move(rope));
     if (tls && !tls->kernel_encrypts()) cursor.tls = tls.get();
+    // Sending may wake the peer on this core, so the other sockets that are ready are read first.
+    if (socket->shard().poller().has_events()) {
+        io::Turn turn(socket->shard());
+        co_await turn;
+    }
     for (;;) {
         const SendStep step = socket->send(cursor);
         if (step == SendStep::done) co_return IoStatus();
@@ -163,7 +168,7 @@ Task<IoStatus> write_all(std::shared_ptr<Socket> socket, std::shared_ptr<TlsSess
             std::function<void()> warm = [&cursor] { Socket::warm(cursor); };
             co_await machine->disk_pool(io::DiskQueue::general).run(&socket->shard(), warm);
         } else {
-            io::Turn turn(socket->shard());
+            Shard::BulkTurn turn(socket->shard());
             co_await turn;
         }
     }

@@ -1,16 +1,13 @@
 #include "os/shard.h"
 
-#include <asio/executor_work_guard.hpp>
-#include <asio/io_context.hpp>
-#include <asio/post.hpp>
-#include <asio/steady_timer.hpp>
-#include <cerrno>
+#include <algorithm>
 #include <chrono>
 #include <condition_variable>
 #include <system_error>
 #include <thread>
 
 #include "base/assert.h"
+#include "io/block_cache.h"
 #include "os/threads.h"
 
 namespace pabal::os {
@@ -21,6 +18,8 @@ thread_local Shard* current_shard = nullptr;
 // The most rounds of posted tasks between two checks of the sockets, and the most time for them.
 constexpr int posted_rounds = 16;
 constexpr Duration posted_time = Duration::microseconds(200);
+// The most time for events in a row. Their messages and responses leave together afterwards.
+constexpr Duration events_time = Duration::microseconds(400);
 
 constexpr std::size_t scratch_bytes = 256 << 10;
 
@@ -30,23 +29,10 @@ constexpr std::size_t scratch_bytes = 256 << 10;
 
 }  // namespace
 
-struct Shard::Loop {
-    asio::io_context context{1};
-    asio::executor_work_guard<asio::io_context::executor_type> work =
-        asio::make_work_guard(context);
-    asio::steady_timer alarm{context};
-};
-
 Shard::Shard(std::string name, std::shared_ptr<PolicyTime> policy_time)
     : name_(name.substr(0, 15)), policy_time_(std::move(policy_time)) {
-    try {
-        errno = 0;
-        loop_ = std::make_unique<Loop>();
-    } catch (const std::system_error& error) {
-        throw_refusal(error.code().value(), "cannot create the event loop of " + name_);
-    }
-    // Asio ignores it when epoll refuses to watch its own descriptors, and would never wake up.
-    if (errno == ENOSPC) throw_refusal(ENOSPC, "epoll cannot watch the events of " + name_);
+    if (const IoStatus opened = poller_.open(); !opened.ok())
+        throw_refusal(opened.error().errno_value, opened.error().message + " of " + name_);
     auto thread = start_thread(name_, [this] { main(); });
     if (!thread.ok()) throw_refusal(thread.error().errno_value, "cannot start the thread " + name_);
     thread_ = *thread;
@@ -57,7 +43,7 @@ Shard::~Shard() {
     ASSERT(!is_current(), "a shard is not destroyed on itself");
     policy_time_->leave(this);
     stopping_.store(true, std::memory_order_release);
-    asio::post(loop_->context, [] {});
+    poller_.wake();
     pthread_join(thread_, nullptr);
     // A task may have run before its sender has returned from `post`.
     while (waking_count_ > 0) std::this_thread::yield();
@@ -126,7 +112,7 @@ void Shard::post(std::function<void()> action) {
         if (!sleeping_.exchange(false)) return;
         ++waking_count_;
     }
-    asio::post(loop_->context, [] {});
+    poller_.wake();
     --waking_count_;
 }
 
@@ -156,8 +142,9 @@ bool Shard::on_any() {
     return current_shard != nullptr;
 }
 
-asio::io_context& Shard::loop() {
-    return loop_->context;
+Poller& Shard::poller() {
+    ASSERT(is_current() || stopping_, "sockets are used on their shard");
+    return poller_;
 }
 
 MutableByteView Shard::scratch() {
@@ -169,7 +156,7 @@ MutableByteView Shard::scratch() {
 Shard::Survey Shard::survey() {
     Survey result;
     // The survey itself counts as one task.
-    result.moved = handled_ - surveyed_ > 1 || !posted_.empty();
+    result.moved = handled_ - surveyed_ > 1 || has_work() || poller_.has_events();
     result.awaits_disk = outstanding_.load(std::memory_order_acquire) != 0;
     result.earliest_policy_timer = policy_timers_.earliest();
     surveyed_ = handled_;
@@ -178,6 +165,7 @@ Shard::Survey Shard::survey() {
 
 void Shard::main() {
     current_shard = this;
+    io::BlockCache blocks;
     while (!stopping_.load(std::memory_order_acquire)) {
         const Instant link = steady_now();
         if (timers_.earliest() <= link) handled_ += timers_.fire_due(link);
@@ -185,30 +173,30 @@ void Shard::main() {
             const Instant policy = policy_time_at(link);
             if (policy_timers_.earliest() <= policy) handled_ += policy_timers_.fire_due(policy);
         }
-        if (run_posted()) {
-            run_ready();
-        } else {
-            wait_for_event();
-        }
+        run_posted();
+        run_bulk_turn();
+        if (!poller_.has_events()) collect_events();
+        run_ready();
     }
     current_shard = nullptr;
 }
 
-void Shard::wait_for_event() {
-    set_alarm();
+void Shard::collect_events() {
+    const Instant now = steady_now();
+    const Instant next_timer =
+        std::min(timers_.earliest(), policy_time_->link_time_of(policy_timers_.earliest()));
     // Either this thread sees the remote task, or the sender sees that it sleeps.
-    sleeping_ = true;
-    if (remote_waiting_) {
-        loop_->context.poll_one();
-    } else {
-        loop_->context.run_one();
-    }
+    sleeping_ = !has_work();
+    poller_.collect(now, has_work() || remote_waiting_ ? now : next_timer);
     sleeping_ = false;
 }
 
 void Shard::run_ready() {
-    const Instant until = steady_now() + posted_time;
-    while (loop_->context.poll_one() > 0 && steady_now() < until) {
+    const Instant until = steady_now() + events_time;
+    while (poller_.has_events()) {
+        poller_.deliver_event();
+        ++handled_;
+        if (steady_now() >= until) break;
     }
 }
 
@@ -224,9 +212,9 @@ void Shard::take_remote() {
     remote_waiting_.store(false, std::memory_order_relaxed);
 }
 
-bool Shard::run_posted() {
+void Shard::run_posted() {
     take_remote();
-    if (posted_.empty()) return false;
+    if (posted_.empty()) return;
     const Instant until = steady_now() + posted_time;
     for (int round = 0; round < posted_rounds; ++round) {
         running_.swap(posted_);
@@ -237,23 +225,16 @@ bool Shard::run_posted() {
         }
         running_.clear();
         take_remote();
-        if (posted_.empty()) return false;
-        if (steady_now() >= until) break;
+        if (posted_.empty() || steady_now() >= until) return;
     }
-    return true;
 }
 
-void Shard::set_alarm() {
-    const Instant policy = policy_time_->link_time_of(policy_timers_.earliest());
-    const Instant next = timers_.earliest() < policy ? timers_.earliest() : policy;
-    // An early alarm costs one turn of the loop, while changing the alarm costs a system call.
-    if (next >= alarm_) return;
-    alarm_ = next;
-    loop_->alarm.expires_at(
-        std::chrono::steady_clock::time_point(std::chrono::nanoseconds(next.to_nanoseconds())));
-    loop_->alarm.async_wait([this](const std::error_code& error) {
-        if (!error) alarm_ = Instant::never();
-    });
+void Shard::run_bulk_turn() {
+    if (bulk_.empty()) return;
+    const std::coroutine_handle<> waiter = bulk_.front();
+    bulk_.pop_front();
+    waiter.resume();
+    ++handled_;
 }
 
 }  // namespace pabal::os

@@ -1,4 +1,4 @@
-// A shard: one thread with an Asio event loop, and the Clock port of everything on it. Owned by the
+// A shard: one thread with an event loop, and the Clock port of everything on it. Owned by the
 // code that assembles a node; it must outlive all objects that use its clock. It has no periodic
 // tick: an idle shard sleeps until its earliest timer, a readable socket or a posted task.
 #pragma once
@@ -6,7 +6,9 @@
 #include <pthread.h>
 
 #include <atomic>
+#include <coroutine>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -16,11 +18,8 @@
 #include "base/bytes.h"
 #include "io/clock.h"
 #include "os/policy_time.h"
+#include "os/poller.h"
 #include "os/timer_queue.h"
-
-namespace asio {
-class io_context;
-}
 
 namespace pabal::os {
 
@@ -51,13 +50,18 @@ public:
     static bool on_any();
     static Instant steady_now();
 
-    // For the other ports of this shard: its event loop, and below `handled`, which they call after
-    // each event.
-    asio::io_context& loop();
+    // For the other ports of this shard.
+    Poller& poller();
+    // Suspends bulk work until the shard has served its requests. One such coroutine continues in
+    // each pass of the loop, whereas after an io::Turn it would delay every step of a request.
+    struct BulkTurn : std::suspend_always {
+        explicit BulkTurn(Shard& owner) : shard(&owner) {}
+        void await_suspend(std::coroutine_handle<> waiter) const { shard->bulk_.push_back(waiter); }
+        Shard* shard;
+    };
     // Returns scratch memory for data on its way to a socket. Its content is valid until the next
     // call.
     MutableByteView scratch();
-    void handled() { ++handled_; }
     // Count work on other threads, which posts its completion here.
     void left() { outstanding_.fetch_add(1, std::memory_order_relaxed); }
     void returned() { outstanding_.fetch_sub(1, std::memory_order_release); }
@@ -68,29 +72,28 @@ public:
     Survey survey();
 
 private:
-    struct Loop;
-
     void main();
-    // Runs posted tasks, and for a limited time those that they post. Returns true if some are
-    // left.
-    bool run_posted();
+    // Runs posted tasks, and for a limited time those that they post.
+    void run_posted();
+    void run_bulk_turn();
+    bool has_work() const { return !posted_.empty() || !bulk_.empty(); }
     // Handles the events of sockets that are ready, for a limited time.
     void run_ready();
-    void wait_for_event();
+    // Waits for events unless there is other work.
+    void collect_events();
     Instant policy_time_at(Instant link) const;
     void take_remote();
-    void set_alarm();
 
     std::string name_;
     std::shared_ptr<PolicyTime> policy_time_;
-    std::unique_ptr<Loop> loop_;
+    Poller poller_;
 
     // Used on the shard's thread only.
     TimerQueue timers_{0};
     TimerQueue policy_timers_{1};
     std::vector<std::function<void()>> posted_;
     std::vector<std::function<void()>> running_;
-    Instant alarm_ = Instant::never();
+    std::deque<std::coroutine_handle<>> bulk_;
     mutable Instant last_policy_now_;  // Ensures that policy time never goes back.
     std::uint64_t handled_ = 0;
     std::uint64_t surveyed_ = 0;

@@ -1,11 +1,11 @@
 #include "os/socket.h"
 
+#include <fcntl.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <asio/io_context.hpp>
 #include <cerrno>
 #include <utility>
 #ifdef __linux__
@@ -31,8 +31,7 @@ constexpr std::size_t most_copied_bytes = 64 << 10;
 // checked.
 constexpr std::size_t window_bytes = 1 << 20;
 // After this many bytes, other work of the shard runs.
-constexpr std::size_t bytes_per_turn = 1 << 20;
-constexpr std::size_t encrypted_bytes_per_turn = 256 << 10;
+constexpr std::size_t bytes_per_turn = 256 << 10;
 // This much is encrypted for one system call, while it is in the processor's cache.
 constexpr std::size_t encrypted_bytes_per_send = 112 << 10;
 
@@ -176,11 +175,9 @@ void SendCursor::next_piece() {
 }
 
 Socket::Socket(Shard& shard, std::shared_ptr<const Power> power, int descriptor)
-    : shard_(shard), power_(std::move(power)), descriptor_(shard.loop()) {
-    std::error_code error;
-    descriptor_.assign(descriptor, error);
-    if (error) {  // The kernel cannot watch more descriptors.
-        close_private(descriptor);
+    : shard_(shard), power_(std::move(power)), descriptor_(descriptor) {
+    if (!shard.poller().add(descriptor, this, watched_)) {
+        close_private(std::exchange(descriptor_, -1));
         open_ = false;
     }
 }
@@ -192,7 +189,8 @@ Socket::~Socket() {
 void Socket::close() {
     if (!open_) return;
     open_ = false;
-    if (!lent_) close_socket(descriptor_.release());
+    shard_.poller().remove(descriptor_, this);
+    if (!lent_) close_socket(std::exchange(descriptor_, -1));
     end_wait_later(Direction::read);
     end_wait_later(Direction::write);
 }
@@ -206,58 +204,51 @@ void Socket::reset() {
 
 void Socket::take_back() {
     lent_ = false;
-    if (!open_ && descriptor_.is_open()) close_socket(descriptor_.release());
+    if (!open_ && descriptor_ >= 0) close_socket(std::exchange(descriptor_, -1));
 }
 
 int Socket::release() {
-    ASSERT(!read_.wait && !write_.wait, "nothing waits for a socket that is released");
-    return std::exchange(open_, false) ? descriptor_.release() : -1;
+    ASSERT(!read_wait_ && !write_wait_, "nothing waits for a socket that is released");
+    if (!std::exchange(open_, false)) return -1;
+    shard_.poller().remove(descriptor_, this);
+    return std::exchange(descriptor_, -1);
 }
 
 bool Socket::Wait::await_ready() {
-    if (!socket_->open_) {
-        readiness_ = Readiness::closed;
-        return true;
-    }
-    Side& side = socket_->side(direction_);
-    return std::exchange(side.ready, false);
+    if (!socket_->open_) readiness_ = Readiness::closed;
+    return !socket_->open_;
 }
 
 void Socket::Wait::await_suspend(std::coroutine_handle<> waiter) {
-    Side& side = socket_->side(direction_);
-    ASSERT(!side.wait, "a socket has one wait in each direction");
-    side.wait = this;
+    ASSERT(!socket_->wait_for(direction_), "a socket has one wait in each direction");
+    socket_->wait_for(direction_) = this;
     waiter_ = waiter;
-    if (!side.armed) socket_->arm(direction_);
+    Directions watched = socket_->watched_;
+    (direction_ == Direction::read ? watched.read : watched.write) = true;
+    socket_->watch(watched);
     if (deadline_ == Instant::never()) return;
     timer_ = socket_->shard_.at(deadline_, [this] {
         timer_ = 0;
-        Socket* socket = socket_;
-        socket->end_wait(socket->side(direction_), Readiness::deadline_passed);
+        socket_->end_wait(direction_, Readiness::deadline_passed);
     });
 }
 
-void Socket::arm(Direction direction) {
-    side(direction).armed = true;
-    const auto condition = direction == Direction::read
-                               ? asio::posix::stream_descriptor::wait_read
-                               : asio::posix::stream_descriptor::wait_write;
-    descriptor_.async_wait(condition,
-                           [self = shared_from_this(), direction](const std::error_code&) {
-                               self->shard_.handled();
-                               Side& side = self->side(direction);
-                               side.armed = false;
-                               if (!self->open_) return;
-                               if (side.wait) {
-                                   self->end_wait(side, Readiness::ready);
-                               } else {
-                                   side.ready = true;
-                               }
-                           });
+void Socket::watch(Directions directions) {
+    if (std::exchange(watched_, directions) != directions)
+        shard_.poller().change(descriptor_, this, directions);
 }
 
-void Socket::end_wait(Side& side, Readiness readiness) {
-    Wait* wait = std::exchange(side.wait, nullptr);
+void Socket::became_ready(Directions ready) {
+    const auto self = shared_from_this();  // A resumed coroutine may drop the socket.
+    watch({.read = read_wait_ || (watched_.read && !ready.read),
+           .write = write_wait_ || (watched_.write && !ready.write)});
+    if (ready.write) end_wait(Direction::write, Readiness::ready);
+    if (ready.read && open_) end_wait(Direction::read, Readiness::ready);
+}
+
+void Socket::end_wait(Direction direction, Readiness readiness) {
+    Wait* wait = std::exchange(wait_for(direction), nullptr);
+    if (!wait) return;
     if (wait->timer_ != 0) shard_.cancel(wait->timer_);
     wait->timer_ = 0;
     wait->readiness_ = readiness;
@@ -265,16 +256,13 @@ void Socket::end_wait(Side& side, Readiness readiness) {
 }
 
 void Socket::end_wait_later(Direction direction) {
-    if (!side(direction).wait) return;
-    shard_.post([self = shared_from_this(), direction] {
-        Side& waiting = self->side(direction);
-        if (waiting.wait) self->end_wait(waiting, Readiness::closed);
-    });
+    if (!wait_for(direction)) return;
+    shard_.post(
+        [self = shared_from_this(), direction] { self->end_wait(direction, Readiness::closed); });
 }
 
 SendStep Socket::send(SendCursor& cursor) {
-    const std::size_t turn_ends =
-        cursor.sent + (cursor.tls ? encrypted_bytes_per_turn : bytes_per_turn);
+    const std::size_t turn_ends = cursor.sent + bytes_per_turn;
     while (cursor.piece < cursor.rope.pieces().size() ||
            (cursor.tls && !cursor.tls->unsent().empty())) {
         if (!open_ || power_->is_off()) {
@@ -320,7 +308,8 @@ SendStep Socket::send_gathered(SendCursor& cursor) {
     message.msg_iov = vectors;
     message.msg_iovlen = count;
     const int flags = send_flags | (end < pieces.size() ? more_flag : 0);
-    const ssize_t result = ::sendmsg(descriptor(), &message, flags);
+    const ssize_t result = count == 1 ? ::send(descriptor(), vectors[0].iov_base, wanted, flags)
+                                      : ::sendmsg(descriptor(), &message, flags);
     if (result < 0) return failed_call(cursor);
     auto rest = static_cast<std::size_t>(result);
     cursor.sent += rest;
@@ -340,7 +329,8 @@ SendStep Socket::send_file(SendCursor& cursor) {
     const auto& range = std::get<FileRange>(cursor.rope.pieces()[cursor.piece]);
     if (const SendStep step = open_window(cursor, range); step != SendStep::done) return step;
     const int file = cursor.pin->descriptor();
-    const std::size_t wanted = cursor.warm_in_piece - cursor.done_in_piece;
+    const std::size_t wanted =
+        std::min(bytes_per_turn, cursor.warm_in_piece - cursor.done_in_piece);
     const ssize_t result =
         send_from_file(descriptor(), file, range.position + cursor.done_in_piece, wanted);
     if (result < 0) return failed_call(cursor);

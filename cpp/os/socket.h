@@ -3,7 +3,6 @@
 // it, so that closing it does not free memory that is still in use. Lives on its shard.
 #pragma once
 
-#include <asio/posix/stream_descriptor.hpp>
 #include <coroutine>
 #include <cstdint>
 #include <memory>
@@ -14,6 +13,7 @@
 #include "base/time.h"
 #include "io/clock.h"
 #include "os/open_files.h"
+#include "os/poller.h"
 
 namespace pabal::os {
 
@@ -50,14 +50,14 @@ enum class SendStep {
     failed,  // See cursor.error.
 };
 
-class Socket : public std::enable_shared_from_this<Socket> {
+class Socket final : public std::enable_shared_from_this<Socket>, private Poller::Watcher {
 public:
     // Takes over a non-blocking descriptor.
     Socket(Shard& shard, std::shared_ptr<const Power> power, int descriptor);
     ~Socket();
 
     bool is_open() const { return open_; }
-    int descriptor() { return descriptor_.native_handle(); }
+    int descriptor() const { return descriptor_; }
     Shard& shard() { return shard_; }
 
     // Closes the socket. All waits end with Readiness::closed at a later turn.
@@ -97,15 +97,13 @@ public:
     static void warm(SendCursor& cursor);
 
 private:
-    struct Side {
-        // The event loop watches this direction; this can outlast a wait that ended early.
-        bool armed = false;
-        bool ready = false;  // Readiness that was reported while there was no wait.
-        Wait* wait = nullptr;
-    };
-    Side& side(Direction direction) { return direction == Direction::read ? read_ : write_; }
-    void arm(Direction direction);
-    void end_wait(Side& side, Readiness readiness);
+    Wait*& wait_for(Direction direction) {
+        return direction == Direction::read ? read_wait_ : write_wait_;
+    }
+    void watch(Directions directions);
+    void became_ready(Directions ready) override;
+    // Does nothing without a wait in this direction.
+    void end_wait(Direction direction, Readiness readiness);
     void end_wait_later(Direction direction);
     SendStep send_gathered(SendCursor& cursor);
     SendStep send_file(SendCursor& cursor);
@@ -113,11 +111,13 @@ private:
 
     Shard& shard_;
     std::shared_ptr<const Power> power_;
-    asio::posix::stream_descriptor descriptor_;
+    int descriptor_;
     bool open_ = true;
     bool lent_ = false;
-    Side read_;
-    Side write_;
+    Wait* read_wait_ = nullptr;
+    Wait* write_wait_ = nullptr;
+    // A direction stays watched after its wait, until it is ready while nothing waits for it.
+    Directions watched_{.read = true};
 };
 
 }  // namespace pabal::os

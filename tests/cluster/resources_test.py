@@ -51,7 +51,7 @@ def refusing_system(tmp_path_factory: pytest.TempPathFactory) -> str:
         ("pipe2", 1, "0 worked"),
         ("pthread_create", FOREVER, "cannot start the thread pabal-0"),
         ("socket", 1, "cannot listen on"),
-        ("timerfd_create", 1, "0 worked"),
+        ("timerfd_create", 1, "raise the limit with ulimit -n"),
     ],
 )
 def test_each_refused_call_is_survived(

@@ -70,7 +70,7 @@ SIMULATED = [folder for folder, ring in RINGS.items() if ring <= 5 and folder !=
 
 # Headers of the operating system and of libraries, and the only folders that may include them.
 BORDERS = {
-    r"<(sys/|fcntl|poll|netinet|arpa|netdb|signal\.h|asio)": {"os", "bin", "embedded"},
+    r"<(sys/|fcntl|poll|netinet|arpa|netdb|signal\.h)": {"os", "bin", "embedded"},
     r"<unistd": {"os", "bin", "embedded", "bindings"},  # The process id reveals a fork.
     r"<rocksdb/": {"kv"},
     r"<pybind11/": {"bindings"},

@@ -148,7 +148,7 @@ def test_the_wheel_contains_the_licences_of_bundled_libraries(wheel: Path) -> No
         if name.startswith("pabal.libs/")
     ]
     assert len(bundled) >= 6
-    for library in [*bundled, "libasio", "libcli11", "libtomlplusplus", "libxxhash", "pybind11"]:
+    for library in [*bundled, "libcli11", "libtomlplusplus", "libxxhash", "pybind11"]:
         (text,) = (text for name, text in licences.items() if name.startswith(f"bundled/{library}"))
         assert "copyright" in text.lower()
         # Debian's licence files are missing on other systems, so their text must be included.
