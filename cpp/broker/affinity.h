@@ -21,9 +21,16 @@ public:
 
     // Counts a finished request. At the end of each window of requests, returns the shard that had
     // at least about three quarters of their uses, or `home` if none had much more than half.
+    // A new connection follows its first two uses, if they agree.
     std::optional<io::ShardId> request_ended(io::ShardId home) {
+        // A move costs about two crossings, and many connections send only now and then.
+        if (is_new_ && use_count_ >= 2) {
+            is_new_ = false;
+            if (lead_ == use_count_) return favourite_;
+        }
         if (++request_count_ < window) return std::nullopt;
         const Affinity last = std::exchange(*this, Affinity());
+        is_new_ = false;
         if (last.use_count_ * 2 < window) return std::nullopt;
         if (last.lead_ * 2 >= last.use_count_) return last.favourite_;
         return last.lead_ * 8 <= last.use_count_ ? std::optional(home) : std::nullopt;
@@ -36,6 +43,7 @@ private:
     std::int64_t lead_ = 0;
     std::int64_t use_count_ = 0;
     std::int64_t request_count_ = 0;
+    bool is_new_ = true;
 };
 
 }  // namespace pabal::broker
