@@ -1,6 +1,7 @@
 #include "broker/fetch_sessions.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <tuple>
 
@@ -38,17 +39,26 @@ void FetchedPartition::watch(runtime::Partition* found, Interest interest) {
 FetchSession::~FetchSession() {
     ASSERT(!waiting_, "a session outlives the fetch that waits in it");
     // The order of messages must not depend on that of the hash table.
-    for (FetchedPartition* partition : order_)
-        if (partition) let_go(partition->shared_from_this());
+    let_go(in_order());
 }
 
-// The partition is released on the shard that reads it.
-void FetchSession::let_go(std::shared_ptr<FetchedPartition> partition) {
-    partition->session_ = nullptr;
-    if (!partition->observes) return;
-    const auto release = [partition] { partition->watch(nullptr, {}); };
-    if (!mailbox_ || mailbox_->shard() == partition->shard) return release();
-    mailbox_->send(partition->shard, release);
+// A partition is released on the shard that reads it, with one message for each shard.
+void FetchSession::let_go(const std::vector<FetchedPartition*>& partitions) {
+    std::map<io::ShardId, std::vector<std::shared_ptr<FetchedPartition>>> elsewhere;
+    for (FetchedPartition* partition : partitions) {
+        partition->session_ = nullptr;
+        if (!partition->observes) continue;
+        if (!mailbox_ || mailbox_->shard() == partition->shard) {
+            partition->watch(nullptr, {});
+        } else {
+            elsewhere[partition->shard].push_back(partition->shared_from_this());
+        }
+    }
+    for (auto& [shard, watched] : elsewhere) {
+        mailbox_->send(shard, [released = std::move(watched)] {
+            for (const auto& partition : released) partition->watch(nullptr, {});
+        });
+    }
 }
 
 std::size_t FetchSession::KeyHash::operator()(const Key& key) const {
@@ -97,7 +107,7 @@ bool FetchSession::remove(std::string_view topic_name, const TopicId& topic_id,
                  static_cast<FetchedPartition*>(nullptr));
     order_[partition->place_] = nullptr;
     ++order_holes_;
-    let_go(found->second);
+    let_go({partition});
     partitions_.erase(found);
     return true;
 }

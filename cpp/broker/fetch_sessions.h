@@ -151,7 +151,7 @@ private:
     Key key_of(std::string_view topic_name, const TopicId& topic_id, PartitionIndex index) const;
     void add_pending(FetchedPartition* partition, bool wake = true);
     void unlink(FetchedPartition* partition);
-    void let_go(std::shared_ptr<FetchedPartition> partition);
+    void let_go(const std::vector<FetchedPartition*>& partitions);
 
     io::Mailbox* mailbox_;
     std::int32_t id_ = 0;
