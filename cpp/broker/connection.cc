@@ -21,12 +21,13 @@ std::int32_t frame_length(const std::uint8_t* at) {
 // The size of the first read when a large frame is expected. It is enough to learn the frame's
 // length; the rest is then read directly into the frame's own buffer.
 constexpr std::size_t first_look_bytes = 4096;
+// Shorter reads are copied, so that a small request that waits does not hold a whole read buffer.
+constexpr std::size_t copied_below_bytes = 4096;
 
 constexpr std::int32_t tls_handshake = 0x1603;  // Its first two bytes.
 
-// Responses share a write with those of the next Produce requests, until half of the connection's
-// requests have ended, or none has for this long.
-constexpr Duration output_delay = Duration::microseconds(250);
+// Responses share a write with those of the next Produce requests, unless none ends for this long.
+constexpr Duration output_delay = Duration::milliseconds(1);
 
 }  // namespace
 
@@ -257,7 +258,10 @@ void Connection::expire() {
 }
 
 bool Connection::should_write() {
-    const bool more_follow = is_appending() && calls_.size() >= output_count_;
+    // Unless other connections keep the shard busy, the client should send more requests while the
+    // second half of its earlier ones is handled.
+    const bool has_other_work = shared_.budget->reserved_bytes() > 2 * held_bytes_;
+    const bool more_follow = is_appending() && (has_other_work || calls_.size() >= output_count_);
     if (!output_.empty() && !closing_ && more_follow) {
         const Instant now = shared_.context->clock.now();
         output_due_ = std::min(output_due_, now + output_delay);
@@ -300,11 +304,13 @@ void Connection::read_input() {
         shared_.bytes_in->add(count);
         since_turn_bytes_ += count;
         read_buffer_ = Bytes(std::move(buffer));
-        if (count != 0) {
-            unparsed_ = read_buffer_.slice(0, prefix_size_ + count);
-            prefix_size_ = 0;
-            parse();
+        if (count == 0) continue;
+        unparsed_ = read_buffer_.slice(0, std::exchange(prefix_size_, 0) + count);
+        if (unparsed_.size() < copied_below_bytes) {
+            unparsed_ = Bytes::copy_of(unparsed_.view());
+            shared_.frame_buffers->give_back(std::exchange(read_buffer_, {}));
         }
+        parse();
     }
 }
 
@@ -491,11 +497,13 @@ void Connection::collect_replies() {
         work.reset();
         if (!buffer.empty()) shared_.frame_buffers->give_back(std::move(buffer));
         if (closing_) continue;
-        if (answer.close_because.empty()) {
-            output_.append(std::move(answer.reply));
-        } else {
+        if (!answer.close_because.empty()) {
             refuse(answer.close_because);
             closing_ = true;
+        } else if (output_.empty()) {
+            output_ = std::move(answer.reply);
+        } else {
+            output_.append(std::move(answer.reply));
         }
     }
 }

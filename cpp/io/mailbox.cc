@@ -8,9 +8,10 @@
 namespace pabal::io {
 namespace {
 
-// About the time of one small request. The receiver may be idle, so messages that wait for the end
-// of the turn would make the shards work in turns instead of side by side.
-constexpr Duration longest_batch_wait = Duration::microseconds(5);
+// About the time of a few requests. The receiver may be idle, so messages that wait for the end of
+// the turn would make the shards work in turns instead of side by side.
+constexpr Duration longest_batch_wait = Duration::microseconds(50);
+constexpr std::size_t usual_batch_count = 8;
 
 }  // namespace
 
@@ -65,6 +66,7 @@ void Mailbox::send(ShardId to, std::function<void()> message) {
         link->hand_over();
     if (link->batch.empty()) {
         link->batch_began = now;
+        link->batch.reserve(usual_batch_count);
         clock_->post([link] { link->hand_over(); });
     }
     link->batch.push_back({std::move(message), ++sent_count_});

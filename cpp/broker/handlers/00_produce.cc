@@ -228,9 +228,8 @@ public:
                 continue;
             }
             bool accepted = true;
-            const std::function<bool()> again = [&] {
-                return accepted = accept(participation, part);
-            };
+            const auto accept_again = [&] { return accepted = accept(participation, part); };
+            const std::function<bool()> again = std::cref(accept_again);  // Allocates nothing.
             co_await partition->append_soon_in_turns(records, acks_, allows_zstd(), again, outcome);
             if (!accepted) part.item.outcome.reset();
         }

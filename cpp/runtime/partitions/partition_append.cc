@@ -189,6 +189,11 @@ ErrorCode Partition::may_write(const WaitingBatch& waiting) const {
 std::size_t Partition::append_some(std::span<const WaitingBatch> waiting) {
     const WaitingBatch& first = waiting.front();
     const ErrorCode error = may_write(first);
+    const WallTime now = storage_->ports->clock.wall_now();
+    if (waiting.size() == 1 && error == ErrorCode::none) {
+        *first.outcome = append_validated(first.batch, log::AppendOrigin::client, now);
+        return 1;
+    }
     auto refusal = error == ErrorCode::none ? hold_back(first.batch, log::AppendOrigin::client)
                                             : refuse(first.batch.bytes, error);
     if (refusal) {
@@ -205,9 +210,8 @@ std::size_t Partition::append_some(std::span<const WaitingBatch> waiting) {
         batches.push_back(next.batch);
     }
     std::vector<log::WrittenBatches> written;
-    const auto results =
-        log_->append_together(batches, leader_->epoch(), storage_->ports->clock.wall_now(),
-                              usable_journal() ? &written : nullptr);
+    const auto results = log_->append_together(batches, leader_->epoch(), now,
+                                               usable_journal() ? &written : nullptr);
     for (std::size_t i = 0; i < results.size(); ++i) {
         *waiting[i].outcome = conclude(batches[i], results[i], std::exchange(written, {}));
         waiting[i].outcome->shared_its_write = results.size() > 1;

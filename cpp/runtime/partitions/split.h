@@ -67,9 +67,12 @@ public:
         if (!std::is_sorted(parts_.begin(), parts_.end(), by_shard))
             std::stable_sort(parts_.begin(), parts_.end(), by_shard);
         const auto& shards = here_->siblings();
-        if (parts_.front().route->shard == shards.here() &&
-            parts_.back().route->shard == shards.here()) {
-            co_await run_on(here_, parts_, &work);
+        if (parts_.front().route->shard == parts_.back().route->shard) {
+            Partitions* owner = shards[first_shard];
+            const io::Mailbox::Hop back = shards.back_from(first_shard);
+            co_await shards.hop_to(first_shard);
+            co_await run_on(owner, parts_, &work);
+            co_await back;
         } else {
             std::vector<io::Mailbox::Job> jobs;
             for (auto first = parts_.begin(); first != parts_.end();) {
