@@ -5,10 +5,11 @@ from __future__ import annotations
 import base64
 import struct
 from collections.abc import Mapping
-from itertools import groupby, repeat
+from itertools import chain, groupby, repeat
 from typing import Any, NamedTuple
 
 from pabal._base.arguments import MAX_STRING_BYTES
+from pabal._base.guesses import did_you_mean
 from pabal._base.plurals import counted
 from pabal.record_layouts import Field, Layout
 
@@ -272,12 +273,13 @@ def _null(field: Field, version: int) -> None:
 def encode(layout: Layout, version: int, message: Mapping[str, Any]) -> bytes:
     """The bytes of a message of numbers, strings, bytes and arrays.
 
-    Tagged fields are written only if they differ from their defaults.
+    Tagged fields are written only if they differ from their defaults. Fields of other versions are
+    left out.
 
     Raises
     ------
     ValueError
-        If a string is too long for the protocol.
+        If no version has one of the fields, or a string is too long for the protocol.
 
     Examples
     --------
@@ -286,10 +288,25 @@ def encode(layout: Layout, version: int, message: Mapping[str, Any]) -> bytes:
     >>> encode(key, 0, {"group": "readers"})
     b'\\x00\\x07readers'
     """
+    _check_names(layout.name, layout.fields, [message])
     flexible = layout.flexible is not None and version >= layout.flexible
     parts: list[bytes] = []
     _encode(layout.fields, version, flexible, message, parts)
     return b"".join(parts)
+
+
+def _check_names(path: str, fields: tuple[Field, ...], structs: list[Mapping[str, Any]]) -> None:
+    """Checks all structs of a kind at once, since a request may have one for each partition."""
+    given = set(chain.from_iterable(structs))
+    known = [field.name for field in fields]
+    if unknown := given.difference(known):
+        name = min(unknown)
+        raise ValueError(f"{path} has no field {name!r}{did_you_mean(name, known)}")
+    for field in fields:
+        if field.type == "struct" and field.name in given:
+            values = [value for outer in structs if (value := outer.get(field.name))]
+            inner = list(chain.from_iterable(values)) if field.array else values
+            _check_names(f"{path}.{field.name}", field.fields, inner)
 
 
 def _encode(

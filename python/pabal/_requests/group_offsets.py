@@ -226,7 +226,7 @@ def starts_of_each(
             yield group["groupId"], _checked(group, "DESCRIBE", _topic_name)
 
     def request(own: list[str]) -> Message:
-        return {**_all_of(own), "isExtended": True}
+        return {"groups": _all_of(own)["groups"], "isExtended": True}
 
     def start(one: Message) -> GroupOffset:
         deletions = one.get("deletedCount", 0), one.get("deletedAt", -1)

@@ -171,9 +171,8 @@ def _ask(
                 yield group, part
 
     api = _DESCRIBE.get(kind, _DESCRIBE["classic"])
-    return ask(
-        client, api, groups, lambda own: {"groups": own, "groupIds": own}, parts, known=coordinators
-    )
+    field = "groups" if api is _DESCRIBE["classic"] else "groupIds"
+    return ask(client, api, groups, lambda own: {field: own}, parts, known=coordinators)
 
 
 def _description(kind: str, coordinator: int, group: Message) -> GroupDescription:

@@ -242,7 +242,9 @@ class _Call(Generic[K]):
     def _exchange(self, by_broker: dict[int, list[K]]) -> dict[int, list[K]]:
         """Returns the subjects that were not sent, because their broker has another version."""
         client, api = self._client, self._api
-        timeout = {"timeoutMs": int(min(max(client.left * 1000, 1), INT32))}
+        timeout = {}
+        if any(field.name == "timeoutMs" for field in self._request_layout.fields):
+            timeout["timeoutMs"] = int(min(max(client.left * 1000, 1), INT32))
         requests, asked = [], []
         for broker, subjects in by_broker.items():
             version = client.versions.get((broker, api.name), -1)
