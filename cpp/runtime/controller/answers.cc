@@ -134,9 +134,10 @@ io::Task<Response> Controller::carry_out(Plan plan, const CallContext* context) 
 
 // The lines precede the commit, so that a crash cannot leave a change without one.
 Status Controller::submit_for(const CallContext& context, const std::vector<Record>& records) {
+    if (records.empty()) return {};
+    if (!options_.log || !options_.log->writes(LogLevel::info)) return submit(records);
     const ClusterImage before = state_->head;
     PABAL_TRY(submit(records));
-    if (!options_.log || !options_.log->writes(LogLevel::info)) return {};
     const Logger log = context.host.empty()
                            ? *options_.log
                            : options_.log->with({{"principal", context.principal.text},
