@@ -296,6 +296,7 @@ io::Task<void> Partitions::remove(std::vector<Leaving> partitions,
         std::string from;
         std::string to;
         std::optional<DeletedReplica> kept;
+        IoStatus keeping;
         IoStatus status;
     };
     std::vector<Renaming> renamings;
@@ -330,7 +331,7 @@ io::Task<void> Partitions::remove(std::vector<Leaving> partitions,
                                                                             std::size_t last) {
         for (std::size_t i = first; i < last; ++i) {
             auto& each = renamings[i];
-            if (each.kept && !each.kept->take_folder(*disk, each.from).ok()) each.kept.reset();
+            if (each.kept) each.keeping = each.kept->take_folder(*disk, each.from);
             const auto exists = disk->exists(each.from);
             if (exists.ok() && *exists) each.status = disk->rename(each.from, each.to);
         }
@@ -340,6 +341,12 @@ io::Task<void> Partitions::remove(std::vector<Leaving> partitions,
     std::vector<std::string> removable;
     std::vector<DeletedReplica> kept;
     for (auto& each : renamings) {
+        if (!each.keeping.ok()) {
+            storage_.log->warning(
+                "cannot keep a deleted partition, so this replica cannot be undeleted",
+                {{"directory", each.from}, {"why", each.keeping.error().message}});
+            each.kept.reset();
+        }
         if (!each.status.ok()) {
             storage_.log->error("cannot rename a deleted partition; the next start sets it aside",
                                 {{"directory", each.from}, {"why", each.status.error().message}});
