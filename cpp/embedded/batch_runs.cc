@@ -1,9 +1,11 @@
 #include "embedded/batch_runs.h"
 
 #include <algorithm>
+#include <array>
 #include <string>
 
 #include "base/big_endian.h"
+#include "base/crc32c.h"
 #include "log/batch_scanner.h"
 #include "record/legacy_message.h"
 #include "record/record_batch.h"
@@ -16,6 +18,20 @@ constexpr std::int64_t disowned_producer_bit = std::int64_t{1} << 62;
 Error corrupt_batch(const record::RecordBatchView& batch, const char* fault) {
     return {ErrorCode::corrupt_message,
             "the batch at offset " + std::to_string(batch.base_offset().value()) + " " + fault};
+}
+
+std::uint32_t crc_of_header(const std::uint8_t* header) {
+    return crc32c(ByteView(header, record::header_size).subspan(record::attributes_position));
+}
+
+// Returns the bits in which two checksums differ after the same further bytes. A CRC is linear, so
+// zeros can stand in for those bytes, which saves reading them from memory.
+std::uint32_t difference_after(std::uint32_t difference, std::size_t size_bytes) {
+    static constexpr std::array<std::uint8_t, 4096> zeros{};
+    std::uint32_t crc = ~difference;
+    for (std::size_t done = 0; done < size_bytes; done += zeros.size())
+        crc = crc32c(crc, ByteView(zeros).first(std::min(zeros.size(), size_bytes - done)));
+    return ~crc;
 }
 
 }  // namespace
@@ -56,6 +72,7 @@ void disown_batches(std::span<std::uint8_t> bytes) {
         const record::RecordBatchView& batch = **next;
         if (!batch.has_producer_id() && !batch.delete_horizon()) continue;
         std::uint8_t* header = bytes.data() + walker.position() - batch.size();
+        const std::uint32_t before = crc_of_header(header);
         // The horizon stays the base of the records' timestamps.
         const int attributes = batch.attributes() & ~record::delete_horizon_bit;
         store_big_endian(header + record::attributes_position,
@@ -68,7 +85,9 @@ void disown_batches(std::span<std::uint8_t> bytes) {
             store_big_endian(header + record::producer_epoch_position, no_producer_epoch.value());
             store_big_endian(header + record::base_sequence_position, record::no_sequence);
         }
-        store_big_endian(header + record::crc_position, batch.computed_crc());
+        const std::uint32_t difference =
+            difference_after(before ^ crc_of_header(header), batch.size() - record::header_size);
+        store_big_endian(header + record::crc_position, batch.crc() ^ difference);
     }
 }
 
