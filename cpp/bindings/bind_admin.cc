@@ -14,8 +14,18 @@ namespace py = pybind11;
 namespace pabal::bindings {
 namespace {
 
-// Broker, API key, version and body.
-using Request = std::tuple<int, std::int16_t, int, std::string>;
+// Takes the broker, the API key, the version, and then the pieces of the body.
+client::EncodedRequest encoded_request(const py::tuple& request) {
+    std::vector<std::string_view> pieces;
+    std::size_t size_bytes = 0;
+    for (std::size_t index = 3; index < request.size(); ++index)
+        size_bytes += pieces.emplace_back(request[index].cast<std::string_view>()).size();
+    std::string body;
+    body.reserve(size_bytes);
+    for (const std::string_view piece : pieces) body += piece;
+    const auto api = static_cast<wire::ApiKey>(request[1].cast<std::int16_t>());
+    return {BrokerId(request[0].cast<int>()), api, request[2].cast<int>(), std::move(body)};
+}
 
 py::tuple numbers(const std::vector<BrokerId>& ids) {
     py::tuple out(ids.size());
@@ -63,12 +73,9 @@ public:
         return py::make_tuple(response->cluster_id.value_or(""), response->controller_id.value(),
                               brokers, topics);
     }
-    py::list exchange(std::vector<Request> requests, double timeout) {
+    py::list exchange(const std::vector<py::tuple>& requests, double timeout) {
         std::vector<client::EncodedRequest> encoded;
-        for (auto& [broker, key, version, body] : requests) {
-            const auto api = static_cast<wire::ApiKey>(key);
-            encoded.push_back({BrokerId(broker), api, version, std::move(body)});
-        }
+        for (const py::tuple& request : requests) encoded.push_back(encoded_request(request));
         auto future = live().ask(&client::Admin::exchange, std::move(encoded), duration(timeout));
         py::list out;
         for (const auto& one : answer(future)) {

@@ -11,8 +11,8 @@ namespace py = pybind11;
 namespace pabal::bindings {
 namespace {
 
-std::uint32_t crc32c(const py::bytes& data) {
-    return embedded::batch_checksum(as_bytes(std::string_view(data)));
+std::uint32_t crc32c(const py::bytes& data, std::uint32_t before) {
+    return embedded::batch_checksum(as_bytes(std::string_view(data)), before);
 }
 
 // Raises ValueError if the data is damaged or has more than `limit` bytes when decompressed.
@@ -38,7 +38,7 @@ void disown_batches(const py::bytearray& data) {
 }  // namespace
 
 void bind_batch_codecs(py::module_& module) {
-    module.def("crc32c", &crc32c, py::arg("data"));
+    module.def("crc32c", &crc32c, py::arg("data"), py::arg("before") = 0);
     module.def("scan_batches", &scan_batches, py::arg("data"), py::arg("start"), py::arg("bound"));
     module.def("disown_batches", &disown_batches, py::arg("data"));
     module.def("inflate", &inflate, py::arg("codec"), py::arg("data"), py::arg("limit"));

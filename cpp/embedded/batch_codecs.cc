@@ -5,8 +5,8 @@
 
 namespace pabal::embedded {
 
-std::uint32_t batch_checksum(ByteView bytes) {
-    return crc32c(bytes);
+std::uint32_t batch_checksum(ByteView bytes, std::uint32_t before) {
+    return crc32c(before, bytes);
 }
 
 Result<Bytes> inflate(int codec, ByteView input, std::size_t limit) {

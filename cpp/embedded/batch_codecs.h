@@ -11,8 +11,8 @@
 
 namespace pabal::embedded {
 
-// Returns the CRC-32C of `bytes`.
-PABAL_EXPORTED std::uint32_t batch_checksum(ByteView bytes);
+// Returns the CRC-32C of `bytes`, continued from that of the bytes before them.
+PABAL_EXPORTED std::uint32_t batch_checksum(ByteView bytes, std::uint32_t before);
 
 // Decompresses `input` with the codec of this number in the attributes of any format. Errors:
 // CORRUPT_MESSAGE for an unknown codec, INVALID_RECORD for damaged input, MESSAGE_TOO_LARGE for

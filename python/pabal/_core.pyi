@@ -187,9 +187,9 @@ class Admin:
     ) -> tuple[str, int, list[_BrokerRow], list[_TopicRow]]:
         """Return the ids of the cluster and of its controller, the brokers and the topics."""
     def exchange(
-        self, requests: list[tuple[int, int, int, bytes]], timeout: float, /
+        self, requests: Sequence[tuple[int | bytes, ...]], timeout: float, /
     ) -> list[tuple[int, str, int, bytes]]:
-        """Send each (broker or -1, API key, version, body), if that is the broker's version.
+        """Send each (broker or -1, API key, version, *pieces), if that is the broker's version.
 
         A result has an error code, the broker's address, its version or -1, and the body of the
         response or the message of the error.
@@ -213,7 +213,7 @@ def run_queues(
     /,
 ) -> tuple[list[int], list[int], int, int, int, int]: ...
 def bytes_of(data: object, field: str) -> bytes | None: ...
-def crc32c(data: bytes) -> int: ...
+def crc32c(data: bytes, before: int = 0) -> int: ...
 def inflate(codec: int, data: bytes, limit: int) -> bytes: ...
 
 # The size of the whole batches, and the last fields of `pabal.backups.batch_runs.Run`.
