@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from pabal import _requests, errors
+from pabal._base.arguments import INT64
 from pabal._base.real_time import attempts, monotonic, since_1970
 from pabal._requests.groups import OFFSETS_TOPIC
 from pabal._requests.transactions import STATE_TOPIC
@@ -28,6 +29,7 @@ from pabal.files.internal_records import DECODERS
 _PREPARED, _COMPLETED = (2, 3), (4, 5)  # The states of a transaction in its coordinator's log.
 _OFFSET_KEYS = (b"\0\0", b"\0\1")
 _SAMPLES_AT_ONCE = 2
+_CUTS_IN_A_ROW = 5
 
 
 class Cut(NamedTuple):
@@ -45,7 +47,7 @@ def take_cut(source: Source, copies: LogCopies) -> Cut:
     cut = None
     if STATE_TOPIC in source.topics:
         try:
-            cut = _Observation(source, copies).cut()
+            cut = _exact_cut(source, copies)
             reason = "transactions did not end in time; back up again"
         except errors.TopicAuthorizationFailedError:
             pass
@@ -57,6 +59,22 @@ def take_cut(source: Source, copies: LogCopies) -> Cut:
     # A new leader may get a marker twice, and a new coordinator may have hidden a group.
     if source.refresh():
         raise Changed("topics or leaders have changed")
+    return cut
+
+
+def _exact_cut(source: Source, copies: LogCopies) -> Cut | None:
+    """Cut again while the cut has a transaction, but not one whose records it has read."""
+    for _ in range(_CUTS_IN_A_ROW):
+        observation = _Observation(source, copies)
+        if not (cut := observation.cut()) or not (ahead := observation.groups_ahead(cut)):
+            return cut
+    assert cut
+    cut.progress.problems.extend(
+        f"group {group} has read a transaction in {names_of(partitions)} that committed after this "
+        "backup, which has the group's results: back up again, and check that the group reads with "
+        "isolation.level=read_committed"
+        for group, partitions in sorted(ahead.items())
+    )
     return cut
 
 
@@ -102,6 +120,8 @@ class _Observation:
         self._markers = defaultdict[Writer, list[int]](list)
         self._read_to = source.offsets(self._logs)
         self._ends: Offsets = {}  # From the latest sample of each partition.
+        self._stable: Offsets = {}  # No transaction after the cut has records below these.
+        self._consumed = defaultdict[TopicPartition, dict[str, int]](dict)  # In transactions.
 
     def cut(self) -> Cut | None:
         source = self._source
@@ -110,7 +130,8 @@ class _Observation:
         stable = source.offsets(source.partitions([OFFSETS_TOPIC]), stable=True)
         progress = read_progress(source)
         self._copies.settle()
-        self._sample([*source.partitions(source.selected), *stable], 2)
+        self._stable = source.offsets(source.partitions(source.selected), stable=True)
+        self._sample([*self._stable, *stable], 2)
         time, (first, second) = _now(), self._samples
         self._read_to |= first.ends
         for _ in self._attempts():
@@ -133,6 +154,33 @@ class _Observation:
         for partition in written & stable.keys():
             self._replay_commits(cut, partition, stable[partition])
         return cut
+
+    def groups_ahead(self, cut: Cut) -> dict[str, list[TopicPartition]]:
+        """Return the groups whose transactions have read records that a restore would abort.
+
+        The coordinators answer one by one, and both transactions may commit between two answers.
+        """
+        ahead = defaultdict[str, list[TopicPartition]](list)
+        for partition, offsets in self._consumed.items():
+            is_doubtful = partition in self._stable and cut.undone[partition]
+            if is_doubtful and max(offsets.values()) > self._stable[partition]:
+                first = min(self._undone_starts(partition, cut.undone[partition]), default=INT64)
+                for group, offset in offsets.items():
+                    if offset > first:
+                        ahead[group].append(partition)
+        return ahead
+
+    def _undone_starts(self, partition: TopicPartition, undone: list[int]) -> Iterator[int]:
+        """Yield the first offset of each transaction that one of these markers commits."""
+        starts: dict[int, int] = {}
+        end = max(undone) + 1
+        for _, batch in self._batches({partition: self._stable[partition]}, {partition: end}):
+            if is_marker(batch):
+                start = starts.pop(batch.producer_id, None)
+                if start is not None and batch.base_offset in undone and commits(batch):
+                    yield start
+            elif batch.transactional:
+                starts.setdefault(batch.producer_id, batch.base_offset)
 
     def _attempts(self) -> Iterator[float]:
         return attempts(monotonic() + self._source.client.timeout / 2)
@@ -207,14 +255,20 @@ class _Observation:
                 ended = pending.pop(batch.producer_id, [])
                 if commits(batch) and batch.base_offset not in cut.undone[partition]:
                     records += ended
+                    for group, position in _positions_in(ended):
+                        self._consumed[TopicPartition(*position[:2])][group] = position.offset
             elif batch.transactional:
                 pending[batch.producer_id] += batch.records()
             elif not batch.control and batch.base_offset < self._samples[0].ends[partition]:
                 records += batch.records()
-        for record in sorted(records):
-            if (record.key or b"").startswith(_OFFSET_KEYS):
-                _, _, key, value = DECODERS["offsets"](record)
-                if key and value:
-                    fields = value["offset"], value.get("leaderEpoch", -1), value["metadata"]
-                    position = Position(key["topic"], key["partition"], *fields, [])
-                    cut.progress.add(key["group"], position)
+        for group, position in _positions_in(sorted(records)):
+            cut.progress.add(group, position)
+
+
+def _positions_in(records: Iterable[StoredRecord]) -> Iterator[tuple[str, Position]]:
+    for record in records:
+        if (record.key or b"").startswith(_OFFSET_KEYS):
+            _, _, key, value = DECODERS["offsets"](record)
+            if key and value:
+                fields = value["offset"], value.get("leaderEpoch", -1), value["metadata"]
+                yield key["group"], Position(key["topic"], key["partition"], *fields, [])
