@@ -28,6 +28,7 @@ class Operator:
         self._sites = sites
         self._parts = parts
         self._is_planned = True  # Whether the last move was.
+        self._chosen_backup: int | None = None
         self.reports: list[str] = []
 
     def kill_at_home(self, number: int) -> None:
@@ -142,21 +143,37 @@ class Operator:
             self._sites.link.resume(truncate=True, discard=True, timeout=PATIENCE)
         self.sync()
 
-    def back_up(self) -> pabal.Backups:
+    def back_up(self) -> None:
+        self._chosen_backup = self._back_up(self._sites.home)
+
+    def back_up_elsewhere(self) -> None:
+        self._back_up(self._sites.other)
+
+    def _backups_of(self, cluster: pabal.Cluster) -> pabal.Backups:
+        return pabal.Backups(self._sites.folder / "backups" / cluster.cluster_id)
+
+    def _back_up(self, cluster: pabal.Cluster) -> int:
         """Each cluster's backups build on those from before its moves and truncations."""
-        home = self._sites.home
-        backups = pabal.Backups(self._sites.folder / "backups" / home.cluster_id)
-        report = pabal.backup(home, backups, timeout=PATIENCE)
+        backups = self._backups_of(cluster)
+        report = pabal.backup(cluster, backups, timeout=PATIENCE)
         require_none(report.problems, "the backup has problems")
         backups.prune(keep=2)
         backups.verify()
-        return backups
+        return report.number
+
+    def abandon(self) -> None:
+        """Backs the shop up, and makes an empty cluster its home."""
+        self.back_up()
+        self._sites.replace_other()
+        for part in self._parts:
+            part.synced()
+        self._sites.swap()
 
     def restore(self) -> None:
-        """Moves the shop by a backup, which may lose or repeat nothing."""
-        lost, backups = self._sites.home, self.back_up()
-        self._sites.replace_home()
-        report = pabal.restore(backups, self._sites.home, timeout=PATIENCE)
+        """Brings back exactly what was abandoned, whatever later backups have."""
+        lost, home = self._sites.other, self._sites.home
+        backups = self._backups_of(lost)
+        report = pabal.restore(backups, home, number=self._chosen_backup, timeout=PATIENCE)
         self.reports.append(str(report))
         require_none(report.problems, "the restore has problems")
         for part in self._parts:

@@ -68,7 +68,7 @@ class Part:
         """The old source has become the copy."""
 
     def restored(self, lost: pabal.Cluster, report: Report) -> None:
-        """The shop has moved to a new cluster, which has the last backup of the lost one."""
+        """The shop has moved to a new cluster, which has a backup of the lost one."""
 
     def rehearse(self, cluster: pabal.Cluster) -> None:
         """The part is to work on the copy during a drill, which must leave no trace."""

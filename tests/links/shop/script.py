@@ -90,6 +90,7 @@ class Setup:
     is_secured: bool = True  # With users and ACLs. The logins double the processor time.
     has_crashes: bool = False  # Whether brokers crash in the middle of the link's operations.
     is_restless: bool = False  # Whether the shop often does no work before and after a move.
+    restores_latest: bool = False  # Otherwise more work and a backup follow the restored one.
 
     @classmethod
     def choose(cls, seed: int) -> Setup:
@@ -101,6 +102,7 @@ class Setup:
             is_restless=random.random() < 0.5,
             is_secured=random.random() < 0.2,
             has_crashes=random.random() < 0.6,
+            restores_latest=random.random() < 0.3,
         )
 
 
@@ -150,8 +152,10 @@ def script_of(seed: int, setup: Setup, rounds: int = len(MOVES)) -> Script:
             random.shuffle(afterwards)
         lines += [*afterwards, "operator: reverse", next(upkeep)]
     # The last move shows whether the way back has left a sound copy.
-    lines += ["operator: promote", *some(work, 2, 6), "operator: restore"]
-    lines += ["till: sell {}", "operator: audit"]
+    lines += ["operator: promote", *some(work, 2, 6), "operator: abandon"]
+    if not setup.restores_latest:
+        lines += [*some(stray_work, 5, 7), "operator: back_up_elsewhere"]
+    lines += ["operator: restore", "till: sell {}", "operator: audit"]
     for index, line in enumerate(lines):
         if setup.has_crashes and line in CHANGES:
             lines[index] += f" {random.randint(1, CHANGES[line])} {random.randrange(6)}"

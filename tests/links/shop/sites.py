@@ -56,9 +56,9 @@ class Sites:
         if self.setup.is_secured:
             self.home.allow(user, operation, **resources)
 
-    def replace_home(self) -> None:
+    def replace_other(self) -> None:
         """Starts an empty cluster, which has no link."""
-        self.home = self._start(len(self.other.brokers))
+        self.other = self._start(len(self.other.brokers))
 
     def swap(self) -> None:
         self.home, self.other = self.other, self.home

@@ -89,7 +89,6 @@ class Stock(Part):
         )
 
     def restored(self, lost: pabal.Cluster, report: Report) -> None:
-        self._tables[self._sites.home] = self._tables[lost]
         self.audit()
 
     def rehearse(self, cluster: pabal.Cluster) -> None:
