@@ -120,7 +120,7 @@ def test_no_group_is_ahead_of_its_log(shop, empty, folder):
 
 def test_retention_counts_from_the_restore(shop, folder, tmp_path):
     def write_old(cluster, topic):
-        cluster.create_topic(topic, retention="7d")
+        cluster.create_topic(topic, retention="1h")
         with cluster.producer() as producer:
             producer.send(topic, b"old", timestamp=datetime.now(timezone.utc) - timedelta(days=30))
 
@@ -129,10 +129,10 @@ def test_retention_counts_from_the_restore(shop, folder, tmp_path):
     small_cluster(restore=folder, data_dir=tmp_path / "data").close()
     with small_cluster(data_dir=tmp_path / "data") as restored:
         write_old(restored, "witness")
-        restored.clock.advance("6d")
+        restored.clock.advance("50m")
         restored.wait_until(lambda: restored.topic("witness").offsets() == ((1, 1),))
         assert values(restored, "clicks") == [b"old"]
-        restored.clock.advance("2d")
+        restored.clock.advance("20m")
         restored.wait_until(lambda: restored.topic("clicks").offsets() == ((1, 1),))
 
 
