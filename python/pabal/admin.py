@@ -9,6 +9,7 @@
 
 from __future__ import annotations
 
+import logging
 import warnings
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
@@ -299,6 +300,11 @@ class Admin:
             new_name=None if new_name is None else text(new_name, "new_name"),
             topic_id=None if topic_id is None else text(topic_id, "topic_id"),
             force=flag(force, "force"),
+        )
+        logging.getLogger("pabal").warning(
+            "topic %s is back, but groups have lost their offsets in it: set them with "
+            "reset_group_offsets()",
+            new_name or name,
         )
         for loss in undeleted.losses:
             warnings.warn(loss, RuntimeWarning, stacklevel=2)

@@ -148,6 +148,13 @@ def test_a_name_that_is_in_use_again_keeps_both_topics(cluster, admin):
     assert (admin.list_deleted_topics(), findings(admin)) == ([], {})
 
 
+def test_the_loss_of_offsets_is_logged_once(cluster, admin, caplog):
+    cluster.create_topic("orders", 3)
+    delete(admin)
+    admin.undelete_topic("orders", new_name="sales")
+    assert caplog.text.count("topic sales is back, but groups have lost their offsets") == 1
+
+
 def test_a_folder_that_missed_an_undeletion_is_not_taken_for_the_topic(cluster, admin):
     absent = cluster.add_broker()
     admin.create_topic("orders", replicas=[[0, absent.id]])
