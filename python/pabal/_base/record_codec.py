@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import base64
 import struct
 from collections.abc import Mapping
 from itertools import chain, groupby, repeat
@@ -10,6 +9,7 @@ from typing import Any, NamedTuple
 
 from pabal._base.arguments import MAX_STRING_BYTES
 from pabal._base.guesses import did_you_mean
+from pabal._base.ids import id_bytes, id_text
 from pabal._base.plurals import counted
 from pabal.record_layouts import Field, Layout
 
@@ -247,7 +247,7 @@ def _scalar(field: Field, version: int, flexible: bool, cursor: Cursor) -> Any:
     if kind == "bool":
         return cursor.take(1) != b"\0"
     if kind == "uuid":
-        return base64.urlsafe_b64encode(cursor.take(16)).rstrip(b"=").decode()
+        return id_text(cursor.take(16))
     return _bytes_or_text(field, version, flexible, cursor)
 
 
@@ -362,7 +362,7 @@ def _encode_field(
 
 def _encoded_scalar(kind: str, flexible: bool, value: Any) -> bytes:
     if kind == "uuid":
-        return base64.urlsafe_b64decode(value + "==")
+        return id_bytes(value)
     if kind not in ("string", "bytes"):
         return _NUMBERS["int8" if kind == "bool" else kind].pack(value)
     form = ">h" if kind == "string" else ">i"

@@ -6,12 +6,12 @@ complete, and become the request that creates the topic again.
 
 from __future__ import annotations
 
-import base64
 import secrets
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from pabal import errors
+from pabal._base.ids import id_bytes, id_text
 from pabal._requests import cluster, replicas, topics
 from pabal._requests.client import Client
 from pabal._requests.results import Message
@@ -161,8 +161,7 @@ def _planned(notes: Notes, sibling: Message) -> Message:
 def _renamed_id(topic_id: str) -> str:
     """Returns a new id that ends as the old one begins, by which brokers find their folders."""
     fresh = secrets.randbits(63).to_bytes(8, "big")  # Its text does not begin with a dash.
-    old = base64.urlsafe_b64decode(topic_id + "==")
-    return base64.urlsafe_b64encode(fresh + old[:8]).decode().rstrip("=")
+    return id_text(fresh + id_bytes(topic_id)[:8])
 
 
 def _create(client: Client, request: Message) -> None:

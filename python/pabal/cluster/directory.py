@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import base64
 import os
 import uuid
 from contextlib import suppress
 from pathlib import Path
 
 from pabal._base import watchdog
+from pabal._base.ids import id_text
 from pabal._base.properties import read_properties
 
 __all__ = ["ClusterDirectory", "new_cluster_id"]
@@ -87,5 +87,5 @@ def new_cluster_id() -> str:
     >>> len(new_cluster_id())
     22
     """
-    found = base64.urlsafe_b64encode(uuid.uuid4().bytes).decode().rstrip("=")
+    found = id_text(uuid.uuid4().bytes)
     return new_cluster_id() if found.startswith("-") else found  # It would look like an option.
