@@ -308,7 +308,7 @@ def _commands() -> Iterator[str]:
     yield "## Kafka's tools"
     yield "These tools work like Kafka's, with [a few differences](command-line.md#kafkas-tools)."
     # kafka-server-start has no parser: it passes its arguments to the server.
-    tools = [name for name in tool._TOOLS if name != "kafka-server-start"]
+    tools = [name for name in tool.TOOLS if name != "kafka-server-start"]
     yield _table(("Tool", "Options"), ((f"`pabal {one}`", _tool_options(one)) for one in tools))
 
 

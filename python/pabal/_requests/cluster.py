@@ -7,11 +7,13 @@ from collections.abc import Mapping
 from pabal import errors
 from pabal._requests.client import Client
 from pabal._requests.results import Message, error_in, failed_parts
+from pabal._requests.routes import BROKER
 from pabal._requests.sending import Api, send
 from pabal.descriptions import BrokerNode, ClusterDescription, FeatureDescription
 
 __all__ = [
     "UPGRADE_TYPES",
+    "api_versions",
     "describe",
     "describe_controllers",
     "describe_features",
@@ -28,6 +30,7 @@ _FENCED = Api("DescribeCluster", "listing fenced brokers", "4.0", lowest_version
 _CONTROLLERS = Api("DescribeCluster", "describing controllers", "3.7", "ALTER", lowest_version=1)
 _UNREGISTER = Api("UnregisterBroker", "unregistering brokers", "3.3", "ALTER")
 _FEATURES = Api("ApiVersions", "describing features", "2.4")
+_VERSIONS = Api("ApiVersions", "listing versions", "0.10", route=BROKER)
 _UPDATE = Api("UpdateFeatures", "feature levels", "2.7", "ALTER")
 _VALIDATE = Api("UpdateFeatures", "validating feature levels", "3.3", "ALTER", lowest_version=1)
 
@@ -64,12 +67,15 @@ def unregister_broker(client: Client, broker: int) -> None:
     send(client, _UNREGISTER, {"brokerId": broker})
 
 
+def api_versions(client: Client, broker: int) -> dict[int, tuple[int, int]]:
+    """Return the lowest and highest version of each API that a broker serves, by its key."""
+    apis = send(client, _VERSIONS, _software(), broker)["apiKeys"]
+    return {api["apiKey"]: (api["minVersion"], api["maxVersion"]) for api in apis}
+
+
 def describe_features(client: Client) -> FeatureDescription:
     """Return the cluster's feature levels, and those that the answering broker supports."""
-    from pabal._base.version import __version__  # Slow to import.
-
-    request = {"clientSoftwareName": "pabal", "clientSoftwareVersion": __version__}
-    response = send(client, _FEATURES, request)
+    response = send(client, _FEATURES, _software())
     supported = response.get("supportedFeatures", ())
     return FeatureDescription(
         {one["name"]: one["maxVersionLevel"] for one in response.get("finalizedFeatures", ())},
@@ -93,6 +99,12 @@ def update_features(
     for _, part in failed_parts(response):
         error = error_in(part, _UPDATE.right, "")
         raise type(error)(f"{part['feature']}: {error}")
+
+
+def _software() -> Message:
+    from pabal._base.version import __version__  # Slow to import.
+
+    return {"clientSoftwareName": "pabal", "clientSoftwareVersion": __version__}
 
 
 def _cluster(response: Message) -> ClusterDescription:

@@ -129,7 +129,8 @@ def _parser(command: str | None, *, is_alone: bool = False) -> CommandParser:
         "kafka-consumer-perf-test, kafka-acls, kafka-delegation-tokens, kafka-streams-groups, "
         "kafka-streams-application-reset, kafka-cluster, kafka-features, kafka-leader-election, "
         "kafka-log-dirs, kafka-metadata-quorum, kafka-reassign-partitions, kafka-server-start, "
-        "kafka-storage, kafka-share-groups, kafka-console-share-consumer.",
+        "kafka-storage, kafka-share-groups, kafka-console-share-consumer, "
+        "kafka-broker-api-versions, kafka-ready.",
     )
     parser.add_argument("--version", action="store_true", help="print the version and exit")
     for name, (module, text) in _COMMANDS.items():

@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from pabal.admin import Admin, ClusterDescription
 
 __all__ = [
+    "TOOLS",
     "UNREACHABLE",
     "ToolParser",
     "add_command_config",
@@ -50,8 +51,9 @@ __all__ = [
 ]
 
 # Each is a module of this folder with a `main`: kafka-topics is topics.py.
-_TOOLS = (
+TOOLS = (
     "kafka-acls",
+    "kafka-broker-api-versions",
     "kafka-cluster",
     "kafka-configs",
     "kafka-console-consumer",
@@ -68,6 +70,7 @@ _TOOLS = (
     "kafka-log-dirs",
     "kafka-metadata-quorum",
     "kafka-producer-perf-test",
+    "kafka-ready",
     "kafka-reassign-partitions",
     "kafka-server-start",
     "kafka-share-groups",
@@ -78,7 +81,6 @@ _TOOLS = (
 )
 # What comes closest to the tools that are missing.
 _INSTEAD = {
-    "kafka-broker-api-versions": "pabal cluster describe",
     "kafka-groups": "pabal group list",
     "kafka-metadata-shell": "pabal dump",
     "kafka-server-stop": "SIGTERM",
@@ -100,8 +102,8 @@ def main(tool: str, arguments: Sequence[str]) -> int:
     1
     """
     tool = tool.removesuffix(".sh")
-    if tool not in _TOOLS:
-        instead = _INSTEAD.get(tool, ", ".join(_TOOLS))
+    if tool not in TOOLS:
+        instead = _INSTEAD.get(tool, ", ".join(TOOLS))
         print(f"pabal: {tool} is not supported: use {instead}", file=sys.stderr)
         return 1
     module = tool.removeprefix("kafka-").replace("-", "_")
