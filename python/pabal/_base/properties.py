@@ -17,6 +17,8 @@ __all__ = [
     "CONFIG_SOURCES",
     "ConfigOperation",
     "broker_properties",
+    "list_items",
+    "properties_text",
     "property_text",
     "property_texts",
     "read_properties",
@@ -171,6 +173,20 @@ def broker_properties(config: Mapping[str, object]) -> dict[str, str]:
         if unknown := _core.unknown_setting(name):
             raise InvalidConfigError(unknown)
     return properties
+
+
+def list_items(value: str) -> list[str]:
+    """Return the parts of a property between its commas."""
+    return [part.strip() for part in value.split(",") if part.strip()]
+
+
+def properties_text(properties: Mapping[str, str]) -> str:
+    """The content of a Java properties file."""
+    lines = []
+    for name, value in properties.items():
+        escaped = value.replace("\\", "\\\\").replace("\n", "\\n").replace("\r", "\\r")
+        lines.append(f"{name}={escaped}\n")
+    return "".join(lines)
 
 
 def read_properties(path: str | PathLike[str]) -> dict[str, str]:

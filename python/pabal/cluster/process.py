@@ -14,6 +14,7 @@ from typing import IO, NamedTuple
 
 from pabal._base import watchdog
 from pabal._base.programs import native_program
+from pabal._base.properties import properties_text
 from pabal._base.real_time import is_readable_by, is_true_by, monotonic
 from pabal.errors import PabalError
 
@@ -55,15 +56,6 @@ class UnaskedEnd(NamedTuple):
 def server_program() -> Path:
     """The path of the installed ``pabal-server``."""
     return native_program("pabal-server")
-
-
-def properties_text(properties: Mapping[str, str]) -> str:
-    """The content of a Java properties file."""
-    lines = []
-    for name, value in properties.items():
-        escaped = value.replace("\\", "\\\\").replace("\n", "\\n").replace("\r", "\\r")
-        lines.append(f"{name}={escaped}\n")
-    return "".join(lines)
 
 
 def start_server(

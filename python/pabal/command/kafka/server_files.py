@@ -6,7 +6,7 @@ import socket
 from pathlib import Path
 
 from pabal._base.arguments import address_text, host_and_port
-from pabal._base.properties import read_properties
+from pabal._base.properties import list_items, read_properties
 from pabal.errors import PabalError
 
 __all__ = ["ServerFile", "identity_of"]
@@ -24,7 +24,7 @@ class ServerFile:
         value = self._properties.get(name, "")
         if "${" in value and self._properties.get("config.providers"):
             raise PabalError(f"{self.path}: {name} uses a config provider; write its value instead")
-        return [part.strip() for part in value.split(",") if part.strip()]
+        return list_items(value)
 
     @property
     def metadata_directory(self) -> Path:

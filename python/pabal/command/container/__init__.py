@@ -1,0 +1,1 @@
+"""Configures a server as the images apache/kafka and confluentinc/cp-kafka configure Kafka."""

@@ -1,0 +1,98 @@
+"""Adds the properties that Kafka's images provide, and a controller in place of ZooKeeper."""
+
+from __future__ import annotations
+
+import re
+import socket
+from collections.abc import Mapping
+
+from pabal._base.properties import list_items
+from pabal.command.container.listeners import PROTOCOL_MAP, listeners_in, protocols_of
+from pabal.errors import PabalError
+
+__all__ = ["check_single_broker", "has_quorum_settings", "with_defaults"]
+
+_ADVERTISED = "advertised.listeners"
+_ZOOKEEPER_AUTHORIZERS = (
+    "kafka.security.auth.SimpleAclAuthorizer",
+    "kafka.security.authorizer.AclAuthorizer",
+)
+_AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+_NAME_CONTROLLERS = (
+    "set KAFKA_PROCESS_ROLES, KAFKA_CONTROLLER_QUORUM_VOTERS and KAFKA_CONTROLLER_LISTENER_NAMES, "
+    "and add that listener to KAFKA_LISTENERS and KAFKA_LISTENER_SECURITY_PROTOCOL_MAP"
+)
+
+
+def has_quorum_settings(properties: Mapping[str, str]) -> bool:
+    """Whether the properties say anything about who the controllers are."""
+    names = ("process.roles", "controller.listener.names")
+    addresses = ("controller.quorum.voters", "controller.quorum.bootstrap.servers")
+    return any(properties.get(name) for name in (*names, *addresses))
+
+
+def check_single_broker(properties: Mapping[str, str]) -> None:
+    """Refuse settings from the time of ZooKeeper, unless they are those of an only broker.
+
+    Only ZooKeeper knew the other brokers, so each of them would become a cluster of its own.
+    """
+    factors = {"offsets.topic.replication.factor": "3", **properties}
+    is_first = properties.get("broker.id", properties.get("node.id", "1")) in ("-1", "0", "1")
+    if is_first and all(factors[name] == "1" for name in factors if "replication.factor" in name):
+        return
+    raise PabalError(
+        "pabal has no ZooKeeper, and this broker's id or replication factors are those of a "
+        "cluster with several brokers. If it is the only one, remove KAFKA_ZOOKEEPER_CONNECT. "
+        f"Otherwise, {_NAME_CONTROLLERS}"
+    )
+
+
+def with_defaults(given: Mapping[str, str]) -> dict[str, str]:
+    """Return the properties with all that a server needs besides."""
+    properties = dict(given)
+    for name in ("listeners", _ADVERTISED, "log.dirs", "log.dir"):
+        if properties.get(name) == "":
+            del properties[name]
+    if "log.dir" not in properties:
+        properties.setdefault("log.dirs", "/var/lib/kafka/data")
+    if "listeners" not in properties:
+        advertised = properties.setdefault(_ADVERTISED, "PLAINTEXT://localhost:9092")
+        properties["listeners"] = re.sub("://[^,]*:", "://0.0.0.0:", advertised)
+    if properties.get("authorizer.class.name") in _ZOOKEEPER_AUTHORIZERS:
+        properties["authorizer.class.name"] = _AUTHORIZER
+    if has_quorum_settings(properties):
+        return properties | _advertised_controllers(properties)
+    return properties | _own_controller(properties)
+
+
+def _advertised_controllers(properties: Mapping[str, str]) -> dict[str, str]:
+    """Advertise a controller on 0.0.0.0 by its host's name: the images allow no setting for it."""
+    names = set(list_items(properties.get("controller.listener.names", "").upper()))
+    names -= {listener.name for listener in listeners_in(properties, _ADVERTISED)}
+    added = [
+        f"{name}://{socket.gethostname()}:{port}"
+        for name, host, port in listeners_in(properties)
+        if name in names and host in ("0.0.0.0", "[::]")
+    ]
+    advertised = list_items(properties.get(_ADVERTISED, ""))
+    return {_ADVERTISED: ",".join(advertised + added)} if added else {}
+
+
+def _own_controller(properties: Mapping[str, str]) -> dict[str, str]:
+    protocols = protocols_of(properties)
+    # The server reports a listener that has no protocol.
+    used = {protocols.get(listener.name, "PLAINTEXT") for listener in listeners_in(properties)}
+    if "PLAINTEXT" not in used:
+        raise PabalError(
+            "all listeners are secured, so pabal does not add a PLAINTEXT one for its controller: "
+            + _NAME_CONTROLLERS
+        )
+    added = {
+        "process.roles": "broker,controller",
+        "controller.listener.names": "CONTROLLER",
+        "listeners": ",".join([*list_items(properties["listeners"]), "CONTROLLER://127.0.0.1:0"]),
+        PROTOCOL_MAP: ",".join(map(":".join, {"CONTROLLER": "PLAINTEXT", **protocols}.items())),
+    }
+    if "node.id" not in properties and properties.get("broker.id", "-1") == "-1":
+        added["node.id"] = "1"
+    return added

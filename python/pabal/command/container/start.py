@@ -1,0 +1,112 @@
+"""Starts ``pabal-server`` with the settings of a container's environment."""
+
+from __future__ import annotations
+
+import os
+import re
+import socket
+import sys
+import tempfile
+from collections.abc import Mapping
+from pathlib import Path
+from typing import IO, NamedTuple, NoReturn
+
+from pabal import _core
+from pabal._base.programs import native_program
+from pabal._base.properties import properties_text, read_properties
+from pabal.command.container.defaults import check_single_broker, has_quorum_settings, with_defaults
+from pabal.command.container.variables import property_name, translate
+from pabal.errors import PabalError
+
+__all__ = ["Setup", "become_server", "setup_from"]
+
+_MOUNTED_FILES = ("/mnt/shared/config/server.properties", "/etc/kafka/docker/server.properties")
+_CLUSTER_ID = "5L6g3nShT-eMCtK--X86sw"  # The default of apache/kafka, and so that of its volumes.
+_LEVEL_VARIABLE = "KAFKA_LOG4J_ROOT_LOGLEVEL"
+_LEVELS = {"TRACE": "debug", "DEBUG": "debug", "INFO": "info", "WARN": "warning", "ERROR": "error"}
+_JAAS_OPTION = "-Djava.security.auth.login.config="
+_METRICS = "pabal.metrics.listener"
+
+
+class Setup(NamedTuple):
+    """What a server is started with, and what its user has to know about that."""
+
+    properties: dict[str, str]
+    arguments: list[str]
+    warnings: list[str]
+
+
+def setup_from(environment: Mapping[str, str], from_file: Mapping[str, str]) -> Setup:
+    """Return the setup for the variables of Kafka's images, which override a file's properties."""
+    variables = {name: value for name, value in environment.items() if name.startswith("KAFKA_")}
+    arguments = [f"--cluster-id={environment.get('CLUSTER_ID', '').strip() or _CLUSTER_ID}"]
+    warnings = []
+    if variables.get(_LEVEL_VARIABLE, "").upper() in _LEVELS:
+        arguments.append(f"--log-level={_LEVELS[variables.pop(_LEVEL_VARIABLE).upper()]}")
+    has_jaas_file = _JAAS_OPTION in variables.get("KAFKA_OPTS", "")
+    if has_jaas_file and len(variables.pop("KAFKA_OPTS").split()) > 1:
+        warnings.append("ignoring KAFKA_OPTS, except for its JAAS file")
+
+    properties, unused = translate(variables, from_file)
+    if not properties.get("listeners") and not properties.get("advertised.listeners"):
+        secured = [name for name in (*variables, *from_file) if _is_about_logins(name)]
+        if secured or has_jaas_file:
+            raise PabalError(
+                f"{min(secured, default='KAFKA_OPTS')} is set, but the default listener has "
+                "neither TLS nor logins: set KAFKA_LISTENERS"
+            )
+    zookeeper = variables.get("KAFKA_ZOOKEEPER_CONNECT") or from_file.get("zookeeper.connect")
+    if zookeeper and not has_quorum_settings(properties):
+        check_single_broker(properties)
+        warnings.append("pabal has no ZooKeeper: this broker is a cluster of its own")
+    unused += [name for name in environment if name.startswith(("CONFLUENT_", "JMX_"))]
+    warnings += [f"ignoring {variable}{_suggestion(variable)}" for variable in sorted(unused)]
+    return Setup(with_defaults(properties), arguments, warnings)
+
+
+def become_server(file: str | None, ready_url_file: str | None) -> NoReturn:
+    """Replace this process with the server that its environment describes."""
+    file = file or next(filter(os.path.exists, _MOUNTED_FILES), None)
+    try:
+        from_file = read_properties(file) if file else {}
+    except ValueError as error:
+        raise PabalError(str(error)) from None
+    trimmed = {name: value.strip() for name, value in from_file.items()}
+    properties, arguments, warnings = setup_from(os.environ, trimmed)
+    for warning in warnings:
+        print(f"pabal: warning: {warning}", file=sys.stderr, flush=True)
+    if ready_url_file:
+        address = properties[_METRICS] = properties.get(_METRICS) or _free_address()
+        local = re.sub(r"^(0\.0\.0\.0)?:", "127.0.0.1:", address).replace("[::]", "[::1]")
+        Path(ready_url_file).write_text(f"http://{local}/ready\n", encoding="utf-8")
+    # The server splits these at spaces, but YAML often puts each option on a line of its own.
+    os.environ["KAFKA_OPTS"] = " ".join(os.environ.get("KAFKA_OPTS", "").split())
+    program = str(native_program("pabal-server"))
+    with _nameless_file() as config:  # Passwords must not show in the list of processes.
+        config.write(properties_text(properties).encode())
+        config.flush()
+        config.seek(0)
+        os.set_inheritable(config.fileno(), True)
+        os.execv(program, [program, f"/dev/fd/{config.fileno()}", *arguments])
+
+
+def _is_about_logins(name: str) -> bool:
+    return bool(re.search("ssl|tls|sasl|jaas|password|security.protocol(?!.map)", name.lower()))
+
+
+def _suggestion(variable: str) -> str:
+    problem = _core.unknown_setting(property_name(variable)) or ""
+    return "".join(problem.partition("; did you mean")[1:])
+
+
+def _free_address() -> str:
+    """A fixed port would collide between containers that share their host's network."""
+    with socket.socket() as probe:
+        probe.bind(("127.0.0.1", 0))
+        return f"127.0.0.1:{probe.getsockname()[1]}"
+
+
+def _nameless_file() -> IO[bytes]:
+    if hasattr(os, "memfd_create"):
+        return open(os.memfd_create("server.properties"), "w+b")
+    return tempfile.TemporaryFile()
