@@ -1,0 +1,52 @@
+# A replacement for the images apache/kafka and confluentinc/cp-kafka. After `make wheel`:
+#
+#     docker build -t pabal -f docs/examples/container/Dockerfile dist
+
+# The base needs apt, and the wheel's version of Python: Debian 12 has 3.11.
+ARG BASE=docker.io/library/debian:12-slim
+
+FROM $BASE AS system
+# Health checks use curl and nc.
+RUN apt-get update \
+    && apt-get install -y --no-install-recommends ca-certificates curl netcat-openbsd python3 \
+    && rm -rf /var/lib/apt/lists/*
+
+FROM system AS package
+RUN apt-get update && apt-get install -y --no-install-recommends python3-venv
+RUN python3 -m venv /opt/pabal
+COPY pabal-*.whl /wheels/
+RUN /opt/pabal/bin/pip install --no-index --find-links /wheels pabal
+
+FROM system
+COPY --from=package /opt/pabal /opt/pabal
+
+# The user, folders and commands that compose files expect of Kafka's images.
+RUN set -eu; \
+    useradd --uid 1000 --non-unique --create-home appuser; \
+    install -d -o appuser -g root -m 775 /var/lib/kafka /var/lib/kafka/data /var/log/kafka \
+        /tmp/kafka-logs /tmp/kraft-combined-logs /etc/kafka /etc/kafka/secrets \
+        /opt/kafka /opt/kafka/config /mnt/shared/config; \
+    ln -s /opt/pabal/bin/pabal /opt/pabal/bin/pabal-server /usr/bin/; \
+    ln -s pabal /usr/bin/cub; \
+    script() { \
+        mkdir -p "${1%/*}"; \
+        printf '#!/bin/sh\nexec pabal %s "$@"\n' "$2" >"$1"; \
+        chmod 755 "$1"; \
+    }; \
+    tools=$(/opt/pabal/bin/python -c 'from pabal.command.kafka.tool import TOOLS; print(*TOOLS)'); \
+    for tool in $tools; do \
+        script "/usr/bin/$tool" "$tool"; \
+        script "/opt/kafka/bin/$tool.sh" "$tool"; \
+    done; \
+    for run in /etc/kafka/docker/run /etc/confluent/docker/run; do \
+        script "$run" "broker --from-environment --ready-url-file /tmp/pabal-ready-url"; \
+    done
+ENV PATH=/usr/local/bin:/usr/sbin:/usr/bin:/opt/kafka/bin
+
+USER 1000
+VOLUME /var/lib/kafka/data
+EXPOSE 9092
+HEALTHCHECK --interval=5s --timeout=5s --start-period=2m \
+    CMD curl -sS --fail-with-body --noproxy '*' "$(cat /tmp/pabal-ready-url)" || exit 1
+# As in Kafka's images, there is no ENTRYPOINT, so a service's `command` replaces the broker.
+CMD ["/etc/kafka/docker/run"]
