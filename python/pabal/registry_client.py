@@ -199,6 +199,18 @@ class RegistryClient:
         raise RegistryError(message, status, code)
 
 
+def urls_of(registry: str | RegistryClient | None) -> str | None:
+    """Return the URLs of a registry without their logins, so that they can be compared and kept."""
+    if registry is None:
+        return None
+    addresses = (
+        map(_address, registry.split(",")) if isinstance(registry, str) else registry._addresses
+    )
+    return ",".join(
+        f"{at.scheme}://{at.netloc.rpartition('@')[2]}{at.path.rstrip('/')}" for at in addresses
+    )
+
+
 def _address(url: str) -> SplitResult:
     with suppress(ValueError):  # Its text could quote a password.
         address = urlsplit(url.strip())

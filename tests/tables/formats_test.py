@@ -14,6 +14,7 @@ import pytest
 from google.protobuf.struct_pb2 import Struct
 
 from pabal import Cluster, Topic
+from pabal.registry_client import RegistryClient
 from pabal.schemas import AvroSerializer, ProtobufSerializer
 from pabal.serializers import SerializationError
 
@@ -214,6 +215,14 @@ def test_latest_compares_keys_across_their_schemas(topic: Topic, avro: Avro) -> 
 def test_a_copy_without_the_registry_warns(cluster: Cluster, sales: Topic, wide: Topic) -> None:
     with pytest.warns(RuntimeWarning, match="schemas of another registry"):
         Topic(wide.name, cluster.bootstrap_servers).write(sales.head())
+
+
+@pytest.mark.filterwarnings("error")
+def test_a_client_and_its_url_are_one_registry(cluster: Cluster, sales: Topic, wide: Topic) -> None:
+    client = RegistryClient(cluster.registry().url.replace("//", "//ann:secret@"))
+    pickled = pickle.dumps(sales.read(registry=client))
+    assert b"secret" not in pickled
+    assert wide.write(pickle.loads(pickled)) == 2
 
 
 def test_json_in_a_topic_with_a_schema_warns(sales: Topic) -> None:

@@ -11,7 +11,7 @@ from pabal._base.arguments import text, timestamp
 from pabal._base.notices import warn
 from pabal._base.positions import parse_time
 from pabal.records import Record
-from pabal.registry_client import RegistryClient
+from pabal.registry_client import RegistryClient, urls_of
 from pabal.rows.changes import Headers
 from pabal.rows.registry_formats import SCHEMA_IDS, Part, framed
 from pabal.serializers import Format, Serializer, serialized, serializer_of
@@ -195,7 +195,8 @@ def _kept_parts(row: Any, recipe: Recipe) -> tuple[dict[Part, bytes | None], Hea
         has_schema = (frame := framed(original, part)) and frame[0] and not isinstance(shown, bytes)
         if not serializer and original.is_shown_by(row, part):
             kept[part] = getattr(original, part)
-            if has_schema and original.decoder.registry != recipe.registry:
+            own, other = original.decoder.registry, recipe.registry
+            if has_schema and own != other and urls_of(own) != urls_of(other):
                 recipe.warn_once(
                     f"the copied {part}s name schemas of another registry than that of "
                     f"{recipe.topic}: read them with registry=, or pass {part}_serializer="

@@ -10,6 +10,7 @@ from typing import NamedTuple
 from pabal._base.notices import warn
 from pabal._base.plurals import counted
 from pabal.records import Record
+from pabal.registry_client import urls_of
 from pabal.rows.changes import Headers
 from pabal.rows.inference import type_of
 from pabal.rows.json_values import from_json
@@ -141,9 +142,7 @@ class Original:
         return self
 
     def __reduce__(self) -> tuple[type, tuple[object, ...]]:
-        decode, registry = self.decoder.decode, self.decoder.registry
-        # A client and a URL with a login hold secrets.
-        url = registry if isinstance(registry, str) and "@" not in registry else None
+        decode, url = self.decoder.decode, urls_of(self.decoder.registry)
         pickled = _Pickled(url, decode(self, "key"), decode(self, "value"))
         return Original, (self.key, self.value, self.headers, pickled)
 
