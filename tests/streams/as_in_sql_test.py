@@ -211,13 +211,6 @@ def test_a_row_takes_back_what_the_clock_had_made_of_it():
     assert test.read("total")[-1] == {"overdue": 0}
 
 
-def test_a_join_of_other_columns_is_inner_or_left():
-    blog = Streams("blog")
-    posts, people = blog.table("posts", Post, key="id"), blog.table("people", Person, key="author")
-    with pytest.raises(ValueError, match="joined by their keys allow how='full'"):
-        posts.join(people, on="city", how="full")
-
-
 def test_names_tell_two_totals_and_two_joins_of_the_same_tables_apart():
     blog = Streams("blog")
     posts, people = blog.table("posts", Post, key="id"), blog.table("people", Person, key="author")

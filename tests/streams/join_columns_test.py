@@ -239,18 +239,6 @@ def test_a_fraction_is_not_rounded_to_the_key(shop, customers, orders):
         pairs(shop, orders.to_stream().join(halves, on="customer_id"))
 
 
-@pytest.mark.parametrize("has_both", [False, True])
-def test_a_full_join_warns_if_it_pairs_nulls(shop, customers, orders, has_both, caplog):
-    null = lit(None).cast(int)
-    left = customers.group_by(region=null).agg(col("name").max())
-    right = orders.group_by(region=null if has_both else lit(1)).agg(col("order_id").max())
-    left.join(right, on="region", how="full").to("out")
-    shop.apply(
-        customers=CUSTOMERS, orders=ORDERS, key={"customers": "customer_id", "orders": "order_id"}
-    )
-    assert ("call fill_null before group_by" in caplog.text) == has_both
-
-
 @pytest.mark.parametrize(
     ("value", "expected"),
     [

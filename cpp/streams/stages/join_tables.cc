@@ -11,9 +11,9 @@ namespace pabal::streams {
 namespace {
 
 constexpr std::string_view shared_null_key =
-    "both tables have a row with null in its key. SQL keeps them apart, but the result has one row "
-    "for each key, so they are paired; call fill_null before group_by, with different values to "
-    "keep them apart, or with the same value to pair them";
+    "both tables have a row with null in its key. SQL keeps them apart, but this result has one "
+    "row for each key, so they are paired; join with on= and do not use the result's key, or call "
+    "fill_null before group_by, with different values to keep them apart";
 
 class JoinTablesStage final : public Stage {
 public:

@@ -135,7 +135,7 @@ class Flow(Generic[T]):
         if history == "inherit":
             kept = self._node.step.shape.history
             history = None if kept is None else timedelta(microseconds=kept)
-        return as_table(stored(self._node, text(name, "name"), history, ttl))
+        return as_table(stored(self._node.with_joined_key(), text(name, "name"), history, ttl))
 
     def with_headers(self, headers: Mapping[str, IntoExpr]) -> Self:
         """Set headers of the records that `to` writes, to texts or bytes. A null removes one.

@@ -112,7 +112,7 @@ class Join:
         which earlier programs may use.
         """
         copies = set()
-        for name, part in () if on is None or self.how == "full" else _key(on):
+        for name, part in () if on is None else _key(on):
             if name not in self.right.names or not columns_in(part) <= {*self.right.names}:
                 continue
             origin = origin_of(self.right.step, part)
@@ -170,7 +170,8 @@ class Join:
             )
         if self.how == "full":
             raise ValueError(
-                "only tables that are joined by their keys allow how='full'; use 'inner' or 'left'"
+                "how='full' compares two keys, or columns of both tables; pass on=, or both "
+                "left_on= and right_on="
             )
         own = self.left.names
         kept = [name for name in self.right.names if name not in shared]

@@ -16,6 +16,7 @@ from pabal.streams.steps import Step
 
 CHANGE_KEY = ("with_key", "aggregate", "process", "join_table", "join_streams")
 _PICK_A_VALUE = ("first", "last", "min", "max")
+_MAKE_NO_NULLS = ("add", "subtract", "multiply", "dt.", "str.slice", "str.to_lower", "str.to_upper")
 
 
 class Origin(NamedTuple):
@@ -27,6 +28,8 @@ class Origin(NamedTuple):
     # The casts, and the steps that have taken the value from another row.
     detours: tuple[object, ...] = ()
     reads: frozenset[str] = frozenset()  # The columns of the step that the expression reads.
+    # It is null only where one of these columns of the step is; None if that is not known.
+    null_with: frozenset[str] | None = None
 
     def through(self, *detours: object) -> Origin:
         """Return the origin of a value that need not equal this one any more."""
@@ -47,9 +50,8 @@ def origin_of(step: Step, value: Expr, *fields: str) -> Origin:
     if function == "col" and name == hidden("key") and len(key := key_origins(step)) == 1:
         return key[0]
     if function != "col" or name not in step.names:
-        return Origin(
-            step, ".".join([repr(value), *fields]), True, (), frozenset(columns_in(value))
-        )
+        reads, null_with = frozenset(columns_in(value)), None if fields else _null_with(value)
+        return Origin(step, ".".join([repr(value), *fields]), True, (), reads, null_with)
     if step.kind == "aggregate":
         return _in_aggregate(step, name, fields)
     if step.kind in ("source", "merge") or (step.call and step.call.result):
@@ -77,6 +79,37 @@ def key_origins(step: Step) -> list[Origin]:
     return key_origins(step.inputs[0]) + [Origin(step, names[-1], is_computed=True)] * has_index
 
 
+def may_be_null(origin: Origin) -> bool:
+    """Return False if the program shows that a value is never null."""
+    step = origin.step
+    for detour in origin.detours:
+        if not (isinstance(detour, Step) and detour.options.get("how") == "inner"):
+            return True
+    if origin.null_with is not None:
+        return any(may_be_null(origin_of(step, column(name))) for name in origin.null_with)
+    if step.kind == "source" and (
+        origin.name.startswith(hidden("")) or origin in key_origins(step)
+    ):
+        return False
+    is_decoded = step.kind == "source" or step.call
+    return not (
+        is_decoded and any(f.is_required for f in step.shape.schema if f.name == origin.name)
+    )
+
+
+def _null_with(value: Expr) -> frozenset[str] | None:
+    function, arguments = value._function, value._arguments
+    if function == "col" and not str(value._value).startswith(hidden("")):
+        return frozenset({str(value._value)})
+    if function in ("col", "lit"):
+        return None if value._value is None else frozenset()
+    if function == "fill_null":
+        return _null_with(arguments[-1])
+    parts = [part for part in map(_null_with, arguments) if part is not None]
+    is_known = function.startswith(_MAKE_NO_NULLS) and len(parts) == len(arguments)
+    return frozenset().union(*parts) if is_known else None
+
+
 def columns_in(expression: Expr) -> set[str]:
     """Return the columns that an expression reads, including those of the record."""
     if expression._function == "col":
@@ -94,12 +127,11 @@ def is_record_key(key: Columns) -> bool:
     return [repr(part) for _, part in key] in ([repr(record.key)], [repr(record.key_bytes)])
 
 
-def right_name(join: Step, name: str) -> str:
+def right_name(inputs: tuple[Step, ...], suffix: str, name: str) -> str:
     """Return the name that a column of a join has in its right input."""
-    left, right = (side.names for side in join.inputs)
-    suffix = join.options["suffix"]
+    left, right = (side.names for side in inputs)
     own = name.removesuffix(suffix) if name in left or name not in right else name
-    return own if own in right or own == name else right_name(join, own)
+    return own if own in right or own == name else right_name(inputs, suffix, own)
 
 
 def _keeps_spelling(step: Step, cast: Expr) -> bool:
@@ -122,7 +154,8 @@ def _in_aggregate(step: Step, name: str, fields: tuple[str, ...]) -> Origin:
 
 def _on_the_right(join: Step, name: str, fields: tuple[str, ...]) -> Origin:
     left, right = join.inputs
-    origin, key = origin_of(right, column(right_name(join, name)), *fields), key_origins(right)
+    own = right_name(join.inputs, join.options["suffix"], name)
+    origin, key = origin_of(right, column(own), *fields), key_origins(right)
     if join.options["how"] == "inner" and join.kind != "join_streams" and origin in key:
         equal = [origin_of(left, part) for _, part in key_option(join) or ()] or key_origins(left)
         if len(equal) == len(key):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -10,7 +9,7 @@ from pabal.streams.aggregate_steps import aggregated
 from pabal.streams.expressions.expr import Expr, column
 from pabal.streams.expressions.functions import struct
 from pabal.streams.key_match import KeyCheck
-from pabal.streams.node import Columns, Node, key_of, labelled
+from pabal.streams.node import Columns, Node, key_of, labelled, legal_name
 
 __all__ = ["Side", "by_left_key", "by_lists", "looked_up"]
 
@@ -65,7 +64,7 @@ def _numbered(lists: Node, left: Node) -> str | None:
     usual, earlier = lists.step.shape.name, left.program._steps.ordered(left.step)
     namesakes = {step for step in earlier if step.kind == "aggregate" and step is not lists.step}
     names = [step.name for step in namesakes if step.shape.name == usual]
-    return f"{re.sub(r'[^A-Za-z0-9._-]', '_', usual)}-{len(names) + 1}" if "" in names else None
+    return f"{legal_name(usual)}-{len(names) + 1}" if "" in names else None
 
 
 def _parts(key: Columns) -> dict[str, Expr]:

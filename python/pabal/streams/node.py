@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, Protocol
 
 from pabal._base.arguments import text, topic_name
@@ -102,6 +103,10 @@ class Node:
         """Add a step that calls a function, perhaps the one that makes the values of a sink."""
         return self.then("call", call.label, call=call, rows=call.result, serializes=serializes)
 
+    def with_joined_key(self) -> Node:
+        """Return these rows for a step that goes by their key; see full_joins.py."""
+        return replace(self, step=self.program._steps.with_joined_key(self.step))
+
     def keep(self) -> Node:
         """Keep the step in the program, even if no other step reads it."""
         self.program._steps.add_end(self.step)
@@ -133,6 +138,11 @@ def checked_name(name: object, what: str) -> str:
         raise ValueError(
             f"invalid {what} {name!r}: it names topics, so use letters, digits, '.', '_' and '-'"
         ) from None
+
+
+def legal_name(name: str) -> str:
+    """Return a name that the engine has derived as it stands in the names of topics."""
+    return re.sub(r"[^A-Za-z0-9._-]", "_", name)
 
 
 def late_topic(late: str | None) -> str:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, NamedTuple
 from weakref import WeakKeyDictionary, WeakValueDictionary
@@ -59,7 +59,7 @@ class EarlierJoin(NamedTuple):
     """The join by a key that earlier releases made in the place of a join by columns."""
 
     step: Step
-    is_self_join: bool  # Then the key may have been meant, as in `staff.join(staff, on="boss")`.
+    may_mean_key: bool  # As in `staff.join(staff, on="boss")`, and in a full join of two keys.
 
 
 class _End(NamedTuple):
@@ -81,6 +81,7 @@ class Steps:
         self._ends: list[_End] = []
         self._by_definition: WeakValueDictionary[object, Step] = WeakValueDictionary()
         self.earlier_joins: WeakKeyDictionary[Step, EarlierJoin] = WeakKeyDictionary()
+        self._keyed_joins: WeakKeyDictionary[Step, Step] = WeakKeyDictionary()
 
     def add(self, step: Step) -> Step:
         """Return ``step``, or an equal one that was written before, whose state it shares."""
@@ -89,6 +90,21 @@ class Steps:
             self._ends = [end for end in self._ends if not run.repeats(end.run)]
         definition = (step.kind, repr(step.options), step.name, *map(id, (step.call, *step.inputs)))
         return self._by_definition.setdefault(definition, step)
+
+    def add_keyed_join(self, step: Step, by_key: Step) -> None:
+        """Note the version of a join in which full joins pair their groups of nulls."""
+        self._keyed_joins[step] = by_key
+        self.earlier_joins[step] = EarlierJoin(by_key, may_mean_key=True)
+
+    def with_joined_key(self, step: Step) -> Step:
+        """Return a table whose full join keeps the key of its sides, for a step that needs it."""
+        if step in self._keyed_joins:
+            return self._keyed_joins[step]
+        if not step.shape.is_table or step.kind not in ("select", "filter", "call", "join_foreign"):
+            return step
+        first, *others = step.inputs
+        keyed = self.with_joined_key(first)
+        return step if keyed is first else self.add(replace(step, inputs=(keyed, *others)))
 
     def add_end(self, step: Step) -> None:
         """Keep a step of `add` in the program, in place of the one that it is a new version of."""

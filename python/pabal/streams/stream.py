@@ -366,7 +366,7 @@ class Stream(Flow[T]):
             raise TypeError(f"join() takes a stream or a table, not {type(other).__name__}")
         if on is not None and (left_on is not None or right_on is not None):
             raise TypeError("join() takes either on=, or left_on= and right_on=")
-        join = Join(self._node, other._node, how, suffix, name)
+        join = Join(self._node, other._node.with_joined_key(), how, suffix, name)
         if isinstance(other, Table):
             if (within, grace, late) != (None, None, None):
                 raise TypeError(

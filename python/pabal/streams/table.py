@@ -12,6 +12,7 @@ from pabal.streams.expressions.expr import IntoExpr
 from pabal.streams.expressions.functions import struct
 from pabal.streams.expressions.outputs import is_total, named_expressions
 from pabal.streams.flow import Flow
+from pabal.streams.full_joins import for_comparing, joined_tables
 from pabal.streams.functions import stateless
 from pabal.streams.grouped import as_stream
 from pabal.streams.joins import How, Join
@@ -123,7 +124,7 @@ class Table(Flow[T]):
             or ``left_on`` alone, is compared with its key. A null matches nothing.
         how : {"inner", "left", "full", "semi", "anti", "cross"}
             ``"semi"`` keeps the rows of this table that have a match, and ``"anti"`` those that
-            have none; neither adds columns. ``"cross"`` pairs all rows. ``"full"`` needs two keys.
+            have none; neither adds columns. ``"cross"`` pairs all rows.
         suffix, name
             As in `Stream.join`.
 
@@ -147,7 +148,11 @@ class Table(Flow[T]):
         if how not in get_args(TableHow):
             names = ", ".join(map(repr, get_args(TableHow)))
             raise ValueError(f"how must be one of {names}, not {how!r}")
-        join = partial(Join, self._node, other._node, suffix=suffix, name=name)
+        left, right = self._node, other._node
+        if how != "cross":
+            left = for_comparing(left, left_on if on is None else on)
+            right = for_comparing(right, right_on if on is None else on)
+        join = partial(Join, left, right, suffix=suffix, name=name)
         match how:
             case "cross":
                 if any(given is not None for given in (on, left_on, right_on)):
@@ -157,8 +162,7 @@ class Table(Flow[T]):
                 compared, wanted = (on, left_on, right_on), how == "semi"
                 return Table(table_steps.with_matches(join("left"), *compared, wanted=wanted))
             case _:
-                joined = join(how).of_tables(on, left_on, right_on)
-                return Table(join(how).without_copies(joined, on))
+                return Table(joined_tables(join(how), on, left_on, right_on))
 
     def merge(self, *others: Table[T]) -> Table[T]:
         """Return the rows of this table and of others with the same columns, like ``union all``.
@@ -225,4 +229,4 @@ class Table(Flow[T]):
         >>> Streams("shop").table("prices", float).to_stream()
         <pabal.streams.Stream prices (value: float)>
         """
-        return as_stream(self._node.then("to_stream", "to_stream()"))
+        return as_stream(self._node.with_joined_key().then("to_stream", "to_stream()"))

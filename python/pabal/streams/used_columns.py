@@ -68,9 +68,9 @@ def _read(step: Step, side: int, wanted: set[_Path]) -> set[_Path]:
         checks = (check for check in step.options.get("checks", ()) if check.side == side)
         own.update(*(_paths_in(part) for check in checks for _, part in check.columns))
         left = {path for path in wanted if path[0] in step.inputs[0].names}
-        return own | (
-            {(right_name(step, n), *rest) for n, *rest in wanted - left} if side else left
-        )
+        suffix = step.options["suffix"]
+        right = {(right_name(step.inputs, suffix, name), *rest) for name, *rest in wanted - left}
+        return own | (right if side else left)
     if step.kind == "explode":  # It needs the list, but no field of its items.
         own.add((step.options["column"], ""))
     if step.kind in _PASS_COLUMNS_ON:

@@ -90,7 +90,7 @@ class Designer:
     def report(self, *, is_grouped: bool) -> Report:
         rows = self._table()
         steps = [*[self._join] * 6, self._explode, self._group, self._compute, self._cross]
-        steps += [self._merge, self._unique, self._top, self._over]
+        steps += [self._merge, self._unique, self._top, self._over, *[self._full_join] * 2]
         for step in self._shape.sample(steps, self._shape.choice([0, 1, 1, 2, 2, 3])):
             rows = self._filter(step(rows))
         ends = [self._group, self._group, self._select, self._select, self._total]
@@ -202,6 +202,9 @@ class Designer:
             self._new_name(): self._value(rows, self._shape, INTEGER, DECIMAL, TEXT, DATE)
             for _ in range(self._shape.choice([1, 1, 2]))
         }
+        return self._grouped_by(rows, groups)
+
+    def _grouped_by(self, rows: Relation, groups: dict[str, Term]) -> Relation:
         aggregates = {self._new_name(): self._aggregate(rows) for _ in range(2)}
         step = f"group_by({_arguments(groups)}).agg({_arguments(aggregates)})"
         places = ", ".join(str(place + 1) for place in range(len(groups)))
@@ -319,6 +322,33 @@ class Designer:
                 columns[name] = term
         tables = f"{left.tables} {how} join {right.tables} on {equal}"
         return Relation(joined.python, columns, tables, left.conditions)
+
+    def _full_join(self, left: Relation) -> Relation:
+        """Joins groups, which may have null keys, or any rows. MySQL has no FULL JOIN."""
+        random, right = self._shape, self._table()
+        names = [self._new_name() for _ in range(random.choice([1, 1, 2]))]
+
+        def side(rows: Relation) -> Relation:
+            key = {name: self._value(rows, random, INTEGER) for name in names}
+            if random.random() < 0.7:
+                return self._grouped_by(rows, key)
+            columns = key | {self._new_name(): self._value(rows, random, INTEGER, TEXT)}
+            selected = rows.then(f"select({_arguments(columns)})")
+            return self._nested(selected, rows.query(columns), columns, ())
+
+        def joined(left: Relation, right: Relation) -> Relation:
+            equal = _all_of(f"{left[name].sql} = {right[name].sql}" for name in names)
+            columns = {**left.columns, **right.columns} | {name: left[name] for name in names}
+            pairs = replace(left, tables=f"{left.tables} left join {right.tables} on {equal}")
+            is_alone = f"not exists (select 1 from {left.tables} where {equal})"
+            padded = {**dict.fromkeys(columns, Term("", "null")), **right.columns}
+            rest = replace(right, conditions=(is_alone,)).query(padded)
+            rows = left.then(f"join({right.python}, on={names}{self._state_name()}, how='full')")
+            rows = rows.then(f"select({list(columns)})")
+            return self._nested(rows, f"{pairs.query(columns)} union all {rest}", columns, ())
+
+        both = joined(side(left), side(right))
+        return joined(both, side(self._table())) if random.random() < 0.2 else both
 
     def _spelled(
         self, left: Relation, right: Relation, pairs: Sequence[tuple[Term, Term]]

@@ -29,7 +29,7 @@ def with_earlier_joins(
     used = steps.ordered()
     earlier = [join for step, join in steps.earlier_joins.items() if step in used]
     checked = [step.shape.name for step in used if step.options.get("checks")]
-    defined = keeping(checked + [join.step.shape.name for join in earlier if join.is_self_join])
+    defined = keeping(checked + [join.step.shape.name for join in earlier if join.may_mean_key])
     if not earlier:
         return defined
     branches = Edit(clients, defined, listing).branches

@@ -1,0 +1,130 @@
+"""A full join of tables gives the rows of Polars, and keeps its key wherever it can or must."""
+
+from collections import Counter
+from dataclasses import dataclass
+from decimal import Decimal
+
+import polars as pl
+import pytest
+
+import pabal
+from pabal.streams import Streams, TestDriver, col, struct
+from streams.live import BROKERS
+
+
+@dataclass
+class Firm:
+    id: int
+    region: str | None
+    size: int
+
+
+ROWS = {
+    "buyers": [Firm(1, "north", 1), Firm(2, None, 2), Firm(3, "east", 4), Firm(4, None, 8)],
+    "sellers": [Firm(1, "north", 16), Firm(2, None, 32), Firm(5, "west", 64), Firm(6, "north", 1)],
+}
+
+
+def sizes(firms, by="region"):
+    return firms.group_by(by).agg(
+        (pl.col if isinstance(firms, pl.DataFrame) else col)("size").sum()
+    )
+
+
+def driven(report, source="table"):
+    shop = Streams("shop")
+    report(*(getattr(shop, source)(name, Firm, key="id") for name in ROWS)).to("out")
+    test = TestDriver(shop, partitions=2)
+    for name, rows in ROWS.items():
+        test.send_many(name, rows, key="id")
+    return test
+
+
+def by_key(test):
+    rows = {record.key: record.value for record in test.read_records("out")}
+    return {key: row for key, row in rows.items() if row}
+
+
+def full(left, right, **options):
+    if isinstance(left, pl.DataFrame):
+        options["coalesce"] = "on" in options
+    return left.join(right, how="full", **options)
+
+
+def regions(buyers, sellers):
+    return full(sizes(buyers), sizes(sellers), on="region")
+
+
+@pytest.mark.parametrize(
+    "report",
+    [
+        regions,
+        lambda buyers, sellers: full(buyers, sellers, on="region"),
+        lambda buyers, sellers: full(buyers, sellers, left_on="size", right_on="id"),
+        lambda buyers, sellers: full(buyers, sizes(sellers), on="region"),
+        lambda *both: full(regions(*both), sizes(both[0]), on="region", suffix="_2"),
+        lambda *both: regions(*both).join(sizes(both[0]), on="region", how="left", suffix="_2"),
+        lambda *both: sizes(both[0]).join(regions(*both), on="region", how="left", suffix="_2"),
+    ],
+)
+def test_the_rows_are_those_of_polars(report, caplog):
+    expected = report(*map(pl.DataFrame, ROWS.values())).to_dicts()
+    assert Counter(map(repr, by_key(driven(report)).values())) == Counter(map(repr, expected))
+    assert not caplog.text
+
+
+def test_a_missing_side_has_nulls_of_any_type():
+    def report(buyers, sellers):
+        nested = {"pair": struct("id"), "words": col("region").str.split(" ")}
+        return full(buyers.with_columns(col("size").cast(Decimal), **nested), sellers, on="region")
+
+    rows = by_key(driven(report)).values()
+    assert [(row["pair"], row["words"]) for row in rows if row["id"] is None] == [(None, None)] * 2
+
+
+def test_a_shared_column_holds_the_values_of_both_sides():
+    def report(buyers, sellers):
+        small = buyers.select(col("size").cast("int16"))
+        return full(small, sellers.select(col("size") * 1000), on="size")
+
+    assert max(row["size"] for row in by_key(driven(report)).values()) == 64_000
+
+
+@pytest.mark.parametrize(
+    ("by", "key"), [(col("id"), "5"), (col("id") + 1, "6"), (col("region").fill_null("?"), "west")]
+)
+def test_groups_without_nulls_keep_their_key(by, key):
+    test = driven(lambda *both: full(*(sizes(firms, by.alias("by")) for firms in both), on="by"))
+    assert by_key(test)[key]["size_right"] == 64
+
+
+def test_a_step_that_needs_the_key_gets_it_with_a_warning(caplog):
+    def report(buyers, sellers):
+        joined = regions(buyers, sellers).with_columns(col("size").fill_null(0))
+        joined.table("regions")
+        joined.join(sizes(buyers), suffix="_2").to("by_keys")
+        sellers.join(joined, on="region", suffix="_2").to("looked_up")
+        return joined
+
+    test = driven(report, "stream")
+    assert len(by_key(test)) == 5
+    assert test.table("regions").get("west")["size_right"] == 64
+    assert {row["region"] for row in test.read("by_keys") if row} == {"north", "east"}
+    assert "call fill_null before group_by" in caplog.text
+
+
+def test_the_state_of_an_earlier_release_goes_on_by_the_keys():
+    def keys_after(**on):
+        shop = cluster.streams("shop")
+        buyers, sellers = (sizes(shop.stream(name, Firm)) for name in ROWS)
+        full(buyers, sellers, **on).join(buyers, **on, how="left", suffix="_2").to("out")
+        shop.run(until="end")
+        return {*cluster.topic("out").read(latest=True).keys}
+
+    with pabal.Cluster(config=BROKERS) as cluster:
+        for name, rows in ROWS.items():
+            cluster.create_topic(name).write(rows)
+        before = keys_after()
+        cluster.topic("shop-program").write([None], keys=["joins"], partition=0)
+        cluster.topic("sellers").write([Firm(7, "south", 1)])
+        assert keys_after(on="region") == before | {"south"}
