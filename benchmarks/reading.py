@@ -19,6 +19,7 @@ from pabal.registry import Registry
 from pabal.schemas import AvroSerializer
 
 AVRO_TYPES = ("long", "string", "double", "boolean", "string")
+FRAME_ROWS = 20_000
 DISTINCT_AVRO_VALUES = 9000  # They are repeated, because encoding is slow and not measured.
 
 
@@ -48,6 +49,16 @@ def write_avro(address: str, registry: str, count: int) -> None:
             producer.send_many("avro", values[:left], keys=keys[:left]).result()
 
 
+def write_mixed_keys(topic: pabal.Topic, count: int) -> None:
+    """Writes the rows of `orders`, half of them with keys like `1`, and half like `{"id":1}`."""
+    import polars as pl
+
+    rows = orders(count)
+    topic.write(rows[: count // 2], key="id")
+    for frame in rows[count // 2 :].iter_slices(FRAME_ROWS):
+        topic.write(frame, keys=frame.select(pl.struct("id").struct.json_encode()).to_series())
+
+
 def selections(topic: pabal.Topic, count: int) -> dict[str, Callable[[], object]]:
     """Returns ways to ask for less. The amounts are spread evenly from 100 to 1,000."""
     import polars as pl
@@ -73,7 +84,7 @@ def selections(topic: pabal.Topic, count: int) -> dict[str, Callable[[], object]
 
 def measure(report: Report, address: str, registry: str, count: int) -> None:
     """Adds one run to the report."""
-    topic, unique = pabal.Topic("orders", address), pabal.Topic("unique", address)
+    topic, unique, mixed = (pabal.Topic(name, address) for name in ("orders", "unique", "mixed"))
     avro = pabal.Topic("avro", address, registry=registry)
     avro.to_polars(limit=1)  # These two load the libraries.
     first_look("tenth", address)
@@ -84,13 +95,14 @@ def measure(report: Report, address: str, registry: str, count: int) -> None:
     for name, work in {
         "`latest`, 5,000 keys": partial(topic.to_polars, latest=True),
         "`latest`, all keys distinct": partial(unique.to_polars, latest=True),
+        "`latest`, distinct keys in two spellings": partial(mixed.to_polars, latest=True),
     }.items():
         report.add(f"{name} / everything", "pabal", cost(work) / everything, "≤ 2")
     of_avro, filtered = cost(avro.to_polars), cost(partial(avro.to_polars, "amount < 640"))
     report.add("Avro / JSON", "pabal", of_avro / everything, "≤ 2")
     report.add("60% of Avro by a text filter / all of it", "pabal", filtered / of_avro, "≤ 1.2")
     large, small = (cost(partial(first_look, name, address)) for name in ("orders", "tenth"))
-    report.add("SQL's `limit 5`, processor s", "pabal", large)
+    report.add("SQL's `limit 5` on many frames, processor s", "pabal", large)
     report.add("SQL's `limit 5` / the same on a tenth", "pabal", large / small)
     by_headers = cost(partial(first_look, "avro", address, registry))
     report.add("SQL's `limit 5` on Avro / all of it", "pabal", by_headers / of_avro)
@@ -102,11 +114,13 @@ def run(options: Options) -> None:
     report = Report(f"Reading a part of {count:,} records")
     with closing(Pabal()) as server, Registry(address := f"127.0.0.1:{server.port}") as registry:
         with pabal.Admin(address) as admin:
-            for name in ("orders", "unique", "tenth", "avro"):
+            for name in ("orders", "unique", "mixed", "tenth", "avro"):
                 admin.create_topic(name, PARTITIONS)
-        pabal.Topic("orders", address).write(orders(count), key="customer")
+        for name, rows in (("orders", orders(count)), ("tenth", orders(count // 10))):
+            for frame in rows.iter_slices(FRAME_ROWS):
+                pabal.Topic(name, address).write(frame, key="customer")
         pabal.Topic("unique", address).write(orders(count), key="id")
-        pabal.Topic("tenth", address).write(orders(count // 10), key="customer")
+        write_mixed_keys(pabal.Topic("mixed", address), count)
         write_avro(address, registry.url, count)
         for _ in range(options.runs):
             measure(report, address, registry.url, count)

@@ -7,6 +7,7 @@ from decimal import Decimal
 import pytest
 
 from pabal import Cluster, Topic
+from pabal.schemas import AvroSerializer
 from pabal.streams import col
 
 ENVELOPE = '{"schema":null,"payload":{"id":%d}}'
@@ -17,6 +18,7 @@ ENVELOPE = '{"schema":null,"payload":{"id":%d}}'
     [
         ["%d", '{"id":%d}', ENVELOPE],
         ['{"id":%d}', '{"id": %d}'],
+        ['{"id":{"a":[%d],"b":null}}', '{"id": {"b": null, "a": [%d.0]}}'],
         ['{"id":%d.5}', '{"id":%d.50}'],
         ['{"id":%d,"at":"a"}', '{"at":"a","id":%d}'],
         ['{"id":%d,"at":"\u00e9"}', r'[%d,"\u00e9"]'],
@@ -71,16 +73,37 @@ def test_a_tombstone_has_the_names_of_the_keys_that_are_spelled_like_it(topic: T
     assert topic.count(latest=True, key={"id": 1}) == 0
 
 
-@pytest.mark.parametrize("key", ["real", "text", ["id", "note"]], ids=str)
-def test_the_keys_of_one_writer_are_compared_in_the_core(
-    topic: Topic, key: str | list[str], monkeypatch: pytest.MonkeyPatch
+def test_keys_in_json_and_text_are_compared_in_the_core(
+    topic: Topic, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.delattr("pabal.rows.keys.KeyValues.of")
-    notes = enumerate([None, "tea", 'a "b"', "1.5"])
-    topic.write(
-        [{"id": n, "real": n / 4, "text": str(n / 4), "note": note} for n, note in notes], key=key
-    )
-    assert topic.count(latest=True) == 4
+    topic.write([{"id": n / 4} for n in range(8)], key="id")
+    topic.write(range(3), keys=['{"id": 25e-2}', '{"id":1.0}', '{"id":null}'])
+    assert topic.count(latest=True) == 9
+
+
+def test_equal_bytes_are_one_key_whatever_their_writers_declare(topic: Topic) -> None:
+    topic.write([{"id": 1}, {"id": 2}, {"id": Decimal("9.50")}], key="id")
+    topic.write([{"number": 1}, {"number": "9.50"}], key="number")
+    topic.write([None], keys=[2])
+    assert topic.read(latest=True).values == [{"number": 1}, {"number": "9.50"}]
+
+
+def test_a_late_declaration_holds_for_earlier_keys(topic: Topic) -> None:
+    topic.write([1, 2], keys=["9.500", "7.0"])
+    topic.write([{"id": Decimal(text)} for text in ("9.5", "9.50", "7.00")], key="id")
+    assert topic.read(latest=True).keys == ["9.50", "7.00"]
+    for key, found in (("9.5", "9.50"), ("9.5000", "9.50"), (7, "7.00"), ({"id": 9.5}, "9.50")):
+        assert topic.read(latest=True, key=key).keys == [found]
+
+
+def test_keys_of_two_schemas_are_compared_by_value(cluster: Cluster, topic: Topic) -> None:
+    for kind in ("int", "long"):
+        schema = {"type": "record", "name": "Key", "fields": [{"name": "id", "type": kind}]}
+        avro = AvroSerializer(schema, registry=cluster.registry().url, subject=f"{topic.name}-key")
+        topic.write([kind] * 2, keys=[{"id": 1}, {"id": len(kind)}], key_serializer=avro)
+    topic.write([None], keys=[4], key_serializer=lambda key: b"%d" % key)
+    assert topic.read(latest=True).keys == [{"id": 3}, {"id": 1}]
 
 
 def test_a_program_agrees_or_warns(

@@ -1,5 +1,6 @@
 """SQL and lazy frames: what they read, and what they do if the columns change."""
 
+import random
 from datetime import time
 from typing import Any
 
@@ -9,7 +10,7 @@ import pyarrow as pa
 import pytest
 from polars.testing import assert_frame_equal
 
-from pabal import Topic
+from pabal import Cluster, Topic
 from pabal.tables.json_columns import JsonColumns
 
 N, X = pl.col("n"), pl.col("x")
@@ -84,6 +85,36 @@ def test_a_query_knows_a_column_that_only_the_middle_has(topic: Topic, odd: Any)
     assert_frame_equal(topic.scan_polars(metadata=False).collect(), topic.to_polars(metadata=False))
 
 
+@pytest.mark.usefixtures("decoded")
+@pytest.mark.parametrize(
+    "seed", [pytest.param(n, marks=pytest.mark.exhaustive if n >= 2 else ()) for n in range(40)]
+)
+def test_a_query_equals_the_frame_after_any_writes(
+    cluster: Cluster, wide: Topic, seed: int
+) -> None:
+    chance, many = random.Random(seed), pl.select(n=pl.int_range(900))
+    writes = [
+        *[lambda topic: topic.write(many, key="n")] * 6,
+        lambda topic: topic.write(many, partition=0),
+        lambda topic: topic.write(many.with_columns(late=1.5)),
+        lambda topic: topic.write(many, keys=[b"a"] * 450 + [b"\x80"] + [b"a"] * 449, partition=1),
+        lambda topic: topic.write({"small": True}),
+        lambda topic: topic.write([None], keys=[1]),
+    ]
+    for write in writes[:1] + chance.choices(writes, k=5):
+        handles = wide, Topic(wide.name, cluster.bootstrap_servers)
+        write(chance.choice(handles))
+        queried = chance.choice(handles).scan_polars().collect()
+        assert_frame_equal(queried, wide.to_polars(), check_column_order=False)
+
+
+def test_a_few_dicts_among_frames_do_not_cost_all_values(topic: Topic, decoded: list[int]) -> None:
+    for rows in (MANY, [{"n": 1}] * 40 + [{"late": 7}], *[MANY] * 3):
+        topic.write(rows)
+    assert "late" in topic.scan_polars().collect_schema()
+    assert sum(decoded) < 100
+
+
 def test_declared_columns_are_found_without_the_values(topic: Topic, decoded: list[int]) -> None:
     for name, count in (("n", 100), ("late", 1), ("n", 900)):
         topic.write([{name: 7}] * count, headers={"columns": f'{{"{name}":"int32"}}'})
@@ -93,12 +124,17 @@ def test_declared_columns_are_found_without_the_values(topic: Topic, decoded: li
 
 
 @pytest.mark.usefixtures("decoded")
-def test_only_the_ends_of_a_whole_frame_are_fetched(
-    topic: Topic, wide: Topic, monkeypatch: pytest.MonkeyPatch
+def test_only_the_ends_of_like_frames_are_fetched(
+    cluster: Cluster, topic: Topic, wide: Topic, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     wide.write(pl.select(n=pl.int_range(20_000)), key="n")  # More than one chunk.
-    monkeypatch.delattr("pabal.tables.examples.RecordExamples")
-    assert wide.scan_polars(metadata=False).collect_schema() == {"n": pl.Int64}
+    wide.write(MANY)
+    Topic(wide.name, cluster.bootstrap_servers).write(MANY, key="n")
+    wide.write({"small": True})
+    with monkeypatch.context() as patch:
+        patch.delattr("pabal.tables.examples.RecordExamples")
+        schema = wide.scan_polars(metadata=False).collect_schema()
+    assert schema == {"n": pl.Int64, "small": pl.Boolean}
     rows = wide.read()
     rows[333].value["late"] = 7
     topic.write(rows)

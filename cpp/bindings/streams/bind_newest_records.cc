@@ -5,12 +5,14 @@
 #include <algorithm>
 #include <array>
 #include <cstring>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "bindings/module.h"
 #include "bindings/record_sieve.h"
 #include "bindings/streams/descriptions.h"
+#include "bindings/streams/key_value.h"
 #include "bindings/streams/locked.h"
 #include "columns/arena.h"
 #include "streams/slot_table.h"
@@ -20,10 +22,14 @@ namespace py = pybind11;
 namespace pabal::bindings {
 namespace {
 
+KeyRecipe key_recipe_from(py::handle pair) {
+    auto [prefix, fields] = pair.cast<std::pair<std::string, std::vector<KeyRecipe::Field>>>();
+    return {std::move(prefix), std::move(fields)};
+}
+
 class NewestRecords {
 public:
-    // `describe` returns None for a record whose key identifies its row, and otherwise a function
-    // from such a record to the bytes that do.
+    // `describe` gets a record and the shape of its key, and returns the fields of an `Identifier`.
     NewestRecords(std::vector<std::string> header_names, py::object describe)
         : identifiers_(std::move(header_names)), describe_(std::move(describe)) {}
 
@@ -34,13 +40,15 @@ public:
         arrivals_.clear();
         records.for_each([&](const SlicedRecord& record) {
             const client::RecordParts& parts = record.parts;
-            const py::object& identify = identifiers_.of(*record.slice->batch, parts,
-                                                         [&] { return call(describe_, record); });
-            const py::object identity = identify.is_none() ? identify : call(identify, record);
+            const std::string_view key = text_of_part(parts.key, parts.key_size);
+            const auto& [identify, recipe] = identifier_of(record, reader_.read(key));
+            const py::object identity =
+                identify.is_none() ? identify
+                                   : call_python(identify, std::array{record.object().ptr()});
             if (!identity.is_none()) {
                 arrive(identities.copy(identity.cast<std::string_view>()), record);
             } else if (parts.key_size >= 0) {
-                arrive(text_of_part(parts.key, parts.key_size), record);
+                arrive(recipe ? identities.copy(reader_.value(*recipe)) : key, record);
             } else {
                 keyless.append(record);
             }
@@ -55,7 +63,7 @@ public:
 
     // Returns the offsets, and the number of keys for which timestamps could not decide. The higher
     // partition wins then, since added partitions are higher.
-    std::pair<OffsetSet, std::size_t> result(bool keeps_tombstones) const {
+    std::pair<OffsetSet, std::size_t> result() const {
         OffsetSet offsets;
         std::size_t tie_count = 0;
         keys_.for_each([&](const streams::Slot* slot) {
@@ -69,7 +77,7 @@ public:
                 if (!is_tied || other.partition > newest.partition) newest = other;
             }
             tie_count += is_tied ? 1 : 0;
-            if (keeps_tombstones || newest.value_size >= 0)
+            if (newest.value_size >= 0)
                 offsets.by_partition[newest.partition].push_back(newest.offset);
         });
         for (auto& entry : offsets.by_partition) {
@@ -79,6 +87,13 @@ public:
     }
 
 private:
+    // A row is identified by the first that exists: the bytes that the function returns for its
+    // record, the value of its key, or the bytes of its key.
+    struct Identifier {
+        py::object function;
+        std::optional<KeyRecipe> recipe;
+    };
+
     // The last record of a key in one partition. The value of a slot is an array of these.
     struct Version {
         std::int64_t timestamp;
@@ -99,8 +114,19 @@ private:
         return version;
     }
 
-    static py::object call(py::handle function, const SlicedRecord& record) {
-        return call_python(function, std::array{record.object().ptr()});
+    const Identifier& identifier_of(const SlicedRecord& record, std::string_view shape) {
+        const auto describe = [&] {
+            const py::tuple fields =
+                call_python(describe_, std::array{record.object().ptr(), py::bytes(shape).ptr()});
+            Identifier identifier{fields[0], std::nullopt};
+            if (!fields[1].is_none()) identifier.recipe = key_recipe_from(fields[1]);
+            return identifier;
+        };
+        const client::RecordParts& parts = record.parts;
+        if (parts.key_size >= 0 && parts.value_size >= 0)
+            return identifiers_.of(*record.slice->batch, parts, describe, shape);
+        const std::string variant = (parts.key_size < 0 ? "k" : "v") + std::string(shape);
+        return identifiers_.of(*record.slice->batch, parts, describe, variant);
     }
 
     void arrive(std::string_view key, const SlicedRecord& record) {
@@ -122,7 +148,8 @@ private:
         keys_.set_value(slot, versions_);
     }
 
-    Descriptions<py::object> identifiers_;
+    KeyReader reader_;
+    Descriptions<Identifier> identifiers_;
     py::object describe_;
     streams::SlotTable keys_;
     std::vector<Arrival> arrivals_;
@@ -135,7 +162,12 @@ void bind_newest_records(py::module_& module) {
     py::class_<NewestRecords>(module, "NewestRecords")
         .def(py::init<std::vector<std::string>, py::object>())
         .def("add", &NewestRecords::add)
-        .def("result", &NewestRecords::result, py::arg("keeps_tombstones"));
+        .def("result", &NewestRecords::result);
+    module.def("key_value", [](std::string_view key, py::handle recipe) {
+        KeyReader reader;
+        reader.read(key);
+        return py::bytes(reader.value(key_recipe_from(recipe)));
+    });
 }
 
 }  // namespace pabal::bindings

@@ -1,31 +1,32 @@
 """Compares keys by their values.
 
 Each writer keeps its spelling, because the bytes of a key choose its partition: ``1`` or
-``{"id":1}``, ``{"id":1,"shop":"a"}`` or ``[1,"a"]``.
+``{"id":1}``, ``{"id":1,"shop":"a"}`` or ``[1,"a"]``. `_core.key_value` spells equal keys alike.
 """
 
 from __future__ import annotations
 
-import json
-import re
+from collections import defaultdict
 from contextlib import suppress
-from datetime import datetime, time, timedelta
-from decimal import MAX_PREC, Context, Decimal
 from typing import Any
 
 from pabal import _core
 from pabal.rows.changes import Headers
-from pabal.rows.column_types import NULL, Type
+from pabal.rows.column_types import NULL
 from pabal.rows.decoding import decode, key_text, unwrapped
-from pabal.rows.json_values import NUMBER, from_json, to_json, to_text
+from pabal.rows.inference import type_of
+from pabal.rows.json_values import from_json, to_json
 from pabal.rows.layout import Layout
 
-_EXACT = Context(MAX_PREC)
-_TIME = re.compile(r'"?(.*?:\d\d:\d\d)(?:\.(\d*?)0*)?(Z|[+-]\d\d:\d\d)?"?')
-_NUMBERS, _TIMES = ("decimal", "real", "duration"), ("timestamp", "time")
+Recipe = tuple[str, list[tuple[int, str]]]  # See cpp/bindings/streams/key_value.h.
+_Names = tuple[str, ...]
+_Shape = _Names | int  # The names of an object's fields, or the number of another key's fields.
+
+_MEANINGS = {"decimal": "n", "real": "n", "duration": "n", "timestamp": "t", "time": "t"}
+_TEXT = " "
 
 
-def is_key(wanted: object, key: Any, layout: Layout) -> bool:
+def is_key(wanted: Any, key: Any, layout: Layout) -> bool:
     """Return whether the bytes of a key, or a deserialized key, have the ``wanted`` value.
 
     That is a single value, a dict of the key's fields, or a list of their values.
@@ -39,78 +40,92 @@ def is_key(wanted: object, key: Any, layout: Layout) -> bool:
         return bool(key == wanted)
     if isinstance(key, bytes):
         key = key_text(key)
-    if key != wanted:
-        key = _parsed(key, keeps_quotes=isinstance(wanted, str))
-    if _is_equal(wanted, key):
+    if type(key) is type(wanted) and key == wanted:
         return True
-    names, values = _fields(key, layout)
+    names, values = _fields(key := parsed_key(key, keeps_quotes=isinstance(wanted, str)), layout)
     if isinstance(wanted, dict):
-        is_named = wanted.keys() == set(names)
-        return is_named and _is_equal([wanted[name] for name in names], values)
-    return _is_equal(wanted if isinstance(wanted, list | tuple) else [wanted], values)
+        sought = [wanted[name] for name in names] if wanted.keys() == set(names) else []
+    else:
+        is_spread = isinstance(wanted, list | tuple) and values != [list(wanted)]
+        sought = list(wanted) if is_spread else [wanted]
+    if len(sought) != len(values) or not values:
+        return bool(wanted == key)
+    # The text "7.0" is another key than the integer 7, but the same as the decimal.
+    meanings = [
+        _meaning(layout, name, *pair) or _TEXT
+        for name, *pair in zip(names or [""] * len(values), sought, values, strict=True)
+    ]
+    recipe = "", [*enumerate(meanings)]
+    try:
+        return _value_of(sought, recipe) == _value_of(values, recipe)
+    except (ValueError, TypeError):  # A deserializer may return anything.
+        return bool(wanted == key)
 
 
 class KeyValues:
     """Spells the keys of one topic alike. A key without names or types has those of the others.
 
+    Equal bytes are always one key, as for compaction. So where writers disagree, a name or a type
+    does not count.
+
     Examples
     --------
     >>> values = KeyValues()
-    >>> values.learn(b'{"id":1,"shop":"a"}', {"id": 1, "shop": "a"}, Layout())
-    >>> values.of('[2,"b"]', Layout()) == values.of({"shop": "b", "id": 2.0}, Layout())
+    >>> values.of({"id": 2.0, "shop": "b"}) == values.of([2, "b"])
     True
     """
 
     def __init__(self) -> None:
-        # By the number of fields, and by whether a layout has them for a key that is no object.
-        self._names: dict[tuple[int, bool], dict[frozenset[str], list[str]]] = {}
-        self._types: dict[str, Type] = {}
-        self._forms: set[object] = set()
-        self._classes: set[tuple[int, type]] = set()  # Of the values, by their index in the key.
+        self._orders: dict[frozenset[str], _Names] = {}  # Of all names, as they first came.
+        self._declared: defaultdict[int, set[_Names]] = defaultdict(set)  # For other than objects.
+        self._meanings: defaultdict[str, set[str]] = defaultdict(set)
+        self._recipes: dict[_Shape, Recipe] = {}
 
-    @property
-    def has_one_spelling(self) -> bool:
-        """Whether keys like the learned ones are equal only if their bytes are."""
-        return len(self._forms) <= 1 and len(self._classes) == len(dict(self._classes))
+    def learn(self, key: Any, layout: Layout) -> None:
+        """Note the names and types of a `parsed_key`."""
+        names, values = _fields(key, layout)
+        if names:
+            self._orders.setdefault(frozenset(names), names)
+        if names and not isinstance(key, dict):
+            self._declared[len(names)].add(names)
+        for name, value in zip(names, values, strict=False):
+            # A float shows nothing about the texts of other keys.
+            if meaning := _meaning(layout, name, None if isinstance(value, float) else value):
+                self._meanings[name].add(meaning)
+            elif layout.key and isinstance(value, str) and _kind_in(layout, name) != "integer":
+                self._meanings[name].add(_TEXT)  # Its writer would have declared another type.
 
-    def learn(self, data: bytes, key: Any, layout: Layout) -> None:
-        """Note a key that stands for all with its layout and its `_core.key_spelling`."""
-        names, values = _fields(key := _parsed(key), layout)
-        known = self._names.setdefault((len(names), not isinstance(key, dict)), {})
-        known.setdefault(frozenset(names), names)
-        self._types |= {name: kind for name in names if (kind := _type_in(layout, name))}
-        kinds = {kind.kind for kind in self._typed(names, len(values), layout).values()}
-        # pabal writes a float in one way, but a decimal with the digits that it was given.
-        may_vary = not kinds.isdisjoint((*_NUMBERS, *_TIMES)) or any(
-            isinstance(value, dict | list) or (isinstance(value, float) and not layout.key)
-            for value in values
-        )
-        styles = [] if may_vary else [to_text(key), json.dumps(key, default=str)]
-        if (text := key_text(data)) in styles:
-            self._forms.add((styles.index(text), *(names if isinstance(key, dict) else ())))
-            self._classes |= {
-                (at, type(part)) for at, part in enumerate(values) if part is not None
-            }
-        else:
-            self._forms.add(_core.key_spelling(data))
+    def recipe(self, key: Any) -> Recipe:
+        """Return how to compare all keys with the fields of this one, until `revise` is called."""
+        names, values = _fields(key, Layout())
+        if (shape := names or len(values)) not in self._recipes:
+            self._recipes[shape] = self._recipe(shape)
+        return self._recipes[shape]
 
-    def of(self, key: Any, layout: Layout) -> bytes:
-        """Return what is equal for equal keys, given as text or as data."""
-        names, values = _fields(_parsed(key), layout)
-        types = self._typed(names, len(values), layout)
-        texts = map(_text_of, values, types.values())
-        return to_json(sorted(zip(types, texts, strict=True))).encode()
+    def of(self, key: Any) -> bytes:
+        """Return what is equal for equal keys."""
+        return _value_of(_fields(key, Layout())[1], self.recipe(key))
 
-    def _typed(self, names: list[str], count: int, layout: Layout) -> dict[str, Type]:
-        if len(names) != count:
-            known = self._names.get((count, True)) or self._names.get((count, False), {})
-            names = min(known.values()) if len(known) == 1 else [*map(str, range(count))]
-        # A writer that names its key has declared each type that JSON does not show.
-        others = {} if layout.key else self._types
-        return {name: _type_in(layout, name) or others.get(name, NULL) for name in names}
+    def revise(self) -> bool:
+        """Apply all that was learned, and return whether that changes a recipe."""
+        old, self._recipes = self._recipes, {shape: self._recipe(shape) for shape in self._recipes}
+        return old != self._recipes
+
+    def _recipe(self, shape: _Shape) -> Recipe:
+        if isinstance(shape, int):
+            known = self._declared[shape] or {n for n in self._orders.values() if len(n) == shape}
+            if len(known) != 1:
+                return "?" if known else "", [(index, _TEXT) for index in range(shape)]
+            (shape,) = known
+        order = self._orders.setdefault(frozenset(shape), shape)
+        meanings = (self._meanings[name] for name in order)
+        agreed = [min(given) if len(given) == 1 else _TEXT for given in meanings]
+        # The first names need no prefix, so that learning them seldom changes a recipe.
+        prefix = "" if order == next(iter(self._orders.values())) else ascii(order)
+        return prefix, list(zip(map(shape.index, order), agreed, strict=True))
 
 
-def _parsed(key: Any, *, keeps_quotes: bool = True) -> Any:
+def parsed_key(key: Any, *, keeps_quotes: bool = True) -> Any:
     """Return the JSON in a text, without JsonConverter's schema. Quotes may belong to the text."""
     if isinstance(key, str) and key.startswith(("{", "[") if keeps_quotes else ("{", "[", '"')):
         with suppress(ValueError, LookupError, TypeError):
@@ -118,46 +133,26 @@ def _parsed(key: Any, *, keeps_quotes: bool = True) -> Any:
     return key
 
 
-def _fields(key: Any, layout: Layout) -> tuple[list[str], list[Any]]:
+def _fields(key: Any, layout: Layout) -> tuple[_Names, list[Any]]:
+    """Return the names of a key's fields, if they are known, and their values."""
     if isinstance(key, dict):
-        return list(key), list(key.values())
-    return list(layout.key), key if isinstance(key, list) and key[1:] else [key]
+        return tuple(key), list(key.values())
+    values = key if isinstance(key, list) and key[1:] else [key]
+    return tuple(layout.key) if len(layout.key) == len(values) else (), values
 
 
-def _type_in(layout: Layout, name: str) -> Type | None:
-    kind = layout.key.get(name) or layout.columns.get(name)
-    return None if kind == NULL else kind
+def _kind_in(layout: Layout, name: str) -> str:
+    return (layout.key.get(name) or layout.columns.get(name, NULL)).kind
 
 
-def _text_of(value: object, kind: Type) -> str | None:
-    text = to_text(value)
-    is_number = isinstance(value, float | Decimal) or kind.kind in _NUMBERS
-    with suppress(ValueError, ArithmeticError):
-        if is_number and NUMBER.fullmatch(text):
-            text = to_text(Decimal(text).normalize(_EXACT))
-        elif kind.kind in _TIMES and (match := _TIME.fullmatch(text)):
-            seconds, fraction, zone = match.groups("")  # A datetime would lose nanoseconds.
-            if zone:
-                seconds = to_text(datetime.fromisoformat(seconds + zone.replace("Z", "+00:00")))
-            text = f"{seconds} {fraction}"
-    return None if value is None else text
+def _meaning(layout: Layout, name: str, *values: object) -> str | None:
+    kinds = (_kind_in(layout, name), *(type_of(value).kind for value in values))
+    return next(filter(None, map(_MEANINGS.get, kinds)), None)
 
 
-def _is_equal(wanted: object, value: Any) -> bool:
-    if isinstance(wanted, list | tuple):
-        is_alike = isinstance(value, list) and len(value) == len(wanted)
-        return is_alike and all(map(_is_equal, wanted, value))
-    if wanted is None or value is None or isinstance(wanted, dict) or isinstance(value, dict):
-        return bool(wanted == value)
-    try:
-        if isinstance(wanted, datetime | time) and isinstance(value, str):
-            return wanted == type(wanted).fromisoformat(value.replace("Z", "+00:00"))
-        # The text "7.0" is another key than the integer 7, but the same as the decimal.
-        if isinstance(wanted, float | Decimal | timedelta) or isinstance(value, float | Decimal):
-            return Decimal(to_text(wanted)) == Decimal(to_text(value))
-        return to_text(wanted) == to_text(value)
-    except (ValueError, TypeError, ArithmeticError):
-        return bool(wanted == value)
+def _value_of(fields: list[Any], recipe: Recipe) -> bytes:
+    key = {str(index): value for index, value in enumerate(fields)}
+    return _core.key_value(to_json(key).encode(), recipe)
 
 
 def row_identity(key: bytes | None, value: bytes | None, headers: Headers) -> bytes | None:

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Callable
 from contextlib import closing
 
 from pabal._core import RecordExamples
 from pabal.records import Record
-from pabal.rows.column_types import ANY, BYTES, NULL, VARIANT, Type, structure_of
+from pabal.rows.column_types import ANY, NULL, VARIANT, Type, structure_of
 from pabal.rows.registry_formats import framed
 from pabal.search.declarations import HEADERS, layout_if_valid
-from pabal.tables.frame_marks import checksum_in, is_one_frame
+from pabal.tables.frame_marks import FEW_ROWS, are_others_alike, checksum_in
 from pabal.tables.json_columns import json_object
 from pabal.tables.scan import Scan
 
@@ -19,25 +20,41 @@ _MOST_EXAMPLES = 10_000
 
 
 def examples_of(scan: Scan) -> list[Record] | None:
-    """Return some records of each layout and schema; None unless these fix all columns."""
+    """Return records that fix all columns; None if a few cannot."""
     if scan.options.get("value_deserializer"):
         return None
+    examples = _ends_of_frames(scan) or _of_each_kind(scan)
+    return examples if examples and _show_plain_types(examples) else None
+
+
+def _ends_of_frames(scan: Scan) -> list[Record]:
+    """Return both ends of each partition, if only frames like theirs lie between them."""
+    if any(scan.options.get(name) is not None for name in ("partition", "partitions", "until")):
+        return []
+
+    def records_in(part: Callable[[range], range]) -> list[Record]:
+        ranges = {partition: part(span) for partition, span in scan.ranges.items()}
+        return [record for records in scan.within(ranges).lists() for record in records]
+
+    lasts = records_in(lambda span: span[-FEW_ROWS:])  # These include a small frame at the end.
+    if not are_others_alike(lasts, sum(span.stop for span in scan.ranges.values())):
+        return []
+    firsts = records_in(lambda span: span[:-FEW_ROWS][:_OF_A_KIND])
+    return [*firsts, *lasts] if all(_declares_all(record, scan) for record in firsts) else []
+
+
+def _of_each_kind(scan: Scan) -> list[Record]:
+    """Return some records of each layout and schema, and all that have neither, if they are few."""
+    picker = RecordExamples(
+        HEADERS, lambda record: _OF_A_KIND if _declares_all(record, scan) else _MOST_EXAMPLES
+    )
     examples: list[Record] = []
-    for end in (slice(_OF_A_KIND), slice(-_OF_A_KIND, None)):
-        ranges = {partition: span[end] for partition, span in scan.ranges.items()}
-        examples += (record for records in scan.within(ranges).lists() for record in records)
-    if not all(_declares_all(record, scan) for record in examples):
-        return None
-    # Keys of bytes are text in a frame, until one is not.
-    has_bytes = any(BYTES in layout_if_valid(record).key.values() for record in examples)
-    if has_bytes or not is_one_frame(examples, sum(map(len, scan.ranges.values()))):
-        picker, examples = RecordExamples(HEADERS, _OF_A_KIND), []
-        with closing(scan.lists()) as lists:
-            for record in (record for records in lists for record in picker.among(records)):
-                if len(examples) == _MOST_EXAMPLES or not _declares_all(record, scan):
-                    return None
-                examples.append(record)
-    return examples if _show_plain_types(examples) else None
+    with closing(scan.lists()) as lists:
+        for records in lists:
+            examples += picker.among(records)
+            if len(examples) >= _MOST_EXAMPLES:
+                return []
+    return examples
 
 
 def is_fixed(kind: Type) -> bool:
@@ -49,7 +66,7 @@ def is_fixed(kind: Type) -> bool:
 def _declares_all(record: Record, scan: Scan) -> bool:
     if record.value is None:
         return True
-    if (layout := layout_if_valid(record)).is_complete or checksum_in(record):
+    if (layout := layout_if_valid(record)).is_complete or checksum_in(record.headers):
         return ANY not in layout.columns.values() and is_fixed(structure_of(layout.columns))
     if not (scan.options.get("registry") and (frame := framed(record, "value"))):
         return False
@@ -61,7 +78,7 @@ def _show_plain_types(examples: list[Record]) -> bool:
     """A frame does not declare the types that JSON shows, so each such column needs a value."""
     is_known: defaultdict[tuple[bytes, str], bool] = defaultdict(bool)
     for record in examples:
-        if record.value and (checksum := checksum_in(record)):
+        if record.value and (checksum := checksum_in(record.headers)):
             try:
                 row, declared = json_object(record.value), layout_if_valid(record).columns
             except ValueError:

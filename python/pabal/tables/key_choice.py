@@ -8,6 +8,7 @@ from uuid import UUID
 
 from pabal._core import RecordList
 from pabal.records import Record
+from pabal.rows.json_values import NUMBER
 from pabal.rows.keys import is_key
 from pabal.rows.registry_formats import SCHEMA_IDS
 from pabal.search.declarations import layout_if_valid
@@ -72,11 +73,15 @@ class _KeySieve(Sieve):
         key = self._key
         parts = key.values() if isinstance(key, dict) else key if isinstance(key, list) else [key]
         plain = " ".join(str(part) for part in parts if type(part) in (int, str))
+        plain = re.sub(r"\.(\d*?)0+\b", r".\1", plain)  # A decimal may have fewer zeros.
         words = re.findall("[A-Za-z0-9]+", plain)  # No writer escapes these.
         spelled = tests("contains", *sorted(words, key=len, reverse=True)[:3])
         if type(key) in (int, str, bytes):
             spelled.insert(0, any_of(tests("starts_with", "{", "[", '"')))
         ways = [*tests("equal", *self._forms), all_of(spelled)]
+        if NUMBER.fullmatch(number := plain.removesuffix(".")):
+            ways += tests("equal", number)
+            ways += tests("starts_with", number + ("0" if "." in number else ".0"))
         if self._rows.has_registry:
             has_id = call("maybe", call("has_header", value=SCHEMA_IDS["key"]))
             ways += [*tests("starts_with", b"\0", b"\1"), has_id]

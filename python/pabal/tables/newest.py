@@ -1,7 +1,7 @@
 """Finds the offsets for ``latest=True``.
 
-The core compares the bytes of keys. Only if a topic spells its keys in several ways, Python then
-compares the values of those that are left.
+The core compares the values of keys. It reads them once more if a late record changes what earlier
+keys mean, for example by declaring their type.
 """
 
 from __future__ import annotations
@@ -12,45 +12,34 @@ from contextlib import closing, suppress
 from pabal import _core
 from pabal.records import Record
 from pabal.rows.decoding import is_from_source, unwrapped
-from pabal.rows.keys import KeyValues, row_identity
-from pabal.rows.layout import DESCRIBING
+from pabal.rows.json_values import from_json
+from pabal.rows.keys import KeyValues, Recipe, parsed_key, row_identity
+from pabal.rows.layout import DESCRIBING, FRAME, Layout
+from pabal.rows.registry_formats import SCHEMA_IDS
 from pabal.search.declarations import layout_if_valid
 from pabal.serializers import SerializationError
-from pabal.tables.decoding import RowDecoder
+from pabal.tables.decoding import RowDecoder, text_or_bytes
 from pabal.tables.encoding import as_data
 
-Read = Callable[[_core.OffsetSet | None], Generator[_core.RecordList, None, None]]
+Read = Callable[[], Generator[_core.RecordList, None, None]]
+_Identify = Callable[[Record], bytes | None]
 
+_HEADERS = [*DESCRIBING - {FRAME}, SCHEMA_IDS["key"]]
 _NO_KEY = "is null, so latest=True cannot tell which record it replaces"
 
 
 def newest_offsets(read: Read, decoder: RowDecoder) -> tuple[_core.OffsetSet, int]:
-    """Return the offsets of the current rows, and for how many keys timestamps could not decide.
-
-    ``read`` yields the records at some offsets, or with None all.
-    """
-    newest, spellings = _newest_by(None), _Spellings(decoder)
-    with closing(read(None)) as lists:
-        for records in lists:
-            spellings.observe(records)
-            for record in newest.add(records):
+    """Return the offsets of the current rows, and for how many keys the timestamps are tied."""
+    keys = _Keys(decoder)
+    while True:
+        newest = _core.NewestRecords(_HEADERS, keys.identifier)
+        decoder.misfits.clear()
+        with closing(read()) as lists:
+            for record in (record for records in lists for record in newest.add(records)):
                 decoder.misfits.add(record.topic, record.partition, record.offset, "key", _NO_KEY)
-    decoder.misfits.report()
-    offsets, tie_count = newest.result(keeps_tombstones=spellings.may_differ)
-    if not spellings.may_differ:
-        return offsets, tie_count
-    newest = _newest_by(spellings.value_of)
-    with closing(read(offsets)) as lists:
-        for records in lists:
-            newest.add(records)
-    offsets, more_ties = newest.result(keeps_tombstones=False)
-    return offsets, tie_count + more_ties
-
-
-def _newest_by(value_of: Callable[[Record], bytes | None] | None) -> _core.NewestRecords:
-    return _core.NewestRecords(
-        list(DESCRIBING), lambda record: _identity if layout_if_valid(record).row_key else value_of
-    )
+        if not keys.revise():
+            decoder.misfits.report()
+            return newest.result()
 
 
 def _identity(record: Record) -> bytes | None:
@@ -62,35 +51,59 @@ def _identity(record: Record) -> bytes | None:
         raise SerializationError(record.topic, "value", reason, *position) from None
 
 
-class _Spellings:
-    """The ways in which the records so far have spelled their keys."""
+class _Keys:
+    """Tells the core how to compare each kind of record, by those that it has met so far."""
 
     def __init__(self, decoder: RowDecoder) -> None:
         self._decoder = decoder
-        self._picker = _core.RecordExamples(list(DESCRIBING), 1)
         self._values = KeyValues()
+        self._is_plain: dict[object, bool] = {}  # For each format, whether the core can read it.
         self._has_plain_rows = False
+        self._has_compared_bytes = False
+        self._decoded: dict[object, bytes | None] = {}
 
-    @property
-    def may_differ(self) -> bool:
-        """Sources and programs delete an old spelling themselves, which must not hit the new."""
-        return self._has_plain_rows and not self._values.has_one_spelling
+    def identifier(self, record: Record, shape: bytes) -> tuple[_Identify | None, Recipe | None]:
+        """Return a function or a recipe for all records like this one; neither for their bytes."""
+        layout = layout_if_valid(record)
+        if layout.row_key or record.key is None:
+            return _identity if layout.row_key else None, None
+        key, form = self._key_of(record), (shape, _schema_id(record))
+        is_plain = self._is_plain.setdefault(form, self._is_spelled_out(key, record.key))
+        self._values.learn(key, Layout() if record.value is None else layout)
+        if record.value is not None and not self._has_plain_rows:
+            self._has_plain_rows = not (layout.is_table or self._is_from_source(record))
+        if not self._compares_values():
+            self._has_compared_bytes = True
+            return None, None
+        return (None, self._values.recipe(key)) if is_plain else (self._value_of, None)
 
-    def observe(self, records: _core.RecordList) -> None:
-        for record in self._picker.among(records):
-            if (key := self._key_of(record)) is not None:
-                layout = layout_if_valid(record)
+    def revise(self) -> bool:
+        """End a pass, and return whether it has to be repeated with what is known now."""
+        was_wrong = self._has_compared_bytes and self._compares_values()
+        self._has_compared_bytes, self._decoded = False, {}
+        return self._values.revise() or was_wrong
+
+    def _compares_values(self) -> bool:
+        """Sources and programs delete an old spelling themselves, which must not hit the new.
+
+        Keys of a single schema need no decoding.
+        """
+        is_one_schema = len(self._is_plain) == 1 and not any(self._is_plain.values())
+        return self._has_plain_rows and not is_one_schema
+
+    def _is_spelled_out(self, key: object, data: bytes) -> bool:
+        if isinstance(key, dict | list):
+            with suppress(ValueError):
+                return repr(key) == repr(from_json(data))  # NaN equals nothing.
+        return not self._decoder.has_deserializer("key") and key == text_or_bytes(data)
+
+    def _value_of(self, record: Record) -> bytes | None:
+        if (encoded := (record.key, _schema_id(record))) not in self._decoded:
+            self._decoded[encoded] = None
+            if not isinstance(key := self._key_of(record), bytes | None):
                 with suppress(ValueError, TypeError):  # A deserializer may return anything.
-                    self._values.learn(record.key, key, layout)
-                is_of_table = layout.is_table or self._is_from_source(record)
-                self._has_plain_rows |= record.value is not None and not is_of_table
-
-    def value_of(self, record: Record) -> bytes | None:
-        """Return what is equal in all spellings of a key; None if only its bytes are known."""
-        with suppress(ValueError, TypeError):
-            if (key := self._key_of(record)) is not None:
-                return self._values.of(key, layout_if_valid(record))
-        return None
+                    self._decoded[encoded] = self._values.of(key)
+        return self._decoded[encoded]
 
     def _is_from_source(self, record: Record) -> bool:
         document = None
@@ -100,6 +113,9 @@ class _Spellings:
 
     def _key_of(self, record: Record) -> object:
         with suppress(ValueError):  # The record fails when it is read.
-            if not isinstance(key := as_data(self._decoder.decode(record, "key")), bytes):
-                return key
+            return parsed_key(as_data(self._decoder.decode(record, "key")))
         return None
+
+
+def _schema_id(record: Record) -> bytes | None:
+    return dict(record.headers).get(SCHEMA_IDS["key"])

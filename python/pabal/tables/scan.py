@@ -192,7 +192,7 @@ class Scan:
         if isinstance(key := options.get("key"), Mapping) and len(key) == 1:
             (options["key"],) = key.values()  # Its tombstone may not name the field.
         offsets, tie_count = newest_offsets(
-            lambda left: self._pass(sieve_for(self.topic, None, options), left),
+            lambda: self._pass(sieve_for(self.topic, None, options), None),
             RowDecoder(self.options),
         )
         if tie_count:
