@@ -7,7 +7,6 @@ import importlib
 import os
 import pkgutil
 import re
-import shlex
 import subprocess
 import sys
 import sysconfig
@@ -153,11 +152,3 @@ def test_the_package_is_typed(tmp_path: Path, mypy: list[str]) -> None:
     command = [*mypy, "-p", "pabal"]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
-
-
-def test_the_command_line_answers() -> None:
-    program = Path(sysconfig.get_path("scripts")) / "pabal"
-    done = subprocess.run(
-        shlex.split(f"{program} --version"), capture_output=True, text=True, check=True, timeout=60
-    )
-    assert done.stdout == f"pabal {pabal.__version__}\n"

@@ -103,7 +103,7 @@ def test_the_programs_in_the_wheel_run(bare: Path) -> None:
             check=True,
             timeout=60,
         )
-        assert re.fullmatch(rf"{program} \d+\.\d+\.\d+\n", done.stdout)
+        assert re.fullmatch(rf"{program} \d+\.\d+\.\d+ \(commit \S+\)\n", done.stdout)
 
 
 def test_the_wheel_has_the_notebooks(bare: Path, tmp_path: Path) -> None:

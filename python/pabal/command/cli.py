@@ -92,9 +92,9 @@ def _run(words: list[str], *, owns_process: bool = False) -> int:
     if owns_process:
         gc.freeze()  # The modules stay until the exit, so the collector need not visit them.
     if options.version:
-        from pabal._base.version import __version__
+        from pabal._base.version import version_line
 
-        print(f"pabal {__version__}")
+        print(version_line())
         return 0
     try:
         status = int(options.run(options))

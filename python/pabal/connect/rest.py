@@ -12,7 +12,7 @@ from urllib.parse import quote
 
 from pabal._base import prometheus
 from pabal._base.real_time import since_1970
-from pabal._base.version import __version__
+from pabal._base.version import __version__, commit
 from pabal.connect.api import ConfigError, Connector, Sink
 from pabal.connect.config import catalog, fields
 from pabal.connect.config.definition import Definition
@@ -97,7 +97,7 @@ class RestInterface:
 
     def _version(self, _: Request) -> object:
         cluster = self._worker._clients.admin.describe_cluster()
-        return {"version": __version__, "commit": "pabal", "kafka_cluster_id": cluster.cluster_id}
+        return {"version": __version__, "commit": commit(), "kafka_cluster_id": cluster.cluster_id}
 
     def _health(self, _: Request) -> object:
         try:

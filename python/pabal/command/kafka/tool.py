@@ -126,9 +126,9 @@ def main(tool: str, arguments: Sequence[str]) -> int:
 
 class _PrintVersion(argparse.Action):
     def __call__(self, parser: argparse.ArgumentParser, *_: object, **__: object) -> NoReturn:
-        from pabal._base.version import __version__  # Slow to import.
+        from pabal._base.version import version_line  # Slow to import.
 
-        print(f"pabal {__version__}")
+        print(version_line())
         parser.exit()
 
 
