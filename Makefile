@@ -5,6 +5,7 @@
 # make quick  run the tests of what you changed
 # make lint   run the linters on new files; make format rewrites these files
 # make wheel  make dist/pabal-*.whl, which needs nothing installed; make wheels, for every Python
+# make dist   make and check the sdist and the wheels of a release; PYTHONS=3.11 selects wheels
 # make docs   renew the generated reference, and build the manual as a site in build/docs
 #
 # docs/internals/developing.md describes these and the other targets. Set-up is repeated only when
@@ -48,7 +49,7 @@ SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
 .PHONY: demo build test test-all quick lint format wheel wheels docs databases browser sanitize \
     sanitize-build check-all check-compilers check-wheels check-aarch64 check-databases check-seeds \
     check-faults check-exhaustive check-macos check-shop check-reports check-bare bench bench-short \
-    bench-summary check-buckets lab clean
+    bench-summary check-buckets lab sdist dist micromamba clean
 
 demo: $(VENV)/.demo $(PRODUCT)
 	$(BIN)/pabal demo
@@ -80,7 +81,15 @@ wheel: $(VENV)/.wheel $(VENV)/.installed
 	CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) $(BIN)/python cmake/wheel.py
 
 wheels: $(VENV)/.wheel $(VENV)/.installed
-	CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) $(BIN)/python cmake/wheel.py --every-python
+	CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) $(BIN)/python cmake/wheel.py $(or $(PYTHONS),--every-python)
+
+sdist: $(VENV)/.dist
+	$(BIN)/python cmake/sdist.py
+
+dist: micromamba sdist wheels
+	$(BIN)/python -m twine check --strict dist/pabal-*
+	$(BIN)/python cmake/check_wheels.py $(PYTHONS)
+	CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) $(BIN)/python cmake/check_wheels.py sdist
 
 docs: $(VENV)/.test $(VENV)/.installed
 	$(BIN)/python docs/make/kafka_users.py
@@ -133,8 +142,9 @@ check-compilers: build/.system-clang
 	    $(call CHECK_WITH,$$compiler,PABAL_THREAD_SANITIZE) -L short || exit 1; \
 	done
 
-check-wheels: wheels
-	$(BIN)/python cmake/check_wheels.py
+check-wheels: micromamba wheels
+	$(BIN)/python cmake/check_wheels.py $(PYTHONS)
+	$(BIN)/python cmake/check_wheels.py git
 
 # The connectors on newer servers than Debian's: their tests, and then random statements.
 check-databases: export PABAL_POSTGRES_BIN = $(SERVERS)/postgresql-18/bin
@@ -210,10 +220,12 @@ browser: build/.system
 	@sh cmake/system_packages.sh --packages chromium || \
 	    echo "pabal: going on; the tests of the console that need Chromium will be SKIPPED" >&2
 
-# The folder's name is that of a package of conda-forge, followed by its version.
-$(SERVERS)/%:
+micromamba:
 	@command -v micromamba >/dev/null || \
-	    { echo "pabal: micromamba is missing: it fetches $* from conda-forge" >&2; exit 1; }
+	    { echo "pabal: install micromamba: this target needs programs of conda-forge" >&2; exit 1; }
+
+# The folder's name is that of a package of conda-forge, followed by its version.
+$(SERVERS)/%: | micromamba
 	micromamba create --yes --quiet --prefix $@ --override-channels --channel conda-forge \
 	    $$(echo $* | sed 's/-\([0-9.]*\)$$/=\1/') || { rm -rf $@; exit 1; }
 
@@ -226,13 +238,14 @@ $(VENV)/.created: build/.system
 # The optional dependencies of pyproject.toml that each of these needs.
 $(VENV)/.cross: EXTRAS = cross
 $(VENV)/.demo: EXTRAS = demo frames pytest
+$(VENV)/.dist: EXTRAS = dist
 $(VENV)/.lab: EXTRAS = notebook
 $(VENV)/.lint: EXTRAS = lint
 $(VENV)/.test: EXTRAS = test
 $(VENV)/.test-short: EXTRAS = test-short
 $(VENV)/.wheel: EXTRAS = wheel
 # Most of their modules are never imported, so Python compiles them on demand.
-$(addprefix $(VENV)/.,cross demo lab lint test test-short wheel): $(VENV)/.created \
+$(addprefix $(VENV)/.,cross demo dist lab lint test test-short wheel): $(VENV)/.created \
     pyproject.toml Makefile
 	@echo "Installing the Python packages for: $(EXTRAS)"
 	@$(BIN)/pip install --quiet --no-compile $$($(BIN)/python cmake/extras.py $(EXTRAS))

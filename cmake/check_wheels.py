@@ -1,7 +1,8 @@
 """Tries each wheel in dist/ as a user would: without root, and away from the checkout.
 
 Each gets an interpreter from conda-forge, and runs the demonstration and the tests of the pytest
-plugin. `pip install git+file://...` of the last commit is tried as well.
+plugin. The arguments select versions of Python. Instead, "sdist" installs the sdist in dist/, and
+"git" tries `pip install git+file://...` of the last commit.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ import sys
 import tempfile
 from pathlib import Path
 
+from commit import commit_of
 from pythons import VERSIONS, from_conda_forge
 
 ROOT = Path(__file__).parent.parent
@@ -53,26 +55,51 @@ def check_wheel(version: str, work: Path) -> None:
     wheel, tests = (shutil.copy(path, work / "home") for path in (wheels[0], PLUGIN_TESTS))
     user.run(python, "-m", "venv", "venv")
     user.run("venv/bin/pip", "install", "-q", "--no-compile", f"{wheel}[demo]", *PLUGIN_TESTS_NEED)
+    check_commit(work / "home" / "venv")
     user.run("venv/bin/pabal", "demo")
     user.run("venv/bin/pytest", "-q", tests)
 
 
-def check_install_from_git(work: Path) -> None:
-    subprocess.run([sys.executable, "-m", "venv", work], check=True)
-    subprocess.run([work / "bin" / "pip", "install", "-q", f"git+{ROOT.as_uri()}"], check=True)
+def check_sdist(work: Path) -> None:
+    sdists = list((ROOT / "dist").glob("pabal-*.tar.gz"))
+    if not sdists:
+        raise SystemExit("dist/ has no sdist: run `make sdist`")
+    subprocess.run(["tar", "-xf", sdists[0]], cwd=work, check=True)
+    (tree,) = work.iterdir()
+    # With the same relative paths as in the checkout, ccache finds the compiled core.
+    build_dir = "--config-settings=build-dir=build/release"
+    check_source(work / "venv", tree, build_dir, CCACHE_BASEDIR=str(tree))
+    check_commit(work / "venv")
+
+
+def check_source(venv: Path, *arguments: str | Path, **variables: str) -> None:
+    """Lets pip compile pabal into a new environment, and starts a cluster there."""
+    python = venv / "bin" / "python"
+    subprocess.run([sys.executable, "-m", "venv", venv], check=True)
+    install = [python, "-m", "pip", "install", "-q", *arguments]
+    subprocess.run(install, env=os.environ | variables, check=True)
     start = "import pabal\nwith pabal.Cluster() as cluster: print(cluster.create_topic('orders'))"
-    subprocess.run([work / "bin" / "python", "-c", start], cwd=work, check=True)
+    subprocess.run([python, "-c", start], cwd=venv, check=True)
+
+
+def check_commit(venv: Path) -> None:
+    commit = commit_of(ROOT)
+    for program in ("pabal", "pabal-server", "pabal-sim"):
+        line = subprocess.check_output([venv / "bin" / program, "--version"], text=True).strip()
+        if not line.endswith(f"(commit {commit})"):
+            raise SystemExit(f"dist/ has {line}, but this tree is at {commit}: run `make dist`")
 
 
 def main() -> None:
-    if not shutil.which("micromamba"):
-        raise SystemExit("micromamba is missing: it fetches the interpreters from conda-forge")
-    for choice in sys.argv[1:] or (*VERSIONS, "git"):
+    for choice in sys.argv[1:] or VERSIONS:
         with tempfile.TemporaryDirectory(prefix="pabal-wheels-") as name:
             os.chmod(name, 0o755)
             if choice == "git":
                 print("Installing pabal from git", flush=True)
-                check_install_from_git(Path(name))
+                check_source(Path(name), f"git+{ROOT.as_uri()}")
+            elif choice == "sdist":
+                print("Installing pabal from the sdist", flush=True)
+                check_sdist(Path(name))
             else:
                 print(f"Trying the wheel for Python {choice}", flush=True)
                 check_wheel(choice, Path(name))

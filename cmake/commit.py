@@ -34,7 +34,7 @@ def commit_of(root: Path) -> str:
 
 def git(root: Path, *words: str) -> str:
     command = ["git", "--no-optional-locks", *words]
-    return subprocess.run(command, cwd=root, capture_output=True, text=True, check=True).stdout
+    return subprocess.check_output(command, cwd=root, text=True)
 
 
 def write_if_changed(path: Path, text: str) -> None:

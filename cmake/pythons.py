@@ -6,11 +6,13 @@ import json
 import shutil
 import subprocess
 import sys
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
 VERSIONS = ("3.10", "3.11", "3.12", "3.13", "3.14")
+RUNNING = "{}.{}".format(*sys.version_info)
 DESCRIBE = """
 import json, sys, sysconfig
 tag = "cp{}{}".format(*sys.version_info)
@@ -25,11 +27,11 @@ class Python:
     suffix: str  # Of an extension module's file: .cpython-314-x86_64-linux-gnu.so.
 
 
-def other_pythons(downloads: Path) -> list[Python]:
+def other_pythons(versions: Iterable[str], downloads: Path) -> list[Python]:
     """Returns each version but the running one, and reports those that it cannot get."""
     found = []
-    for version in VERSIONS:
-        if version == "{}.{}".format(*sys.version_info):
+    for version in versions:
+        if version == RUNNING:
             continue
         python = describe(f"python{version}")
         if python is None and shutil.which("micromamba"):

@@ -4,8 +4,8 @@ pip builds a wheel for this machine; auditwheel copies the libraries that others
 then the licence of each bundled library is added. Libraries come from Debian's packages, and so do
 the texts of their licences.
 
-With --every-python, it also makes a wheel for each other version of Python that it finds. These
-differ only in the extension module, so the core is compiled once.
+The wheel is for the running Python, unless versions are named. With --every-python, there is one
+for each version that it finds. They differ only in the extension, so the core is compiled once.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from older_libstdcxx import ask_for_older_wait
-from pythons import Python, other_pythons
+from pythons import RUNNING, VERSIONS, Python, other_pythons
 
 ROOT = Path(__file__).parent.parent
 BUILD = ROOT / "build" / "release"
@@ -43,12 +43,18 @@ LIMIT_BYTES = 25_000_000
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--every-python", action="store_true")
+    parser.add_argument("versions", nargs="*", default=[RUNNING], metavar="VERSION")
+    options = parser.parse_args()
+    known = sorted({*VERSIONS, RUNNING})
+    versions = known if options.every_python else sorted(set(options.versions))
+    if unknown := [version for version in versions if version not in known]:
+        parser.error(f"there is no wheel for Python {unknown[0]}: choose from {', '.join(known)}")
     if not shutil.which("dpkg-query") or (ROOT / "build" / "conda").exists():
         raise SystemExit(
             "this wheel bundles Debian's libraries with their licences, so it needs a build from "
             "Debian's packages; elsewhere, and with conda, use `pip install .`"
         )
-    others = other_pythons(ROOT / "build" / "pythons") if parser.parse_args().every_python else []
+    others = other_pythons(versions, ROOT / "build" / "pythons")
     with tempfile.TemporaryDirectory(prefix="pabal-wheel-") as name:
         work = Path(name)
         run(
@@ -60,7 +66,8 @@ def main() -> None:
         DIST.mkdir(exist_ok=True)
         for old in DIST.glob("pabal-*.whl"):
             old.unlink()
-        finish(built, work / "own")
+        if RUNNING in versions:
+            finish(built, work / "own")
         for python in others:
             finish(with_extension_for(python, built, work / "other"), work / python.tag)
 
