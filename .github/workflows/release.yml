@@ -1,0 +1,50 @@
+# Makes the files of a release for a tag such as v1.2.3, and keeps them as artifacts. It publishes
+# nothing. This workflow passes actionlint, but it has never run.
+name: Release files
+
+on:
+  push:
+    tags: ["v*"]
+
+permissions:
+  contents: read
+
+jobs:
+  dist:
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { processor: x86_64, runner: ubuntu-24.04 }
+          - { processor: aarch64, runner: ubuntu-24.04-arm }
+    runs-on: ${{ matrix.runner }}
+    container:
+      image: debian:12 # The wheels bundle its libraries, and then run on glibc 2.34.
+      options: --init # Reaps the brokers that the checks kill.
+    timeout-minutes: 180
+    steps:
+      # Without git, the checkout would be a plain folder, of which no sdist can be made.
+      - name: Install git and make
+        run: |
+          apt-get update
+          apt-get install --yes --no-install-recommends bzip2 ca-certificates git make
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - name: Compare the tag with the version
+        run: |
+          make sdist
+          if [ ! -f "dist/pabal-${GITHUB_REF_NAME#v}.tar.gz" ]; then
+            echo "The tag $GITHUB_REF_NAME does not match the version in pyproject.toml" >&2
+            exit 1
+          fi
+      - run: make dist
+      - uses: actions/upload-artifact@v4
+        with:
+          name: dist-${{ matrix.processor }}
+          path: dist/
+          if-no-files-found: error
