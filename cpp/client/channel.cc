@@ -98,6 +98,17 @@ void Channel::start_writing() {
     tasks_.start(write_all(shared_from_this()));
 }
 
+io::Task<Status> Channel::written(Instant deadline) {
+    while (is_open() && (writing_ || !held_back_.empty())) {
+        const bool in_time = co_await writing_ended_.wait(&clock_, deadline);
+        if (in_time) continue;
+        fail(Error{ErrorCode::request_timed_out,
+                   io::text(address_) + " did not take the requests in time"});
+    }
+    if (failure_) co_return *failure_;
+    co_return Status();
+}
+
 void Channel::time_out(PendingCall* pending) {
     pending->failure =
         Error{ErrorCode::request_timed_out, "no response from " + io::text(address_) + " in time"};
@@ -118,7 +129,12 @@ bool Channel::keep_unless_idle(Duration limit) {
 void Channel::fail(Error why) {
     if (failure_) return;
     failure_ = std::move(why);
-    stream_->reset();
+    // A reset would drop what the system has yet to deliver, and those requests count as sent.
+    if (sends_unanswered_) {
+        stream_->close();
+    } else {
+        stream_->reset();
+    }
     for (PendingCall* pending : pending_) {
         pending->failure = failure_;
         pending->answered.open();
@@ -139,6 +155,7 @@ io::Task<void> Channel::write_all(std::shared_ptr<Channel> self) {
         if (!written.ok()) self->fail(rpc::connection_error(written.error()));
     }
     self->writing_ = false;
+    self->writing_ended_.notify_all();
 }
 
 io::Task<void> Channel::read_all(std::shared_ptr<Channel> self) {

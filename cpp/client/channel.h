@@ -11,6 +11,7 @@
 #include "base/result.h"
 #include "base/time.h"
 #include "client/task_group.h"
+#include "io/condition.h"
 #include "io/gate.h"
 #include "io/network.h"
 #include "io/task.h"
@@ -77,15 +78,17 @@ public:
         wire::begin_request(writer, *wire::find_api(Request::api_key), version,
                             ++last_correlation_id_, client_id_);
         encode(writer, request, version);
+        sends_unanswered_ = true;
         submit(writer.take(), nullptr);
         return {};
     }
+    // Waits until the system has taken all requests. If the deadline passes, the connection is
+    // closed.
+    io::Task<Status> written(Instant deadline);
 
     const rpc::ServedVersions& served() const { return served_; }
     bool is_open() const { return !failure_; }
     const io::Address& address() const { return address_; }
-    // Returns the number of bytes that wait to be written.
-    std::size_t unsent_bytes() const { return outgoing_.size() + held_back_.size(); }
     // Closes the connection if it has been idle for `limit`, because a load balancer may have
     // forgotten it without a reset. Returns whether it is still open.
     bool keep_unless_idle(Duration limit);
@@ -134,6 +137,8 @@ private:
     io::Address address_;
     std::string client_id_;
     TaskGroup tasks_;
+    io::Condition writing_ended_;
+    bool sends_unanswered_ = false;  // Requests that have no response.
     Instant used_at_;  // The time of the last request or response.
     std::int32_t last_correlation_id_ = 0;
     rpc::ServedVersions served_;

@@ -192,10 +192,6 @@ bool Producer::add(Lane* lane, std::map<BrokerId, Draft>* drafts) {
         if (!link->channel) return false;
     }
     if (link->in_flight >= options_.max_in_flight) return false;
-    if (options_.acks == 0 && link->channel->unsent_bytes() > 4 * options_.max_request_size) {
-        timer_.wake_at(now + Duration::milliseconds(1));
-        return false;
-    }
     Draft& draft = (*drafts)[metadata->leader];
     draft.link = link;
     if (draft.size_bytes >= options_.max_request_size) return false;
@@ -372,21 +368,25 @@ io::Task<void> Producer::deliver(Link* link, std::vector<std::unique_ptr<Batch>>
         data.records = std::move(records[index]);
     }
     const std::shared_ptr<Channel> channel = link->channel;
+    const Instant deadline = clock_.now() + options_.brokers.request_timeout;
     if (options_.acks == 0) {
-        const Status sent = channel->send(request);
+        const Status accepted = channel->send(request);
+        const Status written = co_await channel->written(deadline);
         --link->in_flight;
         for (auto& batch : batches) {
             --batch->lane->in_flight;
-            if (sent.ok()) {
-                accumulator_->complete(std::move(batch), -1, WallTime{});
+            if (!accepted.ok()) {
+                refused(std::move(batch), accepted.error(), false);
+            } else if (!written.ok()) {  // It may have arrived, so it is not sent again.
+                accumulator_->fail(std::move(batch), written.error());
             } else {
-                refused(std::move(batch), sent.error(), false);
+                accumulator_->complete(std::move(batch), -1, WallTime{});
             }
         }
+        pump();
         co_return;
     }
-    auto response = co_await channel->call<wire::ProduceResponse>(
-        std::move(request), clock_.now() + options_.brokers.request_timeout);
+    auto response = co_await channel->call<wire::ProduceResponse>(std::move(request), deadline);
     --link->in_flight;
     for (auto& batch : batches) --batch->lane->in_flight;
     if (response.ok()) {
