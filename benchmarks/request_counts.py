@@ -141,7 +141,8 @@ def describe(results: dict[str, dict[str, Figures]]) -> Iterator[str]:
     yield (
         "The Produce loads are cells of the matrix. A Fetch has no session, and reads a few small "
         "batches. Allocations are calls of `malloc`, and a request for another shard takes two "
-        f"messages. Entries are those of **{' / '.join(next(iter(results.values())))}**."
+        "messages; in the last row, these are averaged over both requests. "
+        f"Entries are those of **{' / '.join(next(iter(results.values())))}**."
     )
     yield table(
         ["request", *COUNTS],

@@ -107,6 +107,7 @@ void Poller::collect(Instant now, Instant deadline) {
     }
     std::array<epoll_event, most_events> found;
     int count = epoll_wait(queue_, found.data(), most_events, waits ? -1 : 0);
+    ASSERT(count >= 0 || errno == EINTR, "no other code closes the descriptors of a shard");
     while (count > 0) {
         const epoll_event& event = found[--count];
         const auto has = [&event](std::uint32_t flag) {
@@ -173,6 +174,7 @@ void Poller::collect(Instant now, Instant deadline) {
     const timespec timeout = to_timespec(std::clamp(deadline, now, latest) - now);
     std::array<struct kevent, most_events> found;
     int count = kevent(queue_, nullptr, 0, found.data(), most_events, &timeout);
+    ASSERT(count >= 0 || errno == EINTR, "no other code closes the descriptors of a shard");
     while (count > 0) {
         const struct kevent& event = found[--count];
         if (event.filter == EVFILT_USER) continue;

@@ -20,6 +20,8 @@ constexpr int posted_rounds = 16;
 constexpr Duration posted_time = Duration::microseconds(200);
 // The most time for events in a row. Their messages and responses leave together afterwards.
 constexpr Duration events_time = Duration::microseconds(400);
+// The most time for bulk work in a row.
+constexpr Duration bulk_time = Duration::milliseconds(2);
 
 constexpr std::size_t scratch_bytes = 256 << 10;
 
@@ -166,6 +168,7 @@ Shard::Survey Shard::survey() {
 void Shard::main() {
     current_shard = this;
     io::BlockCache blocks;
+    Instant requests_began = steady_now();
     while (!stopping_.load(std::memory_order_acquire)) {
         const Instant link = steady_now();
         if (timers_.earliest() <= link) handled_ += timers_.fire_due(link);
@@ -174,9 +177,10 @@ void Shard::main() {
             if (policy_timers_.earliest() <= policy) handled_ += policy_timers_.fire_due(policy);
         }
         run_posted();
-        run_bulk_turn();
+        run_bulk(requests_began);
         if (!poller_.has_events()) collect_events();
-        run_ready();
+        requests_began = steady_now();
+        run_ready(requests_began + events_time);
     }
     current_shard = nullptr;
 }
@@ -191,8 +195,7 @@ void Shard::collect_events() {
     sleeping_ = false;
 }
 
-void Shard::run_ready() {
-    const Instant until = steady_now() + events_time;
+void Shard::run_ready(Instant until) {
     while (poller_.has_events()) {
         poller_.deliver_event();
         ++handled_;
@@ -229,12 +232,16 @@ void Shard::run_posted() {
     }
 }
 
-void Shard::run_bulk_turn() {
+void Shard::run_bulk(Instant requests_began) {
     if (bulk_.empty()) return;
-    const std::coroutine_handle<> waiter = bulk_.front();
-    bulk_.pop_front();
-    waiter.resume();
-    ++handled_;
+    const Instant now = steady_now();
+    const Instant until = now + std::min(now - requests_began, bulk_time);
+    do {
+        const std::coroutine_handle<> waiter = bulk_.front();
+        bulk_.pop_front();
+        waiter.resume();
+        ++handled_;
+    } while (!bulk_.empty() && steady_now() < until);
 }
 
 }  // namespace pabal::os

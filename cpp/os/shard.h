@@ -52,8 +52,8 @@ public:
 
     // For the other ports of this shard.
     Poller& poller();
-    // Suspends bulk work until the shard has served its requests. One such coroutine continues in
-    // each pass of the loop, whereas after an io::Turn it would delay every step of a request.
+    // Suspends bulk work until the shard has served its requests. After an io::Turn, it would
+    // delay each step of a request.
     struct BulkTurn : std::suspend_always {
         explicit BulkTurn(Shard& owner) : shard(&owner) {}
         void await_suspend(std::coroutine_handle<> waiter) const { shard->bulk_.push_back(waiter); }
@@ -75,10 +75,11 @@ private:
     void main();
     // Runs posted tasks, and for a limited time those that they post.
     void run_posted();
-    void run_bulk_turn();
+    // Runs a turn of bulk work, and more until it has had as much time as the requests before it.
+    void run_bulk(Instant requests_began);
     bool has_work() const { return !posted_.empty() || !bulk_.empty(); }
     // Handles the events of sockets that are ready, for a limited time.
-    void run_ready();
+    void run_ready(Instant until);
     // Waits for events unless there is other work.
     void collect_events();
     Instant policy_time_at(Instant link) const;

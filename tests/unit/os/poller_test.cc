@@ -5,9 +5,13 @@
 #include <unistd.h>
 
 #include <array>
+#include <latch>
+#include <string>
 #include <thread>
 #include <utility>
 
+#include "io/gate.h"
+#include "io/task.h"
 #include "os/shard.h"
 
 namespace pabal::os {
@@ -79,6 +83,32 @@ TEST_F(PollerTest, each_wake_and_each_deadline_ends_a_wait) {
         EXPECT_TRUE(Shard::steady_now() >= deadline);
         EXPECT_FALSE(poller_.has_events());
     }
+}
+
+template <class Turn>
+io::Task<void> note_steps(Shard* shard, char letter, int count, std::string* steps,
+                          std::latch* ended) {
+    for (int step = 0; step < count; ++step) {
+        Turn turn(*shard);
+        co_await turn;
+        *steps += letter;
+    }
+    ended->count_down();
+}
+
+TEST(BulkTurn, bulk_work_takes_turns_and_does_not_starve_on_a_busy_shard) {
+    std::string steps;
+    std::latch ended(3);
+    Shard shard("test", std::make_shared<PolicyTime>());
+    shard.post([&] {
+        io::detach(note_steps<Shard::BulkTurn>(&shard, 'a', 3, &steps, &ended));
+        io::detach(note_steps<Shard::BulkTurn>(&shard, 'b', 3, &steps, &ended));
+        io::detach(note_steps<io::Turn>(&shard, '.', 1000, &steps, &ended));
+    });
+    ended.wait();
+    EXPECT_EQ(steps.back(), '.');
+    std::erase(steps, '.');
+    EXPECT_EQ(steps, "ababab");
 }
 
 }  // namespace
