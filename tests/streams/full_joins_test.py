@@ -6,6 +6,7 @@ from decimal import Decimal
 
 import polars as pl
 import pytest
+from polars.testing import assert_frame_equal
 
 import pabal
 from pabal.streams import Streams, TestDriver, col, struct
@@ -90,6 +91,12 @@ def test_a_shared_column_holds_the_values_of_both_sides():
     assert max(row["size"] for row in by_key(driven(report)).values()) == 64_000
 
 
+def test_a_division_by_a_sum_of_zero_is_null():
+    ratio = col("size").cast(Decimal) / col("size_right").fill_null(0)
+    rows = by_key(driven(lambda *both: regions(*both).with_columns(ratio=ratio))).values()
+    assert [row["region"] for row in rows if row["ratio"]] == ["north"]
+
+
 @pytest.mark.parametrize(
     ("by", "key"), [(col("id"), "5"), (col("id") + 1, "6"), (col("region").fill_null("?"), "west")]
 )
@@ -113,7 +120,13 @@ def test_a_step_that_needs_the_key_gets_it_with_a_warning(caplog):
     assert "call fill_null before group_by" in caplog.text
 
 
-def test_the_state_of_an_earlier_release_goes_on_by_the_keys():
+@pytest.fixture(scope="module")
+def cluster():
+    with pabal.Cluster(config=BROKERS) as started:
+        yield started
+
+
+def test_the_state_of_an_earlier_release_goes_on_by_the_keys(cluster):
     def keys_after(**on):
         shop = cluster.streams("shop")
         buyers, sellers = (sizes(shop.stream(name, Firm)) for name in ROWS)
@@ -121,10 +134,21 @@ def test_the_state_of_an_earlier_release_goes_on_by_the_keys():
         shop.run(until="end")
         return {*cluster.topic("out").read(latest=True).keys}
 
-    with pabal.Cluster(config=BROKERS) as cluster:
-        for name, rows in ROWS.items():
-            cluster.create_topic(name).write(rows)
-        before = keys_after()
-        cluster.topic("shop-program").write([None], keys=["joins"], partition=0)
-        cluster.topic("sellers").write([Firm(7, "south", 1)])
-        assert keys_after(on="region") == before | {"south"}
+    for name, rows in ROWS.items():
+        cluster.create_topic(name).write(rows)
+    before = keys_after()
+    cluster.topic("shop-program").write([None], keys=["joins"], partition=0)
+    cluster.topic("sellers").write([Firm(7, "south", 1)])
+    assert keys_after(on="region") == before | {"south"}
+
+
+def test_frames_keep_their_types(cluster):
+    left = pl.DataFrame({"id": [1, 2], "at": ["a", None], "n": pl.Series([1, 2], dtype=pl.UInt8)})
+    right = pl.DataFrame({"code": [1, 2], "at": ["a", None]})
+    cluster.create_topic("left").write(left, key="id")
+    cluster.create_topic("right").write(right, key="code")
+    program = cluster.streams("frames")
+    full(program.table("left"), program.table("right"), on="at").to("both")
+    program.run(until="end")
+    joined = cluster.topic("both").to_polars(latest=True, metadata=False)
+    assert_frame_equal(joined, full(left, right, on="at"), check_row_order=False)

@@ -35,7 +35,10 @@ def _guarded(step: Step, value: Expr) -> Expr:
 
 
 def _is_aggregated(rows: Step, name: str) -> bool:
-    step, *_, reads = origin_of(rows, column(name))
+    origin = origin_of(rows, column(name))
+    step, reads = origin.step, origin.reads
+    if step.kind == "merge" and step.shape.is_table and origin.name in step.names:
+        return any(_is_aggregated(table, origin.name) for table in step.inputs)
     if step.kind == "aggregate" and not reads:
         return step.inputs[0].shape.is_table
     return any(_is_aggregated(step, read) for read in reads if read in step.names)

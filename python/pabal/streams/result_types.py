@@ -18,7 +18,7 @@ def detailed_types(step: Step) -> str:
 def _columns_of(step: Step, known: dict[Step, Columns]) -> Columns:
     """Return the columns of a step. A copy of a topic's column has the type that it has there."""
     if step not in known:
-        inputs = [_columns_of(earlier, known) for earlier in step.inputs]
+        inputs = [_with_values(earlier, _columns_of(earlier, known)) for earlier in step.inputs]
         if inferred := step.options.get("inferred"):
             inputs = [inferred.type.columns]
         known[step] = columns = {field.name: field.type for field in step.shape.schema}
@@ -27,6 +27,13 @@ def _columns_of(step: Step, known: dict[Step, Columns]) -> Columns:
             if len(kinds) == 1 and (kind := kinds.pop()).plain == columns.get(name):
                 columns[name] = kind
     return known[step]
+
+
+def _with_values(step: Step, columns: Columns) -> Columns:
+    """Leave out the columns that a step sets to null, which fit any type in a merge."""
+    computed = step.options.get("columns") or ()
+    nulls = {name for name, value in computed if (value._function, value._value) == ("lit", None)}
+    return {name: kind for name, kind in columns.items() if name not in nulls}
 
 
 def _copies(step: Step) -> dict[str, str]:
