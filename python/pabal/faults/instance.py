@@ -45,6 +45,8 @@ class Instance:
         Whether it was sent SIGTERM, and SIGKILL, while it ran.
     is_overdue : bool
         Whether it was killed because its grace was over.
+    handles_sigterm : bool
+        False once it was sent SIGTERM while none of its processes had a handler.
     """
 
     def __init__(self, target: FaultTarget, program: Program) -> None:
@@ -66,6 +68,7 @@ class Instance:
         self.pid = self._process.pid
         watchdog.watch_process_group(self.pid)
         self.is_terminated = self.is_killed = self.is_overdue = False
+        self.handles_sigterm = True
         self._deadline = math.inf
         self._status: int | None = None
 
@@ -90,6 +93,12 @@ class Instance:
         expected = (-signal.SIGTERM, 128 + signal.SIGTERM) if self.is_terminated else ()
         return self.status() not in (None, 0, *expected) and not self.is_killed
 
+    @property
+    def has_died_of_sigterm(self) -> bool:
+        """Whether SIGTERM has ended it as SIGKILL would, without running any of its code."""
+        # The status alone does not tell: uvicorn shuts down, and then raises the signal again.
+        return not self.handles_sigterm and self.status() == -signal.SIGTERM
+
     def cause(self) -> str:
         """The exception with which it has failed, or else its status and last line."""
         output = self._log.read_bytes()[self._first_byte :].decode(errors="replace")
@@ -100,6 +109,8 @@ class Instance:
         """Send SIGTERM, and SIGKILL so many seconds later."""
         if self.status() is None and not self.is_terminated:
             self.is_terminated = True
+            processes = self._processes()
+            self.handles_sigterm = not processes or any(map(_handles_sigterm, processes))
             self._signal(signal.SIGTERM)
         self._deadline = monotonic() + grace
 
@@ -131,17 +142,30 @@ class Instance:
             os.killpg(self.pid, 0)
         except (ProcessLookupError, PermissionError):
             return False
-        # In a container without an init process, the dead stay in the group as zombies.
-        pids = [int(path.name) for path in Path("/proc").glob("[0-9]*")]
+        return self._processes() != []
+
+    def _processes(self) -> list[int] | None:
+        """The living processes of its group; None on a system without /proc."""
+        pids, living = [int(path.name) for path in Path("/proc").glob("[0-9]*")], []
         for pid in pids:
             with suppress(OSError):
+                # In a container without an init process, the dead stay in the group as zombies.
                 if os.getpgid(pid) == self.pid and watchdog.start_time(pid):
-                    return True
-        return not pids
+                    living.append(pid)
+        return living if pids else None
 
     def _signal(self, number: int) -> None:
         with suppress(ProcessLookupError, PermissionError):  # macOS gives the second for a zombie.
             os.killpg(self.pid, number)
+
+
+def _handles_sigterm(pid: int) -> bool:
+    """Whether a process catches, blocks or ignores the signal; True if that is unknown."""
+    try:
+        masks = re.findall(rb"Sig(?:Cgt|Blk|Ign):\s*(\w+)", Path(f"/proc/{pid}/status").read_bytes())
+    except OSError:
+        return True
+    return not masks or any(int(mask, 16) >> (signal.SIGTERM - 1) & 1 for mask in masks)
 
 
 def ending(status: int) -> str:

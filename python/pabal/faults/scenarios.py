@@ -59,12 +59,15 @@ class Children(NamedTuple):
         Whether it may stop any with SIGTERM, and start a second instance of any.
     are_services : bool
         Whether they run until they are stopped.
+    die_of_sigterm : bool
+        Whether they have no code for shutting down, so that a restart is just another crash.
     """
 
     crashable: int = 0
     may_restart: bool = False
     may_double: bool = False
     are_services: bool = False
+    die_of_sigterm: bool = False
 
 
 class Mishap(NamedTuple):
@@ -151,6 +154,8 @@ def omissions_of(traffic: Sequence[Traffic], children: Children) -> Iterator[str
         yield f"a second instance (it would share the transactional id {application.fixed_ids[0]})"
     elif application.may_double and not any(map(_is_divisible, application.sending("Fetch"))):
         yield "two instances that share the input (give it two partitions, with records in both)"
+    if children.may_restart and children.die_of_sigterm:
+        yield "a clean shutdown (the program does not handle SIGTERM, which therefore crashes it)"
 
 
 def is_deployment(fault: Step) -> bool:
@@ -172,6 +177,17 @@ def _is_divisible(fetches: Traffic) -> bool:
     return any(
         index and is_selected(topic, by=fetches.activity.name) for topic, index in partitions
     )
+
+
+def _commits_each_record(commits: Traffic) -> bool:
+    """Whether each commit moves a single partition on, by a single record."""
+    positions: dict[tuple[str, int], int] = {}
+    for commit in commits.requests:
+        total = sum(positions.values())
+        positions |= {partition: offset or 0 for partition, offset in commit.offsets.items()}
+        if sum(positions.values()) != total + 1:
+            return False
+    return len(commits.requests) > 1
 
 
 def is_gentle(fault: Step) -> bool:
@@ -232,6 +248,23 @@ class _Application:
     def _unless_crashed(self, rank: Rank) -> Rank:
         """The rank of a mishap that mostly repeats work, which a crash does sooner."""
         return "other" if self.children.crashable else rank
+
+    def _if_shutting_down(self, rank: Rank) -> Rank:
+        """The rank of a restart at a moment at which the application is also crashed."""
+        return "other" if self.children.die_of_sigterm else rank
+
+    @property
+    def _is_crashed_between_records(self) -> bool:
+        """Whether it is a service that commits each record, and is crashed at these commits.
+
+        A pause in its input then finds it without uncommitted work, and shows nothing new.
+        """
+        commits = self.sending("OffsetCommit")
+        return (
+            bool(self.children.crashable and self.children.are_services)
+            and {sent.activity.name for sent in commits} == set(self.groups) != set()
+            and all(map(_commits_each_record, commits))
+        )
 
     def mishaps_at(self, aim: Traffic) -> Iterator[Mishap]:
         if aim.request == "Fetch" and not aim.has_records:
@@ -311,7 +344,8 @@ class _Application:
         first = step("shorten_fetches", 1, topic=aim.activity.name, times=1, from_records=True)
         # A consumer fetches ahead, so it has worked on the first response by the third request.
         singly = _singly(aim, _SLOW_LINE_SECONDS, times=2)
-        yield Mishap("telling", 1, [*singly, before(skip=2, do=restart)])
+        rank = self._if_shutting_down("telling") if self._is_crashed_between_records else "telling"
+        yield Mishap(rank, 1, [*singly, before(skip=2, do=restart)])
         setting, add = [first], partial(step, "add_instance")
         if _is_divisible(aim):
             # An empty response first, so that the next one has a record of each partition.
@@ -322,8 +356,10 @@ class _Application:
             leaving, staying = [add(then="stop", works=False)], add(then="take_over")
         for second in [*leaving, staying] if self.children.are_services else leaving:
             if self.children.crashable or second.option("then") not in ("crash", "take_over"):
-                yield Mishap("slow", 1, [*setting, before(skip=1, do=second)])
-        yield Mishap("telling", 1, [before(skip=1, do=restart)])
+                # Until it leaves, an instance that stops does the same as one that stays.
+                rank = "other" if second == add() and self._is_crashed_between_records else "slow"
+                yield Mishap(rank, 1, [*setting, before(skip=1, do=second)])
+        yield Mishap(self._if_shutting_down("telling"), 1, [before(skip=1, do=restart)])
 
     def _at_writes(self, aim: Traffic) -> Iterator[Mishap]:
         count, topic = len(aim.requests), aim.activity.name
@@ -336,7 +372,7 @@ class _Application:
         yield from self._crashes_before(aim)
         lost = [aim.step("lose_response")]
         yield Mishap("telling", count, lost, sweeps=not (is_idempotent or self.children.crashable))
-        yield Mishap("slow", count, [before(do=step("restart"))], 0)
+        yield Mishap(self._if_shutting_down("slow"), count, [before(do=step("restart"))], 0)
         if aim.requests[0].transactional_id:
             # Unless it is carried out, some clients leave a gap in their sequence numbers.
             yield Mishap("telling", count, [fail(error=_ABORTABLE, times=1, carried_out=True)])
@@ -386,7 +422,8 @@ class _Application:
             places = count if self.children.are_services else max(1, count - 1)
             after = [aim.step("after", do=_CRASH)]
             yield Mishap("telling", places, after, 0, sweeps=not self.sending("Produce"))
-        yield Mishap("telling", count, [before(do=step("restart", wait=_SLOW_LINE_SECONDS))], 0)
+        restart = before(do=step("restart", wait=_SLOW_LINE_SECONDS))
+        yield Mishap(self._if_shutting_down("telling"), count, [restart], 0)
         if has_member:
             if in_transaction:
                 yield Mishap(
@@ -414,13 +451,15 @@ class _Application:
         pause, before = _pause(aim, _LATE_SECONDS), partial(aim.step, "before", from_records=True)
         places = sum(bool(fetch.delivered) for fetch in aim.requests)
         only_reads = not self.sending("Produce")
+        # While a second instance joins, the input pauses as well.
+        paused: Rank = "other" if self._is_crashed_between_records and self.may_double else "slow"
         for crash in self._crashes_after_commits():
-            yield Mishap("slow", 1, [*_pause(aim, _OUTAGE_SECONDS), before(skip=1, do=crash)])
+            yield Mishap(paused, 1, [*_pause(aim, _OUTAGE_SECONDS), before(skip=1, do=crash)])
         if not self.groups:
             yield Mishap("slow", 1, pause)
         for group in self.groups:
             expel, rebalance = step("expel", group), step("rebalance", group)
-            yield Mishap("slow", 1, [*pause, before(skip=1, do=expel), *self._refusal(group)])
+            yield Mishap(paused, 1, [*pause, before(skip=1, do=expel), *self._refusal(group)])
             yield Mishap(self._unless_crashed("telling"), places, [before(skip=1, do=expel)])
             if only_reads:
                 rank: Rank = "other" if self.may_double else "slow"

@@ -24,6 +24,8 @@ cancellation: ContextVar[threading.Event | None] = ContextVar("cancellation", de
 
 # The time-out of one look, whatever is left of the wait: a short wait still reports what is there.
 _LOOK_SECONDS = 3.0
+# A look at a group takes a dozen requests, which compete with the application for the processor.
+_PAUSE_SECONDS = 0.03
 _PASSING = (errors.RetriableError, errors.BrokerNotAvailableError, TimeoutError)
 
 
@@ -66,7 +68,7 @@ class Wait:
         """The seconds until the deadline."""
         return time_until(self._deadline)
 
-    def until(self, look: Callable[[Client], T], failure: str, pause: float = 0.005) -> T:
+    def until(self, look: Callable[[Client], T], failure: str, pause: float = _PAUSE_SECONDS) -> T:
         """Return the result of the first look that raises neither `NotYet` nor a passing error."""
         __tracebackhide__ = True
         seen: Exception | None = None
