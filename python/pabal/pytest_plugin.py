@@ -263,6 +263,7 @@ def pytest_runtest_makereport(
     if applications is not None:
         applications.add_to(report)
     if report.failed:
+        _hint_at_fixture(report.longrepr)
         used = _used_by.get(item, _Used())
         clusters = list(used.clusters)
         request = getattr(item, "_request", item)  # It also knows the calls of getfixturevalue.
@@ -289,6 +290,16 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, None]:
     applications = _applications(item)
     with nullcontext() if applications is None else applications.supervising():
         yield
+
+
+def _hint_at_fixture(error: Any) -> None:
+    """Add the right name to pytest's error for a fixture that does not exist."""
+    name = getattr(error, "argname", None) or ""
+    if name.startswith("pabal") and name not in __all__:
+        from pabal._base.guesses import hint
+
+        way = hint("fixtures", name, [known for known in __all__ if known.startswith("pabal_")])
+        error.errorstring = error.errorstring.replace("not found", f"not found{way}", 1)
 
 
 def _applications(item: pytest.Item) -> Applications | None:

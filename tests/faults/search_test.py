@@ -256,7 +256,7 @@ def test_skips_and_wrong_markers_are_reported_as_usual(run):
         """)
     result.assert_outcomes(skipped=1, errors=2, xfailed=1, failed=1)
     result.stdout.fnmatch_lines(
-        ["*takes rounds=, seed=*not round", "*spare must be a list*", "spare has 'ordres'*"]
+        ["*takes rounds=, seed=*not round;*", "*spare must be a list*", "spare has 'ordres'*"]
     )
 
 

@@ -227,6 +227,9 @@ def test_a_write_that_fails_for_good_may_stop_a_program_but_not_get_lost(
         result.stdout.fnmatch_lines(
             [story, "*the test failed*", "    pabal_cluster.fail(*", "*- pabal -*"]
         )
+        assert "The records are lost unless" in result.stdout.str()
+        is_blamed = "at offset 1, although its last write had failed" in result.stdout.str()
+        assert is_blamed == ("commits_anyway=True" in body)
 
 
 def test_a_member_that_a_fixture_has_started_is_expelled_and_its_death_is_named(
@@ -285,3 +288,79 @@ def test_a_death_in_the_last_shutdown_is_named(search: Search) -> None:
             pabal_cluster.wait_until(lambda: service.output)
         """
     search("", source).stdout.fnmatch_lines(["*applications that died*", "  DiskError"])
+
+
+# After a restart it stores a single order twice, and leaves the rest of its input.
+STORING = """
+        import sys
+
+        STORING = '''
+        import os, signal, sys, pabal
+        def store(order):
+            with open(sys.argv[1], "a") as file:
+                print(order.value.decode(), file=file)
+
+        signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
+        is_successor = os.path.exists(sys.argv[1])
+        servers = os.environ["KAFKA_BOOTSTRAP_SERVERS"]
+        with pabal.Consumer(servers, "orders", group="g", enable_auto_commit=False) as orders:
+            for order in orders.read():
+                store(order)
+                orders.commit()
+                if is_successor:
+                    store(order)
+                    print("done")
+                    {then}
+        print("done")
+        '''
+
+        @pytest.mark.pabal_faults(rounds=1)
+        def test_it(pabal_cluster, pabal_topic_factory, pabal_application, tmp_path):
+            pabal_topic_factory("orders").write(["coffee", "tea", "mate"])
+            job = pabal_application([sys.executable, "-c", STORING, tmp_path / "stored"])
+            {wait}
+            stored = (tmp_path / "stored").read_text().split()
+            assert {check}
+        """
+DISTINCT = "len(stored) == len(set(stored))"
+KILLING = "pabal_cluster.wait_until(lambda: 'done' in job.output); job.kill()"
+
+
+@pytest.mark.parametrize(
+    ("then", "wait", "check", "outcome"),
+    [
+        ("break", "job.wait()", "len(set(stored)) == 3", "passed"),
+        pytest.param("break", "job.wait()", DISTINCT, "failed", marks=pytest.mark.exhaustive),
+        ("signal.pause()", KILLING, DISTINCT, "failed"),
+    ],
+)
+def test_input_that_is_left_after_a_deployment_excuses_no_duplicate(
+    search: Search, monkeypatch: pytest.MonkeyPatch, then: str, wait: str, check: str, outcome: str
+) -> None:
+    monkeypatch.setattr(scenarios, "_SLOW_LINE_SECONDS", 60)  # The commit is held until its end.
+    result = search("restart(wait=", STORING.format(then=then, wait=wait, check=check))
+    result.assert_outcomes(**{outcome: 1})
+    result.stdout.no_fnmatch_line("*not judged*")
+    result.stdout.fnmatch_lines(["The test fails under*" if outcome == "failed" else "*stop*"])
+
+
+def test_guesses_are_answered_with_the_right_spelling(search: Search) -> None:
+    source = """
+        def test_fixture(pabal_service): pass
+        def test_typo(pabal_clustre): pass
+        @pytest.mark.pabal_faults(deployments=True)
+        def test_marker(): pass
+        def test_start(pabal_application): pabal_application.start("true")
+        def test_keyword(pabal_application): pabal_application("true", crash=False)
+        def test_deploy(pabal_application): pabal_application("true").deploy()
+        """
+    search("", source).stdout.fnmatch_lines(
+        [
+            "*'pabal_service' not found; write pabal_application(*",
+            "*did you mean pabal_cluster?",
+            "*not deployments; write pabal_application(*deploys=True)*",
+            "*'start'; write pabal_application(*",
+            "*did you mean crashes?",
+            "*'deploy'; write pabal_application.restart()",
+        ]
+    )

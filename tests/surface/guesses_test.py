@@ -18,6 +18,8 @@ from pabal._base.guesses import guiding
 from pabal._base.habits import LINES
 from pabal.command.parser import CommandParser
 from pabal.connect import ConfigError
+from pabal.faults import Application
+from pabal.fixtures.applications import Applications
 from pabal.streams import Running, col
 from pabal.tables import Row
 
@@ -46,6 +48,7 @@ GUESSES = {
     "topic.read(offset=3)": "since=3",
     "topic.search(start='1h')": "since='1h'",
     "topic.search(partition=0)": "did you mean partitions?",
+    "group.rebalance": 'cluster.rebalance("kitchen")',
     "group.reset_offsets": 'group.reset(to="earliest")',
     "pabal.connect(cluster)": 'pabal.Topic("orders", "host:9092")',
     "cluster['orders']": 'cluster.topic("orders")',
@@ -212,11 +215,13 @@ def test_async_with_points_to_the_asyncio_client(names: dict[str, Any]) -> None:
 
 def test_the_lines_fit_the_signatures(names: dict[str, Any]) -> None:
     stand_ins = {"job": object.__new__(pabal.Job), "running": object.__new__(Running)}
+    stand_ins["application"] = object.__new__(Application)
+    stand_ins["pabal_application"] = object.__new__(Applications)
     for line in (line for lines in LINES.values() for line in lines):
         for node in ast.walk(ast.parse(line)):
             if isinstance(node, ast.Call) and re.fullmatch(r"[\w.]+", ast.unparse(node.func)):
                 owner, _, name = ast.unparse(node.func).rpartition(".")
-                if owner in ("", "duckdb"):  # Not a part of pabal's classes.
+                if owner in ("", "duckdb", "pytest.mark"):  # Not a part of pabal's classes.
                     continue
                 found = eval(owner, {**names, **stand_ins})
                 # The instance of a producer has a native `send`, without a signature.

@@ -94,7 +94,7 @@ def guiding(*, unwrapped: Collection[str] = ()) -> Callable[[C], C]:
     def decorate(kind: C) -> C:
         added: dict[str, object] = {"__getattr__": _explaining_attributes(kind)}
         for name, member in vars(kind).items():
-            is_public = name == "__init__" or not name.startswith("_")
+            is_public = name in ("__init__", "__call__") or not name.startswith("_")
             if is_public and name not in unwrapped and _can_be_wrapped(member):
                 added[name] = _checking_keywords(member)
         for name, complaint in _OPERATORS.items():

@@ -67,6 +67,10 @@ _FLOW = {
     "flow.merge(other)": "union union_all concat vstack",
 }
 _COLLECT = 'flow.to("out"); program.run(until="end"); cluster.topic("out").to_polars({})'
+_DEPLOYING = {
+    "pabal_application.restart()": "restart deploy redeploy",
+    "pabal_application.add_instance()": "add_instance scale",
+}
 _FRAMES = "collect to_polars to_pandas to_arrow"
 
 # By class or method: the right line, and the attributes or keywords that are guesses at it.
@@ -115,6 +119,35 @@ LINES = {
         "cluster.broker(0).address": "host port",
         "cluster.registry().url": "schema_registry schema_registry_url registry_url",
         'def test_app(pabal_application): pabal_application(["python", "app.py"])': "run spawn",
+        'cluster.lose_response("Produce")': "drop drop_response lose",
+        'cluster.fail("Produce", error="NotEnoughReplicas")': "inject inject_fault fail_request",
+    },
+    "Applications": {
+        'pabal_application(["python", "app.py"])': "start run spawn launch",
+        'pabal_application(["python", "app.py"]).stop()': "stop terminate",
+        'pabal_application(["python", "app.py"]).wait()': "wait",
+        "pabal_application.crash()": "kill",
+        **_DEPLOYING,
+    },
+    "Applications.__call__": {
+        'pabal_application(["python", "app.py"], "--verbose")': "command cmd args target",
+        "pabal_application.add_instance()": "instances replicas",
+    },
+    "Application": {
+        'cluster.group("kitchen").wait_until_listening()': "wait_until_ready wait_until_listening",
+        "application.output": "stdout stderr logs",
+        "application.stop()": "terminate",
+        **_DEPLOYING,
+    },
+    "pabal_faults": {
+        'pabal_application(["python", "app.py"], crashes=True, deploys=True)  # The defaults.': (
+            "crash crashes kill deploy deploys deployment deployments"
+        ),
+        'pabal_application(["python", "app.py"], alone=True, restarts=2)': "alone restarts",
+        "pytest.mark.pabal(brokers=3)": "brokers",
+    },
+    "fixtures": {
+        'pabal_application(["python", "app.py"])': "pabal_app pabal_service pabal_process"
     },
     "Cluster.__init__": {
         'pabal.Topic("orders", "host:9092")': "bootstrap_servers servers address",
@@ -241,6 +274,8 @@ LINES = {
             "lag_by_partition lag_per_partition partition_lag to_polars to_pandas"
         ),
         "group.lag": "total_lag",
+        'cluster.rebalance("kitchen")': "rebalance trigger_rebalance force_rebalance",
+        'cluster.expel("kitchen")': "expel kick evict",
         'group.reset(to="latest")': "seek_to_end skip",
         "group.wait_until_committed()": (
             "wait wait_for wait_for_lag wait_for_commit wait_until_caught_up wait_caught_up"

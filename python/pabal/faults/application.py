@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from pabal._base.arguments import Connected, items
 from pabal._base.duration import Duration, seconds
+from pabal._base.guesses import guiding
 from pabal._base.real_time import is_true_by, monotonic
 from pabal.faults import on_coordinators
 from pabal.faults.fault import call_text
@@ -25,6 +26,7 @@ _LINES_SHOWN = 30
 _EXPELLING_SECONDS = 30.0
 
 
+@guiding()
 class Application(Connected):
     """A child process that the fixture ``pabal_application`` has started.
 

@@ -17,6 +17,7 @@ from pabal._base.real_time import monotonic
 from pabal.faults.clients import Fact
 from pabal.faults.release import release
 from pabal.faults.target import FaultTarget
+from pabal.waits.groups import is_behind
 
 __all__ = ["Instance", "Program", "ending"]
 
@@ -125,6 +126,12 @@ class Instance:
         """The members that it has, or has asked for."""
         return [fact for fact in self._owned() if fact.kind == "member"]
 
+    def has_input_left(self) -> bool:
+        """Whether one of its groups has not committed all its input."""
+        admin = self._target.admin()
+        names = {member.name for member in self.memberships()}
+        return any(is_behind(admin, name) for name in names)
+
     def release(self) -> None:
         """Remove its members and abort its transactions, after its end."""
         # The connections of a program in a container belong to no process that the brokers see.
@@ -162,7 +169,9 @@ class Instance:
 def _handles_sigterm(pid: int) -> bool:
     """Whether a process catches, blocks or ignores the signal; True if that is unknown."""
     try:
-        masks = re.findall(rb"Sig(?:Cgt|Blk|Ign):\s*(\w+)", Path(f"/proc/{pid}/status").read_bytes())
+        masks = re.findall(
+            rb"Sig(?:Cgt|Blk|Ign):\s*(\w+)", Path(f"/proc/{pid}/status").read_bytes()
+        )
     except OSError:
         return True
     return not masks or any(int(mask, 16) >> (signal.SIGTERM - 1) & 1 for mask in masks)

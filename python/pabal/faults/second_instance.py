@@ -92,7 +92,7 @@ class SecondInstance:
                 self._wait(second, _REBALANCING_SECONDS, lambda: self._has_joined(second))
             self.processes = {second.pid, *(fact.process for fact in second.memberships())}
             self._end(second, then)
-        self.is_under_way = False
+        self.is_under_way = self._supervisor.is_stopped  # Then the test has cut it short.
 
     def _end(self, second: Instance, then: str) -> None:
         if self._is_cancelled or second.status() is not None:

@@ -11,7 +11,7 @@ from pabal.faults.fault import call_text
 
 __all__ = ["Step", "step"]
 
-_OF_APPLICATIONS = ("crash", "restart", "add_instance", "allow_restarts")
+_OF_APPLICATIONS = ("crash", "restart", "add_instance", "allow_restarts", "resume_until_committed")
 
 
 @dataclass(frozen=True)

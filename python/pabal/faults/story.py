@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Sequence
+import math
+from collections.abc import Container, Iterable, Iterator, Sequence
 from itertools import groupby
 from typing import NamedTuple
 
@@ -48,10 +49,7 @@ def story_of(
 
     ``second`` has the processes of a second instance.
     """
-    timed = [
-        *filter(None, (_line(sent, sent.process in second) for sent in requests)),
-        *(_Line(*event, True) for event in events),
-    ]
+    timed = [*_lines(requests, second), *(_Line(*event, True) for event in events)]
     lines = []
     for text, same in groupby(sorted(timed), key=lambda line: line.text):
         first, *repeats = same
@@ -65,6 +63,19 @@ def story_of(
         texts = [f"{line.time - lines[0].time:6.2f} s  {line.text}" for line in run]
         shown += texts if is_kept or len(texts) == 1 else [f"{'':10}({len(texts)} more)"]
     return "\n".join(["What happened:", *shown, f"{'then':>8}  the test failed: {error}"])
+
+
+def _lines(requests: Sequence[TracedRequest], second: Container[int]) -> Iterator[_Line]:
+    failed: dict[int, float] = {}  # The processes whose last write has failed, and when.
+    for request in requests:
+        if not (line := _line(request, request.process in second)):
+            continue
+        if request.name == "Produce":
+            failed[request.process] = line.time if request.error else math.inf
+        is_commit = request.name == "OffsetCommit" and request.outcome == "ok"
+        if is_commit and request.time > failed.get(request.process, math.inf):
+            line = _Line(line.time, f"{line.text}, although its last write had failed", True)
+        yield line
 
 
 def _line(request: TracedRequest, is_second: bool) -> _Line | None:

@@ -29,6 +29,8 @@ class Supervisor:
         The instance whose end is the end of the application.
     extra_restarts : int
         Those that the search allows in one test; with ``restarts_always``, also after status 0.
+    resumes : int
+        How often it is started again if it ends by itself with input left.
     ended : float or None
         When the application has ended for good.
     events : list of (float, str)
@@ -51,7 +53,7 @@ class Supervisor:
         """Begin a test without the events and allowances of the last one."""
         self.events: list[tuple[float, str]] = []
         self.deaths: list[str] = []
-        self.extra_restarts = 0
+        self.extra_restarts = self.resumes = 0
         self.restarts_always = False
 
     def start(self) -> None:
@@ -147,6 +149,8 @@ class Supervisor:
             self.extra_restarts -= 1
         elif self._restarts and status:
             self._restarts -= 1
+        elif self.resumes and self.main.has_input_left():
+            self.resumes -= 1
         else:
             return False
         return True

@@ -15,9 +15,17 @@ from pabal._base.plurals import counted
 from pabal._requests import Client
 from pabal.descriptions import GroupDescription, GroupListing, GroupPartition, TopicPartition
 from pabal.waits import inputs
-from pabal.waits.loop import NotYet, Wait
+from pabal.waits.loop import NotYet, Wait, local_cluster
 
-__all__ = ["Commits", "Named", "final_commits", "other_groups", "topic_names", "until_listening"]
+__all__ = [
+    "Commits",
+    "Named",
+    "final_commits",
+    "is_behind",
+    "other_groups",
+    "topic_names",
+    "until_listening",
+]
 
 _PARTITIONS_SHOWN = 8
 
@@ -140,6 +148,15 @@ def final_commits(
     if all(at in skipped and skipped[at].offset >= offset for at, offset in commits.items()):
         raise NotYet(f"it has fetched no record; {omission}")
     return Commits(commits, "" if all(gap.is_expected for gap in skipped.values()) else omission)
+
+
+def is_behind(client: Client, group_id: str) -> bool:
+    """Whether a group has input left, or the brokers cannot confirm that it has none."""
+    try:
+        final_commits(client, group_id, (), local_cluster(client))
+    except (NotYet, errors.PabalError, TimeoutError):
+        return True
+    return False
 
 
 def _is_at_end(one: GroupPartition) -> bool:
