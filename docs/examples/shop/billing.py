@@ -3,7 +3,7 @@
 import json
 from collections import Counter
 
-from confluent_kafka import Consumer, Producer
+from confluent_kafka import Consumer, KafkaException, Producer
 
 LIMIT = 100
 
@@ -33,9 +33,15 @@ def bill(bootstrap_servers: str, orders: str, invoices: str, count: int) -> None
             if owed[order["customer"]] >= LIMIT:
                 amount = owed.pop(order["customer"])
                 invoice = {"customer": order["customer"], "amount": amount}
-                producer.produce(invoices, json.dumps(invoice), key=order["customer"])
+                key = order["customer"]
+                producer.produce(invoices, json.dumps(invoice), key=key, on_delivery=raise_error)
             count -= 1
         producer.flush()
         consumer.commit(asynchronous=False)
     finally:
         consumer.close()
+
+
+def raise_error(error: object, _: object) -> None:
+    if error:
+        raise KafkaException(error)
