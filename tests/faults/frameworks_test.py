@@ -55,11 +55,11 @@ def bills(pabal_topic_factory):
 @pytest.mark.skipif(not find_spec("quixstreams"), reason="it pins an older confluent-kafka")
 def test_quix_streams_adds_exactly_once(bills, pabal_application, tmp_path):
     pabal_application([sys.executable, "-c", IN_QUIX_STREAMS], cwd=tmp_path, restarts=2)
-    totals = [bill["total"] for bill in bills.assert_count(6, after="billing").values]
+    totals = [bill["total"] for bill in bills.assert_count(6, after="billing", timeout=120).values]
     assert sorted(totals) == [1, 1, 3, 3, 6, 6]
 
 
 def test_faststream_loses_nothing(bills, pabal_application, pabal_cluster):
     pabal_application([sys.executable, "-c", IN_FASTSTREAM], restarts=2)
-    pabal_cluster.group("billing").wait_until_committed()
+    pabal_cluster.group("billing").wait_until_committed(timeout=120)
     assert len({(bill["name"], bill["cups"]) for bill in bills.read().values}) == 6

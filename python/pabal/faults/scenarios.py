@@ -344,8 +344,12 @@ class _Application:
         first = step("shorten_fetches", 1, topic=aim.activity.name, times=1, from_records=True)
         # A consumer fetches ahead, so it has worked on the first response by the third request.
         singly = _singly(aim, _SLOW_LINE_SECONDS, times=2)
-        rank = self._if_shutting_down("telling") if self._is_crashed_between_records else "telling"
+        rank: Rank = "other" if self._is_crashed_between_records else "telling"
         yield Mishap(rank, 1, [*singly, before(skip=2, do=restart)])
+        if self.children.are_services:
+            # aiokafka does not fetch ahead, so no request shows that it is at work on a record.
+            soon = aim.step("after", from_records=True, do=step("restart", delay=_GENTLE_SECONDS))
+            yield Mishap(self._if_shutting_down("telling"), 1, [soon])
         setting, add = [first], partial(step, "add_instance")
         if _is_divisible(aim):
             # An empty response first, so that the next one has a record of each partition.

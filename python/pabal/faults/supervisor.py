@@ -31,6 +31,8 @@ class Supervisor:
         Those that the search allows in one test; with ``restarts_always``, also after status 0.
     resumes : int
         How often it is started again if it ends by itself with input left.
+    restart_time : float
+        When `restart` is due.
     ended : float or None
         When the application has ended for good.
     events : list of (float, str)
@@ -55,6 +57,7 @@ class Supervisor:
         self.deaths: list[str] = []
         self.extra_restarts = self.resumes = 0
         self.restarts_always = False
+        self.restart_time = math.inf
 
     def start(self) -> None:
         """Start the application for the first time, or after `close`."""
@@ -66,6 +69,9 @@ class Supervisor:
     def status(self) -> int | None:
         """The exit status. An instance that has ended is replaced here, if it should be."""
         with self._lock:
+            if monotonic() >= self.restart_time:
+                self.restart_time = math.inf
+                self.restart()
             for other in [other for other in self._others if other.status() is not None]:
                 self._others.remove(other)
                 self._note_end(other, "the second instance")

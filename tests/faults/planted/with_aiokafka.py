@@ -1,6 +1,7 @@
 """Applications in aiokafka. Each has one bug if ``wrong`` is set."""
 
 import asyncio
+import signal
 from contextlib import suppress
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
@@ -89,3 +90,18 @@ async def commit_before_processing(servers, count, file, wrong):
             if not wrong:
                 with suppress(KafkaError):
                     await consumer.commit({INPUT: record.offset + 1})
+
+
+async def cancelled_work_committed(servers, wrong):
+    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, asyncio.current_task().cancel)
+    producer = AIOKafkaProducer(bootstrap_servers=servers, acks="all")
+    async with producer, consumer_of(servers) as consumer:
+        try:
+            async for record in consumer:
+                await asyncio.sleep(0.25)  # The work, such as a call of another service.
+                await producer.send_and_wait("out", record.value)
+                with suppress(KafkaError):
+                    await consumer.commit()
+        except asyncio.CancelledError:
+            if wrong:
+                await consumer.commit()
