@@ -59,7 +59,7 @@ std::string text(const Failure& failure) {
     if (failure.reason == Drop::failed) {
         all += failure.topic.empty() ? " failed" : " failed for";
     } else if (failure.count == 0) {  // A warning about a record that is not dropped.
-        all += ':';
+        if (!failure.topic.empty()) all += ':';
     } else {
         std::string reason(drop_names.at(index_of(failure.reason)));
         std::ranges::replace(reason, '_', ' ');

@@ -251,5 +251,15 @@ TEST(Driver, InternalTopicsKeepTheirNamesAndForms) {
     EXPECT_EQ(checksum, 601646063u);
 }
 
+TEST(Failure, AWarningNamesItsSourceRecordIfItHasOne) {
+    Failure warning{"join", "orders", 2, 17};
+    warning.message = "it has no match";
+    warning.reason = Drop::ignored;
+    warning.count = 0;
+    EXPECT_EQ(text(warning), "join: orders-2 at offset 17: it has no match");
+    warning.topic.clear();
+    EXPECT_EQ(text(warning), "join: it has no match");
+}
+
 }  // namespace
 }  // namespace pabal::streams
