@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <utility>
 
 #include "base/big_endian.h"
 #include "base/crc32c.h"
@@ -19,6 +20,10 @@ constexpr std::size_t most_gap_bytes = 1 << 10;
 constexpr std::size_t file_bytes_per_index_byte = 64;
 constexpr std::size_t least_garbage_bytes = 4 << 10;
 constexpr std::size_t hashes_ahead = 16;
+// Making this many copies costs about as much as one search in the saved state.
+constexpr std::size_t copies_per_search = 32;
+// Bounds the pause of a batch, and the growth of the index before the next eviction.
+constexpr std::size_t most_copies_per_batch = 64 << 10;
 
 struct EvictedValue {
     std::string_view key;
@@ -99,7 +104,38 @@ void EvictedValues::get(std::span<const std::string_view> keys,
     }
 }
 
+void EvictedValues::searched(std::size_t count, const IsEvicted& is_evicted) {
+    if (count == 0 || skipped_count_ == 0) return;
+    searched_count_ += count;
+    if (searched_count_ * copies_per_search >= skipped_count_) start_copying();
+    if (is_copying_)
+        copy_saved(std::min(count * copies_per_search, most_copies_per_batch), is_evicted);
+}
+
+// Reads the next `count` saved keys. It ends for good before their copies would displace others.
+void EvictedValues::copy_saved(std::size_t count, const IsEvicted& is_evicted) {
+    const std::string from = std::exchange(next_saved_key_, {});
+    saved_.scan("", from, [&](std::string_view key, std::string_view value) {
+        if (index_.is_full() || 2 * file_bytes_ > most_file_bytes_) return false;
+        if (count-- == 0) {
+            next_saved_key_ = key;
+            return false;
+        }
+        const std::uint64_t hashed = SlotTable::hash(key);
+        index_.prefetch(hashed);
+        if (!is_evicted(key, hashed) || index_.find(hashed).bytes > 0) return true;
+        put(key, hashed, value);
+        return --skipped_count_ > 0;
+    });
+    if (next_saved_key_.empty()) skipped_count_ = 0;
+    flush();
+}
+
 void EvictedValues::put(std::string_view key, std::uint64_t hashed, std::string_view value) {
+    if (!is_copying_) {
+        ++skipped_count_;
+        return;
+    }
     const EvictedValue copy{key, value};
     const std::size_t bytes = copy.padded_bytes();
     if (bytes > ScratchIndex::most_entry_bytes) return erase(hashed);

@@ -50,6 +50,10 @@ std::uint64_t* ScratchIndex::bucket_of(std::uint64_t hashed) const {
     return nullptr;
 }
 
+bool ScratchIndex::is_full() const {
+    return size_ >= most_pages_ * rebuilt_page_load;
+}
+
 ScratchIndex::Place ScratchIndex::find(std::uint64_t hashed) const {
     const std::uint64_t* bucket = bucket_of(hashed);
     return bucket != nullptr ? place_in(*bucket) : Place();

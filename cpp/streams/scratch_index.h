@@ -26,6 +26,8 @@ public:
     };
 
     bool empty() const { return size_ == 0; }
+    // Returns whether further entries would soon make it forget others.
+    bool is_full() const;
     std::size_t entry_bytes() const { return entry_bytes_; }
     std::size_t memory_bytes() const { return pages_.size() * sizeof(Page); }
 

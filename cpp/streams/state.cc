@@ -93,6 +93,17 @@ void State::load_saved(std::vector<std::string_view> keys) {
         --missed_count;
     });
     evicted_.missed(missed_count);
+    copies_.searched(keys.size() - missed_count, [&](std::string_view key, std::uint64_t hashed) {
+        return is_evicted(key, hashed);
+    });
+}
+
+bool State::is_evicted(std::string_view saved_key, std::uint64_t hashed) const {
+    const auto has_key = [&](const KeyRange& range) {
+        return range.first <= saved_key && saved_key < range.end;
+    };
+    return slots_.find(saved_key, hashed) == nullptr &&
+           std::ranges::none_of(erased_ranges_, has_key);
 }
 
 Slot* State::add_loaded(std::string_view key, std::uint64_t hashed, std::string_view value) {
@@ -364,8 +375,10 @@ bool State::evict(std::size_t most_bytes) {
     copies_.limit(most_bytes / 8 * 5 - std::min(evicted_.memory_bytes(), most_bytes / 2));
     // A slot that was used stays for one round.
     for (std::size_t left = 2 * slots_.log_bytes(); memory_bytes() > most_bytes && left > 0;) {
-        // Moving unsaved slots costs less than merging many small saves on the disk.
-        if (4 * unsaved_.size() > 3 * slots_.size()) return false;
+        // An index of copies leaves room for fewer slots. Moving the unsaved ones then costs less
+        // than merging many small saves on the disk.
+        const std::size_t most_unsaved = slots_.size() * (copies_.memory_bytes() > 0 ? 3 : 2) / 4;
+        if (unsaved_.size() > most_unsaved) return false;
         const std::size_t most = slots_.log_bytes() / sweeps_per_round;
         const std::size_t bytes = std::clamp(memory_bytes() - most_bytes, most / 4, most) + 1;
         sweep(bytes, true);

@@ -35,6 +35,8 @@ class State {
 public:
     // A queryable state remembers the committed values of changed keys.
     State(SavedState* saved, bool is_queryable);
+    // For a step that reads nearly every key again: evicted keys get a copy from the first one on.
+    void expect_reads() { copies_.start_copying(); }
 
     // Returns the slot of a key, whether the key exists or not.
     Slot* slot(std::string_view key);
@@ -94,6 +96,7 @@ private:
     std::vector<Slot*> load(std::span<const std::string_view> keys,
                             std::span<const std::uint64_t> hashes);
     void load_saved(std::vector<std::string_view> keys);
+    bool is_evicted(std::string_view saved_key, std::uint64_t hashed) const;
     Slot* add_loaded(std::string_view key, std::uint64_t hashed, std::string_view value);
     Slot* find_slot(std::string_view key, std::uint64_t hashed);
     Slot* add_slot(std::string_view key, std::uint64_t hashed, std::size_t value_bytes);

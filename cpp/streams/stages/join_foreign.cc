@@ -74,6 +74,7 @@ class AnswerStage final : public Stage {
 public:
     explicit AnswerStage(const Setup& setup)
         : Stage(setup), state_(*setup.state), table_(static_cast<TableStage&>(*setup.inputs[1])) {
+        table_.expect_reads();
         if (node_.keeps_versions)
             order_.emplace(&state_, input().schema, earlier_cells(), std::vector{&table_});
     }
@@ -260,6 +261,7 @@ public:
           left_layout_(table_.layout()),
           right_layout_(right_.schema, std::vector<bool>(right_.schema.size(), true),
                         earlier_cells()) {
+        table_.expect_reads();
         if (node_.keeps_versions)
             order_.emplace(&state_, input(1).schema, earlier_cells(), std::vector{&table_});
     }

@@ -59,6 +59,7 @@ public:
           right_columns_(right_columns(node_.step.action, input(0), input(1))),
           timers_(*add_timers()),
           earlier_(&state_, collections(), {keeps_unmatched(0), keeps_unmatched(1)}) {
+        state_.expect_reads();
         if (const auto stored = state_.get(joined_number_key))
             next_number_ = PartReader(*stored).get_signed();
     }

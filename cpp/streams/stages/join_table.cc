@@ -19,6 +19,7 @@ public:
           table_(static_cast<TableStage&>(*setup.inputs[1])),
           right_columns_(right_columns(node_.step.action, input(0), input(1))),
           right_layout_(table_.layout(wanted_on_right())) {
+        table_.expect_reads();
         if (reads_global_table(node_)) {
             maker_ = *KeyMaker::of(join_.key, input());
             return;

@@ -23,6 +23,7 @@ public:
                   static_cast<TableStage*>(setup.inputs[1])},
           layouts_{tables_[0]->layout(), tables_[1]->layout()},
           right_columns_(right_columns(node_.step.action, input(0), input(1))) {
+        for (TableStage* table : tables_) table->expect_reads();
         if (!node_.keeps_versions) return;
         order_.emplace(setup.state, columns::Schema(), earlier_cells(),
                        std::vector(tables_.begin(), tables_.end()));

@@ -17,7 +17,9 @@ public:
           grace_(aggregate_.window.grace.to_microseconds()),
           timers_(*add_timers()),
           held_(&state_, with_meta(input().schema), plan().nodes[node_.step.inputs[0]].needed,
-                earlier_cells(), meta::timestamp) {}
+                earlier_cells(), meta::timestamp) {
+        state_.expect_reads();  // Each entry is read when its window closes.
+    }
 
     void accept(std::size_t, Frame given) override {
         Frame rows = with_arguments(without_bad_keys(std::move(given)));

@@ -176,7 +176,9 @@ public:
           grace_(aggregate_.window.grace.to_microseconds()),
           timers_(*add_timers()),
           held_(&state_, with_meta(input().schema), held_columns(), earlier_cells(),
-                meta::timestamp) {}
+                meta::timestamp) {
+        state_.expect_reads();  // Each key is read when its rows leave the window.
+    }
 
     void accept(std::size_t, Frame given) override {
         Frame rows = without_late(with_arguments(without_bad_keys(std::move(given))), grace_);

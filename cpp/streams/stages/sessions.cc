@@ -35,7 +35,9 @@ public:
         : GroupingStage(setup),
           gap_(aggregate_.window.size.to_microseconds()),
           delay_(gap_ + aggregate_.window.grace.to_microseconds()),
-          timers_(*add_timers()) {}
+          timers_(*add_timers()) {
+        state_.expect_reads();  // Each session is read when it closes.
+    }
 
     void accept(std::size_t, Frame given) override {
         const Frame rows = without_late(with_arguments(std::move(given)), delay_);

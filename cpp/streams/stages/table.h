@@ -39,6 +39,8 @@ public:
         return {node_.shape.schema, wanted, earlier_cells()};
     }
     RowLayout layout() const { return layout(std::vector<bool>(node_.shape.schema.size(), true)); }
+    // Tells the table that a join will look up its keys.
+    void expect_reads() { state_.expect_reads(); }
     // The cells of these results are valid until the table's next pass.
     Version newest(std::string_view key);
     std::vector<Version> newest(const columns::Column& keys);

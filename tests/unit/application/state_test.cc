@@ -74,6 +74,7 @@ TEST_F(StateTest, scratch_files_end_with_their_state_or_at_the_next_start) {
     const auto directory = open("shop").value();
     {
         LocalState local({directory->store(), directory->scratch(), "sums", 0}, false);
+        local.state().expect_reads();
         local.state().put("key", "1");
         local.state().committed();
         ASSERT_TRUE(local.shrink(0, {}).ok());
@@ -87,6 +88,7 @@ TEST_F(StateTest, a_scratch_file_that_cannot_be_written_fails_the_state) {
     const auto directory = open("shop").value();
     ASSERT_TRUE(io::replace_file(ports.disk, "/state/scratch", "not a directory").ok());
     LocalState local({directory->store(), directory->scratch(), "sums", 0}, false);
+    local.state().expect_reads();
     local.state().put("key", "1");
     local.state().committed();
     EXPECT_FALSE(local.shrink(0, {}).ok());

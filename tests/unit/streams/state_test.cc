@@ -39,6 +39,7 @@ TEST(State, BehavesLikeAMapThroughCommitsSavesEvictionsAndCrashes) {
         Prng random(seed);
         MemoryState disk;
         std::optional<State> state(std::in_place, &disk, true);
+        if (seed % 3 == 0) state->expect_reads();
         Entries current;
         Entries committed;
         Entries saved;
@@ -150,7 +151,8 @@ TEST(State, EvictionKeepsTheKeysInUseAndNewKeysRarelyReachTheDisk) {
     add_keys(0, 20'000, &state);
     disk.save(&state);
     for (int number = 0; number < 1000; ++number) state.get(numbered(number));
-    const std::size_t most_bytes = state.memory_bytes() * 2 / 3;
+    // With much less, the hash table would halve, which frees more than is asked for.
+    const std::size_t most_bytes = state.memory_bytes() * 3 / 4;
     ASSERT_TRUE(state.evict(most_bytes));
     EXPECT_LE(state.memory_bytes(), most_bytes);
     EXPECT_GT(state.memory_bytes(), most_bytes * 3 / 4);
@@ -184,6 +186,12 @@ protected:
         return disk.search_count;
     }
 
+    std::size_t read_in_batches(int first, int end) {
+        std::size_t search_count = 0;
+        for (; first < end; first += 50) search_count += read(first, first + 50);
+        return search_count;
+    }
+
     static constexpr int key_count = 10'000;
     Prng random{1};
     CountingDisk disk;
@@ -191,13 +199,45 @@ protected:
     Entries expected;
 };
 
+TEST_F(ManyKeys, NoFileIsWrittenWhileFewEvictedOnesAreRead) {
+    write_all(300'000);
+    EXPECT_EQ(read(0, 50), 50U);
+    read(key_count, 5 * key_count);  // Searches in vain would not gain from copies.
+    ASSERT_TRUE(state.evict(100'000));
+    EXPECT_EQ(disk.file, nullptr);
+}
+
+TEST_F(ManyKeys, SkippedCopiesAreMadeOnceManyAreRead) {
+    write_all(300'000);
+    EXPECT_LT(read_in_batches(0, key_count), key_count / 16U);
+    write_all(300'000);
+    EXPECT_LT(read(0, key_count), 10U);
+}
+
+TEST_F(ManyKeys, LateCopiesBringNoErasedKeyBack) {
+    write_all(300'000);
+    const auto first = expected.lower_bound("r2");
+    const auto end = expected.lower_bound("r3");
+    std::vector<std::string_view> keys;
+    for (auto entry = first; entry != end; ++entry) keys.emplace_back(entry->first);
+    state.erase_for_good({"r2", "r3"}, keys);
+    expected.erase(first, end);
+    read_in_batches(1000, 2000);
+    ASSERT_NE(disk.file, nullptr);
+    state.committed();
+    disk.save(&state);
+    read(0, key_count);
+}
+
 TEST_F(ManyKeys, EvictedOnesComeBackFromAFileThatDropsOldValues) {
+    state.expect_reads();
     for (int round = 0; round < 5; ++round) write_all(300'000);
     EXPECT_LT(disk.file->bytes.size(), 2U * 48 * key_count + 5000);
     EXPECT_LT(read(0, key_count), 10U);
 }
 
 TEST_F(ManyKeys, AnIndexThatIsFullKeepsTheNewest) {
+    state.expect_reads();
     for (int round = 0; round < 2; ++round) write_all(120'000);
     EXPECT_LT(read(key_count - 3000, key_count), 10U);
     EXPECT_EQ(read(0, 1000), 1000U);
@@ -205,6 +245,7 @@ TEST_F(ManyKeys, AnIndexThatIsFullKeepsTheNewest) {
 }
 
 TEST_F(ManyKeys, ADamagedScratchFileChangesNoValue) {
+    state.expect_reads();
     const auto damage = [&] {
         for (int count = 0; count < 500; ++count)
             disk.file->bytes[random.below(disk.file->bytes.size())] ^= 1U;
@@ -217,6 +258,7 @@ TEST_F(ManyKeys, ADamagedScratchFileChangesNoValue) {
 }
 
 TEST_F(ManyKeys, ARangeThatIsErasedLeavesNoCopies) {
+    state.expect_reads();
     write_all(300'000);
     std::vector<std::string_view> keys;
     for (const auto& [key, value] : expected) keys.emplace_back(key);
