@@ -152,7 +152,7 @@ TEST(State, EvictionKeepsTheKeysInUseAndNewKeysRarelyReachTheDisk) {
     disk.save(&state);
     for (int number = 0; number < 1000; ++number) state.get(numbered(number));
     // With much less, the hash table would halve, which frees more than is asked for.
-    const std::size_t most_bytes = state.memory_bytes() * 3 / 4;
+    const std::size_t most_bytes = state.memory_bytes() * 7 / 8;
     ASSERT_TRUE(state.evict(most_bytes));
     EXPECT_LE(state.memory_bytes(), most_bytes);
     EXPECT_GT(state.memory_bytes(), most_bytes * 3 / 4);
