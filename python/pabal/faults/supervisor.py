@@ -29,6 +29,10 @@ class Supervisor:
         The instance whose end is the end of the application.
     extra_restarts : int
         Those that the search allows in one test; with ``restarts_always``, also after status 0.
+    resumes : int
+        How often it is started again if it ends by itself with input left.
+    restart_time : float
+        When `restart` is due.
     ended : float or None
         When the application has ended for good.
     events : list of (float, str)
@@ -51,8 +55,9 @@ class Supervisor:
         """Begin a test without the events and allowances of the last one."""
         self.events: list[tuple[float, str]] = []
         self.deaths: list[str] = []
-        self.extra_restarts = 0
+        self.extra_restarts = self.resumes = 0
         self.restarts_always = False
+        self.restart_time = math.inf
 
     def start(self) -> None:
         """Start the application for the first time, or after `close`."""
@@ -64,6 +69,9 @@ class Supervisor:
     def status(self) -> int | None:
         """The exit status. An instance that has ended is replaced here, if it should be."""
         with self._lock:
+            if monotonic() >= self.restart_time:
+                self.restart_time = math.inf
+                self.restart()
             for other in [other for other in self._others if other.status() is not None]:
                 self._others.remove(other)
                 self._note_end(other, "the second instance")
@@ -147,6 +155,8 @@ class Supervisor:
             self.extra_restarts -= 1
         elif self._restarts and status:
             self._restarts -= 1
+        elif self.resumes and self.main.has_input_left():
+            self.resumes -= 1
         else:
             return False
         return True
