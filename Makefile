@@ -6,12 +6,14 @@
 # make lint   run the linters on new files; make format rewrites these files
 # make wheel  make dist/pabal-*.whl, which needs nothing installed; make wheels, for every Python
 # make dist   make and check the sdist and the wheels of a release; PYTHONS=3.11 selects wheels
+# make image  make the container image `pabal` from the wheel; CONTAINER_ENGINE=podman uses podman
 # make docs   renew the generated reference, and build the manual as a site in build/docs
 #
 # docs/internals/developing.md describes these and the other targets. Set-up is repeated only when
 # something that it depends on changed.
 
 PYTHON ?= python3
+CONTAINER_ENGINE ?= docker
 VENV := .venv
 BIN := $(VENV)/bin
 JOBS ?= $(shell nproc 2>/dev/null || echo 2)
@@ -49,7 +51,7 @@ SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
 .PHONY: demo build test test-all quick lint format wheel wheels docs databases browser sanitize \
     sanitize-build check-all check-compilers check-wheels check-aarch64 check-databases check-seeds \
     check-faults check-exhaustive check-macos check-shop check-reports check-bare bench bench-short \
-    bench-summary check-buckets lab sdist dist micromamba clean
+    bench-summary check-buckets lab sdist dist image check-image micromamba clean
 
 demo: $(VENV)/.demo $(PRODUCT)
 	$(BIN)/pabal demo
@@ -91,6 +93,9 @@ dist: micromamba sdist wheels
 	$(BIN)/python cmake/check_wheels.py $(PYTHONS)
 	CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) $(BIN)/python cmake/check_wheels.py sdist
 
+image: wheel
+	$(CONTAINER_ENGINE) build -t pabal -f docs/examples/container/Dockerfile dist
+
 docs: $(VENV)/.test $(VENV)/.installed
 	$(BIN)/python docs/make/kafka_users.py
 	$(BIN)/python docs/make/reference.py
@@ -108,7 +113,7 @@ sanitize-build: build/.system-clang
 
 check-all: demo lint wheel test-all sanitize check-seeds check-wheels check-databases check-aarch64 \
     check-exhaustive check-macos check-compilers check-faults check-shop check-reports check-bare \
-    check-buckets
+    check-buckets check-image
 
 check-exhaustive: databases $(VENV)/.test build/.tests
 	$(CTEST) build/release -L exhaustive
@@ -145,6 +150,10 @@ check-compilers: build/.system-clang
 check-wheels: micromamba wheels
 	$(BIN)/python cmake/check_wheels.py $(PYTHONS)
 	$(BIN)/python cmake/check_wheels.py git
+
+check-image: wheel
+	sh cmake/system_packages.sh --packages debootstrap buildah iproute2
+	sh cmake/check_image.sh
 
 # The connectors on newer servers than Debian's: their tests, and then random statements.
 check-databases: export PABAL_POSTGRES_BIN = $(SERVERS)/postgresql-18/bin
