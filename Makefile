@@ -19,7 +19,7 @@ BIN := $(VENV)/bin
 JOBS ?= $(shell nproc 2>/dev/null || echo 2)
 DATABASES = postgresql mariadb-server-core mariadb-client-core
 SOURCES = $(shell find cpp cmake python -type f -not -name '*.pyc') CMakeLists.txt pyproject.toml \
-    $(wildcard notebooks/*.ipynb)
+    $(wildcard notebooks/*.ipynb tests/sim/*.toml)
 TESTS = $(shell find tests benchmarks -name '*.cc' -o -name '*.h' -o -name CMakeLists.txt)
 # For the targets that need no simulator. An installation that has the simulator keeps it.
 PRODUCT = $(or $(wildcard $(VENV)/.installed),$(VENV)/.product)
