@@ -88,7 +88,9 @@ wheels: $(VENV)/.wheel $(VENV)/.installed
 sdist: $(VENV)/.dist
 	$(BIN)/python cmake/sdist.py
 
-dist: micromamba sdist wheels
+# The sdist comes first, because it refuses uncommitted changes before anything is compiled.
+dist: micromamba sdist
+	$(MAKE) wheels
 	$(BIN)/python -m twine check --strict dist/pabal-*
 	$(BIN)/python cmake/check_wheels.py $(PYTHONS)
 	CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) $(BIN)/python cmake/check_wheels.py sdist

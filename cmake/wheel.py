@@ -55,6 +55,8 @@ def main() -> None:
             "Debian's packages; elsewhere, and with conda, use `pip install .`"
         )
     others = other_pythons(versions, ROOT / "build" / "pythons")
+    if not options.every_python and len(others) < len(set(versions) - {RUNNING}):
+        raise SystemExit("no wheel was made, because a Python that you named is missing")
     with tempfile.TemporaryDirectory(prefix="pabal-wheel-") as name:
         work = Path(name)
         run(

@@ -15,8 +15,8 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - { processor: x86_64, runner: ubuntu-24.04 }
-          - { processor: aarch64, runner: ubuntu-24.04-arm }
+          - { processor: x86_64, runner: ubuntu-24.04, files: "*" }
+          - { processor: aarch64, runner: ubuntu-24.04-arm, files: "*.whl" }
     runs-on: ${{ matrix.runner }}
     container:
       image: debian:12 # The wheels bundle its libraries, and then run on glibc 2.34.
@@ -46,5 +46,5 @@ jobs:
       - uses: actions/upload-artifact@v4
         with:
           name: dist-${{ matrix.processor }}
-          path: dist/
+          path: dist/${{ matrix.files }}
           if-no-files-found: error
