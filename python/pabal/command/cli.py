@@ -132,7 +132,7 @@ def _parser(command: str | None, *, is_alone: bool = False) -> CommandParser:
         "kafka-storage, kafka-share-groups, kafka-console-share-consumer, "
         "kafka-broker-api-versions, kafka-ready.",
     )
-    parser.add_argument("--version", action="store_true", help="print the version and exit")
+    parser.add_argument("--version", action="store_true", help="print the version and the commit")
     for name, (module, text) in _COMMANDS.items():
         if is_alone and name != command:
             continue
