@@ -3,6 +3,7 @@
 #include <new>
 
 #include "base/assert.h"
+#include "base/exported.h"
 
 // AddressSanitizer should still notice the use of a finished coroutine.
 #if __has_include(<sanitizer/asan_interface.h>)
@@ -78,11 +79,12 @@ std::size_t BlockCache::kept_bytes() const {
     return total;
 }
 
-void* InCachedBlock::operator new(std::size_t size_bytes) {
+// The Python extension has coroutines too.
+PABAL_EXPORTED void* InCachedBlock::operator new(std::size_t size_bytes) {
     return BlockCache::take(size_bytes);
 }
 
-void InCachedBlock::operator delete(void* block, std::size_t size_bytes) {
+PABAL_EXPORTED void InCachedBlock::operator delete(void* block, std::size_t size_bytes) {
     BlockCache::give_back(block, size_bytes);
 }
 
