@@ -104,7 +104,7 @@ def test_every_setting_has_a_variable():
 
 def test_without_variables_there_is_one_broker_at_localhost():
     properties = properties_of({"KAFKA_LISTENERS": "", "KAFKA_LOG_DIRS": ""})
-    assert properties["listeners"] == "PLAINTEXT://0.0.0.0:9092,CONTROLLER://127.0.0.1:0"
+    assert properties["listeners"] == "PLAINTEXT://0.0.0.0:9092,PABAL_CONTROLLER://127.0.0.1:0"
     assert properties["advertised.listeners"] == "PLAINTEXT://localhost:9092"
     assert properties["log.dirs"] == "/var/lib/kafka/data"
 
@@ -248,6 +248,7 @@ def test_an_only_broker_needs_no_zookeeper_and_keeps_its_records(start):
     address = f"127.0.0.1:{free_ports(1)[0]}"
     variables = ZOOKEEPER | {
         "CLUSTER_ID": "-my cluster==",
+        "KAFKA_CONTROLLER_QUORUM_VOTERS": "2@127.0.0.1:0",
         "KAFKA_LISTENERS": f"PLAINTEXT://{address}",
         "KAFKA_AUTHORIZER_CLASS_NAME": "kafka.security.authorizer.AclAuthorizer",
         "KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND": "true",

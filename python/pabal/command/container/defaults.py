@@ -10,8 +10,15 @@ from pabal._base.properties import list_items
 from pabal.command.container.listeners import PROTOCOL_MAP, listeners_in, protocols_of
 from pabal.errors import PabalError
 
-__all__ = ["check_single_broker", "has_quorum_settings", "with_defaults"]
+__all__ = ["QUORUM_SETTINGS", "check_single_broker", "with_defaults"]
 
+QUORUM_SETTINGS = (
+    "process.roles",
+    "controller.listener.names",
+    "controller.quorum.voters",
+    "controller.quorum.bootstrap.servers",
+)
+_OWN = "PABAL_CONTROLLER"  # Some files with ZooKeeper have a listener named CONTROLLER.
 _ADVERTISED = "advertised.listeners"
 _ZOOKEEPER_AUTHORIZERS = (
     "kafka.security.auth.SimpleAclAuthorizer",
@@ -24,13 +31,6 @@ _NAME_CONTROLLERS = (
 )
 
 
-def has_quorum_settings(properties: Mapping[str, str]) -> bool:
-    """Whether the properties say anything about who the controllers are."""
-    names = ("process.roles", "controller.listener.names")
-    addresses = ("controller.quorum.voters", "controller.quorum.bootstrap.servers")
-    return any(properties.get(name) for name in (*names, *addresses))
-
-
 def check_single_broker(properties: Mapping[str, str]) -> None:
     """Refuse settings from the time of ZooKeeper, unless they are those of an only broker.
 
@@ -41,7 +41,7 @@ def check_single_broker(properties: Mapping[str, str]) -> None:
     if is_first and all(factors[name] == "1" for name in factors if "replication.factor" in name):
         return
     raise PabalError(
-        "pabal has no ZooKeeper, and this broker's id or replication factors are those of a "
+        "ZooKeeper is not supported, and this broker's id or replication factors are those of a "
         "cluster with several brokers. If it is the only one, remove KAFKA_ZOOKEEPER_CONNECT. "
         f"Otherwise, {_NAME_CONTROLLERS}"
     )
@@ -60,19 +60,19 @@ def with_defaults(given: Mapping[str, str]) -> dict[str, str]:
         properties["listeners"] = re.sub("://[^,]*:", "://0.0.0.0:", advertised)
     if properties.get("authorizer.class.name") in _ZOOKEEPER_AUTHORIZERS:
         properties["authorizer.class.name"] = _AUTHORIZER
-    if has_quorum_settings(properties):
-        return properties | _advertised_controllers(properties)
+    properties |= _advertised_wildcards(properties)
+    if any(properties.get(name) for name in QUORUM_SETTINGS):
+        return properties
     return properties | _own_controller(properties)
 
 
-def _advertised_controllers(properties: Mapping[str, str]) -> dict[str, str]:
-    """Advertise a controller on 0.0.0.0 by its host's name: the images allow no setting for it."""
-    names = set(list_items(properties.get("controller.listener.names", "").upper()))
-    names -= {listener.name for listener in listeners_in(properties, _ADVERTISED)}
+def _advertised_wildcards(properties: Mapping[str, str]) -> dict[str, str]:
+    """Advertise the remaining listeners on 0.0.0.0, such as a controller's, by the host's name."""
+    names = {listener.name for listener in listeners_in(properties, _ADVERTISED)}
     added = [
         f"{name}://{socket.gethostname()}:{port}"
         for name, host, port in listeners_in(properties)
-        if name in names and host in ("0.0.0.0", "[::]")
+        if name not in names and host in ("0.0.0.0", "[::]")
     ]
     advertised = list_items(properties.get(_ADVERTISED, ""))
     return {_ADVERTISED: ",".join(advertised + added)} if added else {}
@@ -89,9 +89,9 @@ def _own_controller(properties: Mapping[str, str]) -> dict[str, str]:
         )
     added = {
         "process.roles": "broker,controller",
-        "controller.listener.names": "CONTROLLER",
-        "listeners": ",".join([*list_items(properties["listeners"]), "CONTROLLER://127.0.0.1:0"]),
-        PROTOCOL_MAP: ",".join(map(":".join, {"CONTROLLER": "PLAINTEXT", **protocols}.items())),
+        "controller.listener.names": _OWN,
+        "listeners": ",".join([*list_items(properties["listeners"]), f"{_OWN}://127.0.0.1:0"]),
+        PROTOCOL_MAP: ",".join(map(":".join, {_OWN: "PLAINTEXT", **protocols}.items())),
     }
     if "node.id" not in properties and properties.get("broker.id", "-1") == "-1":
         added["node.id"] = "1"

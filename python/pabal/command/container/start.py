@@ -14,7 +14,7 @@ from typing import IO, NamedTuple, NoReturn
 from pabal import _core
 from pabal._base.programs import native_program
 from pabal._base.properties import properties_text, read_properties
-from pabal.command.container.defaults import check_single_broker, has_quorum_settings, with_defaults
+from pabal.command.container.defaults import QUORUM_SETTINGS, check_single_broker, with_defaults
 from pabal.command.container.variables import property_name, translate
 from pabal.errors import PabalError
 
@@ -56,9 +56,12 @@ def setup_from(environment: Mapping[str, str], from_file: Mapping[str, str]) -> 
                 "neither TLS nor logins: set KAFKA_LISTENERS"
             )
     zookeeper = variables.get("KAFKA_ZOOKEEPER_CONNECT") or from_file.get("zookeeper.connect")
-    if zookeeper and not has_quorum_settings(properties):
+    if zookeeper and not properties.get("process.roles"):
         check_single_broker(properties)
-        warnings.append("pabal has no ZooKeeper: this broker is a cluster of its own")
+        # Without roles, Kafka does not read these either.
+        properties = {name: properties[name] for name in properties if name not in QUORUM_SETTINGS}
+        unused += [name for name in variables if property_name(name) in QUORUM_SETTINGS]
+        warnings.append("ZooKeeper is not used: this broker is a cluster of its own")
     unused += [name for name in environment if name.startswith(("CONFLUENT_", "JMX_"))]
     warnings += [f"ignoring {variable}{_suggestion(variable)}" for variable in sorted(unused)]
     return Setup(with_defaults(properties), arguments, warnings)
