@@ -13,9 +13,10 @@ from typing import IO, NamedTuple, NoReturn
 
 from pabal import _core
 from pabal._base.programs import native_program
-from pabal._base.properties import properties_text, read_properties
+from pabal._base.properties import list_items, properties_text, read_properties
 from pabal.command.container.defaults import QUORUM_SETTINGS, check_single_broker, with_defaults
 from pabal.command.container.variables import property_name, translate
+from pabal.command.kafka.server_files import identity_of
 from pabal.errors import PabalError
 
 __all__ = ["Setup", "become_server", "setup_from"]
@@ -78,6 +79,7 @@ def become_server(file: str | None, ready_url_file: str | None) -> NoReturn:
     properties, arguments, warnings = setup_from(os.environ, trimmed)
     for warning in warnings:
         print(f"pabal: warning: {warning}", file=sys.stderr, flush=True)
+    _refuse_zookeeper_data(properties)
     if ready_url_file:
         address = properties[_METRICS] = properties.get(_METRICS) or _free_address()
         local = re.sub(r"^(0\.0\.0\.0)?:", "127.0.0.1:", address).replace("[::]", "[::1]")
@@ -91,6 +93,20 @@ def become_server(file: str | None, ready_url_file: str | None) -> NoReturn:
         config.seek(0)
         os.set_inheritable(config.fileno(), True)
         os.execv(program, [program, f"/dev/fd/{config.fileno()}", *arguments])
+
+
+def _refuse_zookeeper_data(properties: Mapping[str, str]) -> None:
+    """Compose keeps a service's volumes when its image changes, so this is easy to run into."""
+    for directory in list_items(properties.get("log.dirs") or properties["log.dir"]):
+        try:
+            identity = identity_of(Path(directory)) or {}
+        except (OSError, ValueError):
+            continue  # The server reports a failed disk, and may run without it.
+        if identity.get("version") == "0":
+            raise PabalError(
+                f"log directory {directory} belongs to a cluster whose metadata is in ZooKeeper: "
+                "use an empty volume, and copy the topics that you need with pabal link"
+            )
 
 
 def _is_about_logins(name: str) -> bool:
