@@ -21,15 +21,16 @@ buildah build --format docker --layers --pull-never --isolation chroot --build-a
 container=$(buildah from --pull-never $image)
 trap 'buildah rm "$container" >/dev/null' EXIT
 
-setting() { buildah inspect --type image --format "{{with .Docker.Config}}{{$1}}{{end}}" $image; }
-system=$(buildah mount "$container") user=$(setting .User) path=$(setting 'index .Env 0') \
-    command=$(setting 'index .Cmd 0') health=$(setting 'index .Healthcheck.Test 1') \
+setting() { buildah inspect --type image --format "{{with .Docker.Config}}$1{{end}}" $image; }
+system=$(buildah mount "$container") user=$(setting '{{.User}}') \
+    variables=$(setting '{{range .Env}}{{.}} {{end}}') \
+    command=$(setting '{{index .Cmd 0}}') health=$(setting '{{index .Healthcheck.Test 1}}') \
     timeout -s KILL 120 unshare --mount --net --pid --fork --kill-child --mount-proc sh -euc '
     ip link set lo up
     echo "127.0.0.1 localhost" >"$system/etc/hosts"
     mount -t proc proc "$system/proc"
     mount --rbind /dev "$system/dev"
-    enter="env -i $path chroot --userspec=$user $system"
+    enter="env -i $variables chroot --userspec=$user $system"
     inside() { $enter sh -ec "$1"; }
     start() {
         unshare --pid --fork $enter "$command" &
@@ -44,12 +45,15 @@ system=$(buildah mount "$container") user=$(setting .User) path=$(setting 'index
     broker="--bootstrap-server localhost:9092"
 
     test "$(inside "id -u")" != 0
+    # A service that creates topics may start before the broker.
+    inside "/opt/kafka/bin/kafka-topics.sh $broker --create --topic orders" &
+    creation=$!
     start
+    wait $creation
     inside "nc -z localhost 9092
         cub kafka-ready -b localhost:9092 1 30
         kafka-broker-api-versions $broker | grep -w Produce
-        /opt/kafka/bin/kafka-topics.sh $broker --create --topic orders
-        echo tea | kafka-console-producer $broker --topic orders"
+        echo tea | kafka-console-producer --broker-list localhost:9092 --topic orders"
     stop
     start
     test "$(inside "pabal consume orders")" = tea

@@ -244,6 +244,20 @@ def test_brokers_of_a_zookeeper_cluster_do_not_start_apart(name):
         properties_of(ZOOKEEPER | {f"KAFKA_{name}": "2"})
 
 
+def test_a_volume_of_a_zookeeper_cluster_is_refused(start, tmp_path):
+    (tmp_path / "meta.properties").write_text("version=0\nbroker.id=1\n")
+    container = start(KRAFT | {"KAFKA_LOG_DIRS": str(tmp_path)})
+    assert container.process.wait(60) == 1
+    assert "use an empty volume" in container.log
+
+
+def test_a_tool_waits_for_a_broker_that_is_starting(start, monkeypatch):
+    monkeypatch.setenv("PABAL_TOOLS_WAIT", "1")
+    address = f"127.0.0.1:{free_ports(1)[0]}"
+    start({"KAFKA_LISTENERS": f"PLAINTEXT://{address}"})
+    assert main(["kafka-topics", "--bootstrap-server", address, "--create", "--topic", "t"]) == 0
+
+
 def test_an_only_broker_needs_no_zookeeper_and_keeps_its_records(start):
     address = f"127.0.0.1:{free_ports(1)[0]}"
     variables = ZOOKEEPER | {

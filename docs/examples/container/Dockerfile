@@ -41,7 +41,7 @@ RUN set -eu; \
     for run in /etc/kafka/docker/run /etc/confluent/docker/run; do \
         script "$run" "broker --from-environment --ready-url-file /tmp/pabal-ready-url"; \
     done
-ENV PATH=/usr/local/bin:/usr/sbin:/usr/bin:/opt/kafka/bin
+ENV PATH=/usr/local/bin:/usr/sbin:/usr/bin:/opt/kafka/bin PABAL_TOOLS_WAIT=1
 
 USER 1000
 VOLUME /var/lib/kafka/data

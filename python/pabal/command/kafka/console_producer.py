@@ -66,6 +66,7 @@ def main(arguments: Sequence[str]) -> int:
 def _parser() -> ToolParser:
     parser = ToolParser(prog="kafka-console-producer", allow_abbrev=False)
     parser.add_common_options()
+    parser.add_argument("--broker-list", dest="bootstrap_server", metavar="HOST:PORT")
     parser.add_argument("--topic", required=True)
     parser.add_argument("--sync", action="store_true")
     parser.add_argument("--line-reader", metavar="CLASS", default="LineMessageReader")

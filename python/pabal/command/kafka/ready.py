@@ -22,11 +22,11 @@ def main(arguments: Sequence[str]) -> int:
     parser.add_argument("seconds", type=whole(1, INT32), help="how long to wait")
     parser.add_argument("--bootstrap-server", "-b", metavar="HOST:PORT")
     parser.add_argument("--config", "-c", dest="command_config", metavar="FILE")
-    parser.set_defaults(timeout=None)
     options = parser.parse_args(arguments)
-
+    options.timeout = 1000 * options.seconds
+    deadline = monotonic() + options.seconds
     servers, settings = admin_settings(options)
-    for left in attempts(monotonic() + options.seconds, 0.05, 0.5):
+    for left in attempts(deadline, 0.05, 0.5):
         try:
             with open_client(servers, settings) as admin:
                 count = len(_requests.cluster.running_brokers(admin.within(left)))

@@ -8,12 +8,14 @@ import re
 import signal
 import sys
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import closing, nullcontext
+from contextlib import closing, nullcontext, suppress
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 
 from pabal import _requests
-from pabal._base.arguments import INT32
+from pabal._base.arguments import INT32, host_and_port
+from pabal._base.properties import list_items
+from pabal._base.real_time import attempts, monotonic
 from pabal._base.signals import interrupted_by
 from pabal._client.client_config import ADMIN
 from pabal._requests import Client
@@ -86,6 +88,7 @@ _INSTEAD = {
     "kafka-server-stop": "SIGTERM",
 }
 _TIMEOUT_MS = 30_000
+_STARTUP_MS = 60_000
 
 _Class = TypeVar("_Class")
 
@@ -246,12 +249,29 @@ def add_command_config(parser: ToolParser) -> None:
 
 
 def servers_of(options: argparse.Namespace, settings: dict[str, Any] | None = None) -> str:
-    """The addresses of the cluster; taken out of ``settings`` if the option is not given."""
+    """The addresses of the cluster; taken out of ``settings`` if the option is not given.
+
+    With ``$PABAL_TOOLS_WAIT``, this returns only when one of them listens, or the time is up.
+    """
     configured = (settings or {}).pop("bootstrap_servers", None)
     servers = options.bootstrap_server or configured or os.environ.get("PABAL_BOOTSTRAP_SERVER")
     if not servers:
         raise PabalError("missing option --bootstrap-server HOST:PORT")
+    if os.environ.get("PABAL_TOOLS_WAIT") == "1":
+        seconds = (getattr(options, "timeout", None) or _STARTUP_MS) / 1000
+        _await_listener(str(servers), monotonic() + seconds)
     return str(servers)
+
+
+def _await_listener(servers: str, deadline: float) -> None:
+    """Kafka's tools wait for a broker that is starting, and compose files rely on that."""
+    import socket  # Slow to import.
+
+    addresses = [host_and_port(server.rpartition("://")[2]) for server in list_items(servers)]
+    for left in attempts(deadline, 0.05, 0.5):
+        for address in addresses:
+            with suppress(OSError), socket.create_connection(address, min(left, 2.0)):
+                return
 
 
 def admin_settings(options: argparse.Namespace) -> tuple[str, dict[str, Any]]:
