@@ -33,6 +33,7 @@ KRAFT = {
     "KAFKA_NODE_ID": "1",
     "KAFKA_PROCESS_ROLES": "broker,controller",
     "KAFKA_CONTROLLER_LISTENER_NAMES": "RAFT",
+    "KAFKA_CONTROLLER_QUORUM_VOTERS": "1@127.0.0.1:0",
     "KAFKA_LISTENERS": "MY_TLS://127.0.0.1:0,RAFT://127.0.0.1:0",
     "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "MY_TLS:SSL,RAFT:PLAINTEXT",
 }
@@ -103,10 +104,22 @@ def test_every_setting_has_a_variable():
 
 
 def test_without_variables_there_is_one_broker_at_localhost():
-    properties = properties_of({"KAFKA_LISTENERS": "", "KAFKA_LOG_DIRS": ""})
+    properties = properties_of({"KAFKA_LISTENERS": ""})
     assert properties["listeners"] == "PLAINTEXT://0.0.0.0:9092,PABAL_CONTROLLER://127.0.0.1:0"
     assert properties["advertised.listeners"] == "PLAINTEXT://localhost:9092"
-    assert properties["log.dirs"] == "/var/lib/kafka/data"
+
+
+def test_a_volume_of_apaches_image_is_preferred(monkeypatch, tmp_path):
+    monkeypatch.setattr("pabal.command.container.defaults._APACHE_FOLDERS", [str(tmp_path)])
+    assert properties_of({"KAFKA_LOG_DIRS": ""})["log.dirs"] == "/var/lib/kafka/data"
+    (tmp_path / "meta.properties").touch()
+    assert properties_of({})["log.dirs"] == str(tmp_path)
+
+
+def test_a_node_does_not_silently_become_a_cluster_of_its_own():
+    with pytest.raises(PabalError, match="VOTERS is missing or empty"):
+        properties_of(KRAFT | {"KAFKA_CONTROLLER_QUORUM_VOTERS": ""})
+    assert "cannot join others" in setup_from({"KAFKA_NODE_ID": "2"}, {}).warnings[0]
 
 
 def test_the_example_of_the_guide_listens_on_its_advertised_ports():
@@ -211,7 +224,7 @@ def test_a_listener_demands_the_certificate_and_login_that_were_asked_for(start,
     )
     variables = {
         "KAFKA_LISTENERS": f"MY_TLS://127.0.0.1:{port},RAFT://127.0.0.1:0",
-        "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "MY_TLS:SASL_SSL,RAFT:PLAINTEXT",
+        "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "MY_TLS: SASL_SSL, RAFT: PLAINTEXT",
         "KAFKA_LISTENER_NAME_MY_TLS_SSL_CLIENT_AUTH": "required",
         "KAFKA_SSL_KEYSTORE_FILENAME": store,
         "KAFKA_SSL_TRUSTSTORE_CERTIFICATES": authority.certificate.read_text(),

@@ -44,6 +44,7 @@ RUN set -eu; \
 ENV PATH=/usr/local/bin:/usr/sbin:/usr/bin:/opt/kafka/bin PABAL_TOOLS_WAIT=1
 
 USER 1000
+WORKDIR /home/appuser
 VOLUME /var/lib/kafka/data
 EXPOSE 9092
 HEALTHCHECK --interval=5s --timeout=5s --start-period=2m \

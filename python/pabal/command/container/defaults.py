@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import socket
 from collections.abc import Mapping
@@ -12,12 +13,9 @@ from pabal.errors import PabalError
 
 __all__ = ["QUORUM_SETTINGS", "check_single_broker", "with_defaults"]
 
-QUORUM_SETTINGS = (
-    "process.roles",
-    "controller.listener.names",
-    "controller.quorum.voters",
-    "controller.quorum.bootstrap.servers",
-)
+_CONTROLLERS = ("controller.quorum.voters", "controller.quorum.bootstrap.servers")
+QUORUM_SETTINGS = ("process.roles", "controller.listener.names", *_CONTROLLERS)
+_APACHE_FOLDERS = ("/tmp/kafka-logs", "/tmp/kraft-combined-logs")
 _OWN = "PABAL_CONTROLLER"  # Some files with ZooKeeper have a listener named CONTROLLER.
 _ADVERTISED = "advertised.listeners"
 _ZOOKEEPER_AUTHORIZERS = (
@@ -54,16 +52,31 @@ def with_defaults(given: Mapping[str, str]) -> dict[str, str]:
         if properties.get(name) == "":
             del properties[name]
     if "log.dir" not in properties:
-        properties.setdefault("log.dirs", "/var/lib/kafka/data")
+        properties.setdefault("log.dirs", _data_folder())
+    if PROTOCOL_MAP in properties:
+        properties[PROTOCOL_MAP] = re.sub(r"\s*:\s*", ":", properties[PROTOCOL_MAP])
     if "listeners" not in properties:
         advertised = properties.setdefault(_ADVERTISED, "PLAINTEXT://localhost:9092")
         properties["listeners"] = re.sub("://[^,]*:", "://0.0.0.0:", advertised)
     if properties.get("authorizer.class.name") in _ZOOKEEPER_AUTHORIZERS:
         properties["authorizer.class.name"] = _AUTHORIZER
     properties |= _advertised_wildcards(properties)
-    if any(properties.get(name) for name in QUORUM_SETTINGS):
-        return properties
-    return properties | _own_controller(properties)
+    if not any(map(properties.get, QUORUM_SETTINGS)):
+        return properties | _own_controller(properties)
+    if not any(map(properties.get, _CONTROLLERS)):
+        raise PabalError(
+            "KAFKA_CONTROLLER_QUORUM_VOTERS is missing or empty, so each node would become a "
+            "cluster of its own: list the controllers as ID@HOST:PORT"
+        )
+    return properties
+
+
+def _data_folder() -> str:
+    """Prefer a volume where apache/kafka keeps its data. The image's own volume always exists."""
+    for folder in _APACHE_FOLDERS:
+        if os.path.ismount(folder) or os.path.exists(f"{folder}/meta.properties"):
+            return folder
+    return "/var/lib/kafka/data"
 
 
 def _advertised_wildcards(properties: Mapping[str, str]) -> dict[str, str]:
@@ -80,9 +93,8 @@ def _advertised_wildcards(properties: Mapping[str, str]) -> dict[str, str]:
 
 def _own_controller(properties: Mapping[str, str]) -> dict[str, str]:
     protocols = protocols_of(properties)
-    # The server reports a listener that has no protocol.
-    used = {protocols.get(listener.name, "PLAINTEXT") for listener in listeners_in(properties)}
-    if "PLAINTEXT" not in used:
+    used = {protocols.get(listener.name) for listener in listeners_in(properties)}
+    if used <= {"SSL", "SASL_PLAINTEXT", "SASL_SSL"}:
         raise PabalError(
             "all listeners are secured, so pabal does not add a PLAINTEXT one for its controller: "
             + _NAME_CONTROLLERS

@@ -24,7 +24,8 @@ __all__ = ["Setup", "become_server", "setup_from"]
 _MOUNTED_FILES = ("/mnt/shared/config/server.properties", "/etc/kafka/docker/server.properties")
 _CLUSTER_ID = "5L6g3nShT-eMCtK--X86sw"  # The default of apache/kafka, and so that of its volumes.
 _LEVEL_VARIABLE = "KAFKA_LOG4J_ROOT_LOGLEVEL"
-_LEVELS = {"TRACE": "debug", "DEBUG": "debug", "INFO": "info", "WARN": "warning", "ERROR": "error"}
+_LEVELS = {"TRACE": "debug", "DEBUG": "debug", "INFO": "info", "WARN": "warning"}
+_LEVELS |= dict.fromkeys(("ERROR", "FATAL", "OFF"), "error")
 _JAAS_OPTION = "-Djava.security.auth.login.config="
 _METRICS = "pabal.metrics.listener"
 
@@ -63,6 +64,8 @@ def setup_from(environment: Mapping[str, str], from_file: Mapping[str, str]) -> 
         properties = {name: properties[name] for name in properties if name not in QUORUM_SETTINGS}
         unused += [name for name in variables if property_name(name) in QUORUM_SETTINGS]
         warnings.append("ZooKeeper is not used: this broker is a cluster of its own")
+    elif {"node.id", "broker.id"} & set(properties) and not properties.get("process.roles"):
+        warnings.append("KAFKA_PROCESS_ROLES is not set: this broker cannot join others")
     unused += [name for name in environment if name.startswith(("CONFLUENT_", "JMX_"))]
     warnings += [f"ignoring {variable}{_suggestion(variable)}" for variable in sorted(unused)]
     return Setup(with_defaults(properties), arguments, warnings)

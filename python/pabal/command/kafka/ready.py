@@ -22,7 +22,10 @@ def main(arguments: Sequence[str]) -> int:
     parser.add_argument("seconds", type=whole(1, INT32), help="how long to wait")
     parser.add_argument("--bootstrap-server", "-b", metavar="HOST:PORT")
     parser.add_argument("--config", "-c", dest="command_config", metavar="FILE")
+    parser.add_argument("-z", dest="zookeeper", help="not supported")
     options = parser.parse_args(arguments)
+    if options.zookeeper:
+        parser.error("ZooKeeper is not supported: replace -z with -b and the address of a broker")
     options.timeout = 1000 * options.seconds
     deadline = monotonic() + options.seconds
     servers, settings = admin_settings(options)
