@@ -144,11 +144,11 @@ def test_the_state_of_an_earlier_release_goes_on_by_the_keys(cluster):
 
 def test_frames_keep_their_types(cluster):
     left = pl.DataFrame({"id": [1, 2], "at": ["a", None], "n": pl.Series([1, 2], dtype=pl.UInt8)})
-    right = pl.DataFrame({"code": [1, 2], "at": ["a", None]})
+    right = pl.DataFrame({"code": [1, 2], "at": ["a", None], "n": pl.Series([3, 4], dtype=pl.Int8)})
     cluster.create_topic("left").write(left, key="id")
     cluster.create_topic("right").write(right, key="code")
     program = cluster.streams("frames")
-    full(program.table("left"), program.table("right"), on="at").to("both")
+    full(program.table("left"), program.table("right"), on="at").top_k(3, by="id").to("both")
     program.run(until="end")
     joined = cluster.topic("both").to_polars(latest=True, metadata=False)
     assert_frame_equal(joined, full(left, right, on="at"), check_row_order=False)

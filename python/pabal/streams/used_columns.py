@@ -9,10 +9,10 @@ from pabal.streams.expressions.expr import Expr, column
 from pabal.streams.lineage import columns_in, right_name
 from pabal.streams.steps import Step
 
-__all__ = ["columns_in", "used_columns"]
+__all__ = ["KEEP_VALUES", "columns_in", "used_columns"]
 
 _PASS_COLUMNS_ON = ("filter", "explode", "with_key", "to_stream", "unique", "merge", "table")
-_KEEP_VALUES = ("implode", "top_k_by", "bottom_k_by", "min_by", "max_by")
+KEEP_VALUES = ("implode", "top_k_by", "bottom_k_by", "min_by", "max_by")
 
 _Path = tuple[str, ...]  # A column, and fields within it or within its items.
 
@@ -56,7 +56,7 @@ def _read(step: Step, side: int, wanted: set[_Path]) -> set[_Path]:
     own = _in_options(step, *(["right_key"] if side else ["condition", "key", "left_key"]))
     if step.kind == "aggregate" and step.call is None:
         for output in step.options["aggregations"]:
-            if output.function in _KEEP_VALUES and output.argument._function == "struct":
+            if output.function in KEEP_VALUES and output.argument._function == "struct":
                 value, *order = (member._arguments[0] for member in output.argument._arguments)
                 inner = (rest for name, *rest in wanted if name == output.name)
                 own.update(*(_paths_in(value, *rest) for rest in inner))
