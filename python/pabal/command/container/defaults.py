@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import socket
 from collections.abc import Mapping
@@ -10,8 +11,12 @@ from pabal._base.properties import list_items
 from pabal.command.container.listeners import PROTOCOL_MAP, listeners_in, protocols_of
 from pabal.errors import PabalError
 
-__all__ = ["check_single_broker", "has_quorum_settings", "with_defaults"]
+__all__ = ["QUORUM_SETTINGS", "check_single_broker", "with_defaults"]
 
+_CONTROLLERS = ("controller.quorum.voters", "controller.quorum.bootstrap.servers")
+QUORUM_SETTINGS = ("process.roles", "controller.listener.names", *_CONTROLLERS)
+_APACHE_FOLDERS = ("/tmp/kafka-logs", "/tmp/kraft-combined-logs")
+_OWN = "PABAL_CONTROLLER"  # Some files with ZooKeeper have a listener named CONTROLLER.
 _ADVERTISED = "advertised.listeners"
 _ZOOKEEPER_AUTHORIZERS = (
     "kafka.security.auth.SimpleAclAuthorizer",
@@ -24,13 +29,6 @@ _NAME_CONTROLLERS = (
 )
 
 
-def has_quorum_settings(properties: Mapping[str, str]) -> bool:
-    """Whether the properties say anything about who the controllers are."""
-    names = ("process.roles", "controller.listener.names")
-    addresses = ("controller.quorum.voters", "controller.quorum.bootstrap.servers")
-    return any(properties.get(name) for name in (*names, *addresses))
-
-
 def check_single_broker(properties: Mapping[str, str]) -> None:
     """Refuse settings from the time of ZooKeeper, unless they are those of an only broker.
 
@@ -41,7 +39,7 @@ def check_single_broker(properties: Mapping[str, str]) -> None:
     if is_first and all(factors[name] == "1" for name in factors if "replication.factor" in name):
         return
     raise PabalError(
-        "pabal has no ZooKeeper, and this broker's id or replication factors are those of a "
+        "ZooKeeper is not supported, and this broker's id or replication factors are those of a "
         "cluster with several brokers. If it is the only one, remove KAFKA_ZOOKEEPER_CONNECT. "
         f"Otherwise, {_NAME_CONTROLLERS}"
     )
@@ -54,25 +52,40 @@ def with_defaults(given: Mapping[str, str]) -> dict[str, str]:
         if properties.get(name) == "":
             del properties[name]
     if "log.dir" not in properties:
-        properties.setdefault("log.dirs", "/var/lib/kafka/data")
+        properties.setdefault("log.dirs", _data_folder())
+    if PROTOCOL_MAP in properties:
+        properties[PROTOCOL_MAP] = re.sub(r"\s*:\s*", ":", properties[PROTOCOL_MAP])
     if "listeners" not in properties:
         advertised = properties.setdefault(_ADVERTISED, "PLAINTEXT://localhost:9092")
         properties["listeners"] = re.sub("://[^,]*:", "://0.0.0.0:", advertised)
     if properties.get("authorizer.class.name") in _ZOOKEEPER_AUTHORIZERS:
         properties["authorizer.class.name"] = _AUTHORIZER
-    if has_quorum_settings(properties):
-        return properties | _advertised_controllers(properties)
-    return properties | _own_controller(properties)
+    properties |= _advertised_wildcards(properties)
+    if not any(map(properties.get, QUORUM_SETTINGS)):
+        return properties | _own_controller(properties)
+    if not any(map(properties.get, _CONTROLLERS)):
+        raise PabalError(
+            "KAFKA_CONTROLLER_QUORUM_VOTERS is missing or empty, so each node would become a "
+            "cluster of its own: list the controllers as ID@HOST:PORT"
+        )
+    return properties
 
 
-def _advertised_controllers(properties: Mapping[str, str]) -> dict[str, str]:
-    """Advertise a controller on 0.0.0.0 by its host's name: the images allow no setting for it."""
-    names = set(list_items(properties.get("controller.listener.names", "").upper()))
-    names -= {listener.name for listener in listeners_in(properties, _ADVERTISED)}
+def _data_folder() -> str:
+    """Prefer a volume where apache/kafka keeps its data. The image's own volume always exists."""
+    for folder in _APACHE_FOLDERS:
+        if os.path.ismount(folder) or os.path.exists(f"{folder}/meta.properties"):
+            return folder
+    return "/var/lib/kafka/data"
+
+
+def _advertised_wildcards(properties: Mapping[str, str]) -> dict[str, str]:
+    """Advertise the remaining listeners on 0.0.0.0, such as a controller's, by the host's name."""
+    names = {listener.name for listener in listeners_in(properties, _ADVERTISED)}
     added = [
         f"{name}://{socket.gethostname()}:{port}"
         for name, host, port in listeners_in(properties)
-        if name in names and host in ("0.0.0.0", "[::]")
+        if name not in names and host in ("0.0.0.0", "[::]")
     ]
     advertised = list_items(properties.get(_ADVERTISED, ""))
     return {_ADVERTISED: ",".join(advertised + added)} if added else {}
@@ -80,18 +93,17 @@ def _advertised_controllers(properties: Mapping[str, str]) -> dict[str, str]:
 
 def _own_controller(properties: Mapping[str, str]) -> dict[str, str]:
     protocols = protocols_of(properties)
-    # The server reports a listener that has no protocol.
-    used = {protocols.get(listener.name, "PLAINTEXT") for listener in listeners_in(properties)}
-    if "PLAINTEXT" not in used:
+    used = {protocols.get(listener.name) for listener in listeners_in(properties)}
+    if used <= {"SSL", "SASL_PLAINTEXT", "SASL_SSL"}:
         raise PabalError(
             "all listeners are secured, so pabal does not add a PLAINTEXT one for its controller: "
             + _NAME_CONTROLLERS
         )
     added = {
         "process.roles": "broker,controller",
-        "controller.listener.names": "CONTROLLER",
-        "listeners": ",".join([*list_items(properties["listeners"]), "CONTROLLER://127.0.0.1:0"]),
-        PROTOCOL_MAP: ",".join(map(":".join, {"CONTROLLER": "PLAINTEXT", **protocols}.items())),
+        "controller.listener.names": _OWN,
+        "listeners": ",".join([*list_items(properties["listeners"]), f"{_OWN}://127.0.0.1:0"]),
+        PROTOCOL_MAP: ",".join(map(":".join, {_OWN: "PLAINTEXT", **protocols}.items())),
     }
     if "node.id" not in properties and properties.get("broker.id", "-1") == "-1":
         added["node.id"] = "1"

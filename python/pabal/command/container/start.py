@@ -13,9 +13,10 @@ from typing import IO, NamedTuple, NoReturn
 
 from pabal import _core
 from pabal._base.programs import native_program
-from pabal._base.properties import properties_text, read_properties
-from pabal.command.container.defaults import check_single_broker, has_quorum_settings, with_defaults
+from pabal._base.properties import list_items, properties_text, read_properties
+from pabal.command.container.defaults import QUORUM_SETTINGS, check_single_broker, with_defaults
 from pabal.command.container.variables import property_name, translate
+from pabal.command.kafka.server_files import identity_of
 from pabal.errors import PabalError
 
 __all__ = ["Setup", "become_server", "setup_from"]
@@ -23,7 +24,8 @@ __all__ = ["Setup", "become_server", "setup_from"]
 _MOUNTED_FILES = ("/mnt/shared/config/server.properties", "/etc/kafka/docker/server.properties")
 _CLUSTER_ID = "5L6g3nShT-eMCtK--X86sw"  # The default of apache/kafka, and so that of its volumes.
 _LEVEL_VARIABLE = "KAFKA_LOG4J_ROOT_LOGLEVEL"
-_LEVELS = {"TRACE": "debug", "DEBUG": "debug", "INFO": "info", "WARN": "warning", "ERROR": "error"}
+_LEVELS = {"TRACE": "debug", "DEBUG": "debug", "INFO": "info", "WARN": "warning"}
+_LEVELS |= dict.fromkeys(("ERROR", "FATAL", "OFF"), "error")
 _JAAS_OPTION = "-Djava.security.auth.login.config="
 _METRICS = "pabal.metrics.listener"
 
@@ -56,9 +58,14 @@ def setup_from(environment: Mapping[str, str], from_file: Mapping[str, str]) -> 
                 "neither TLS nor logins: set KAFKA_LISTENERS"
             )
     zookeeper = variables.get("KAFKA_ZOOKEEPER_CONNECT") or from_file.get("zookeeper.connect")
-    if zookeeper and not has_quorum_settings(properties):
+    if zookeeper and not properties.get("process.roles"):
         check_single_broker(properties)
-        warnings.append("pabal has no ZooKeeper: this broker is a cluster of its own")
+        # Without roles, Kafka does not read these either.
+        properties = {name: properties[name] for name in properties if name not in QUORUM_SETTINGS}
+        unused += [name for name in variables if property_name(name) in QUORUM_SETTINGS]
+        warnings.append("ZooKeeper is not used: this broker is a cluster of its own")
+    elif {"node.id", "broker.id"} & set(properties) and not properties.get("process.roles"):
+        warnings.append("KAFKA_PROCESS_ROLES is not set: this broker cannot join others")
     unused += [name for name in environment if name.startswith(("CONFLUENT_", "JMX_"))]
     warnings += [f"ignoring {variable}{_suggestion(variable)}" for variable in sorted(unused)]
     return Setup(with_defaults(properties), arguments, warnings)
@@ -75,6 +82,7 @@ def become_server(file: str | None, ready_url_file: str | None) -> NoReturn:
     properties, arguments, warnings = setup_from(os.environ, trimmed)
     for warning in warnings:
         print(f"pabal: warning: {warning}", file=sys.stderr, flush=True)
+    _refuse_zookeeper_data(properties)
     if ready_url_file:
         address = properties[_METRICS] = properties.get(_METRICS) or _free_address()
         local = re.sub(r"^(0\.0\.0\.0)?:", "127.0.0.1:", address).replace("[::]", "[::1]")
@@ -88,6 +96,20 @@ def become_server(file: str | None, ready_url_file: str | None) -> NoReturn:
         config.seek(0)
         os.set_inheritable(config.fileno(), True)
         os.execv(program, [program, f"/dev/fd/{config.fileno()}", *arguments])
+
+
+def _refuse_zookeeper_data(properties: Mapping[str, str]) -> None:
+    """Compose keeps a service's volumes when its image changes, so this is easy to run into."""
+    for directory in list_items(properties.get("log.dirs") or properties["log.dir"]):
+        try:
+            identity = identity_of(Path(directory)) or {}
+        except (OSError, ValueError):
+            continue  # The server reports a failed disk, and may run without it.
+        if identity.get("version") == "0":
+            raise PabalError(
+                f"log directory {directory} belongs to a cluster whose metadata is in ZooKeeper: "
+                "use an empty volume, and copy the topics that you need with pabal link"
+            )
 
 
 def _is_about_logins(name: str) -> bool:
