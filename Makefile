@@ -96,7 +96,7 @@ dist: micromamba sdist
 	CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) $(BIN)/python cmake/check_wheels.py sdist
 
 image: wheel
-	$(CONTAINER_ENGINE) build -t pabal -f docs/examples/container/Dockerfile dist
+	$(CONTAINER_ENGINE) build -t pabal .
 
 docs: $(VENV)/.test $(VENV)/.installed
 	$(BIN)/python docs/make/kafka_users.py

@@ -1,12 +1,11 @@
 #!/bin/sh
-# Builds the container image from the wheels in dist/, or in the given folder, and runs it.
+# Builds the container image from the wheels in dist/, and runs it.
 #
 # It needs root, debootstrap, buildah and iproute2, but no registry of images and no container
 # engine: the base is a minimal Debian, and the image runs in a chroot with namespaces of its own.
 set -eu
 
 root=$(cd "$(dirname "$0")/.." && pwd)
-wheels=${1:-$root/dist}
 base=localhost/pabal-check-base
 image=localhost/pabal-check
 
@@ -17,7 +16,7 @@ if ! buildah inspect --type image $base >/dev/null 2>&1; then
 fi
 # The default format, OCI, has no health check.
 buildah build --format docker --layers --pull-never --isolation chroot --build-arg BASE=$base \
-    -t $image -f "$root/docs/examples/container/Dockerfile" "$wheels"
+    -t $image "$root"
 container=$(buildah from --pull-never $image)
 trap 'buildah rm "$container" >/dev/null' EXIT
 

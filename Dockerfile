@@ -1,6 +1,6 @@
 # A replacement for the images apache/kafka and confluentinc/cp-kafka. After `make wheel`:
 #
-#     docker build -t pabal -f docs/examples/container/Dockerfile dist
+#     docker build -t pabal .
 
 # The base needs apt, and the wheel's version of Python: Debian 12 has 3.11.
 ARG BASE=docker.io/library/debian:12-slim
@@ -14,7 +14,7 @@ RUN apt-get update \
 FROM system AS package
 RUN apt-get update && apt-get install -y --no-install-recommends python3-venv
 RUN python3 -m venv /opt/pabal
-COPY pabal-*.whl /wheels/
+COPY dist/pabal-*.whl /wheels/
 RUN /opt/pabal/bin/pip install --no-index --find-links /wheels pabal
 
 FROM system
