@@ -190,7 +190,7 @@ check-bare:
 	sh cmake/check_bare_system.sh trixie
 
 # Both write build/performance.md. The first takes hours, the second about ten minutes.
-# `make bench-summary` writes docs/reference/performance.md and its picture, in half an hour.
+# `make bench-summary` writes docs/reference/performance.md and its picture, in about an hour.
 bench: $(VENV)/.test $(VENV)/.installed
 	$(BIN)/python -m benchmarks $(BENCH_FLAGS)
 

@@ -67,7 +67,8 @@ def parse_arguments() -> argparse.Namespace:
         action="append",
         default=[],
         metavar="TEXT",
-        help="only rows of summary, shards, matrix and streams with TEXT in their name; repeatable",
+        help="only rows of summary, shards, matrix, request_cost and streams with TEXT in their "
+        "name; repeatable",
     )
     add("--resume", action="store_true", help="add to the saved rows of summary or matrix")
     add("--baseline", type=Path, metavar="PROGRAM", help="another pabal-server to compare with")

@@ -108,7 +108,8 @@ def _headline(brokers: Sequence[Result]) -> str:
         text += f", at **{rates} times the throughput**"
     if tails := span("p99"):
         text += f". At a fixed rate, they have **{tails} times the p99 latency**"
-    return f"{text}."
+    has_cold_rows = any(result.compiler_share >= WARM_SHARE for result in brokers)
+    return f"{text}." + " These ranges leave out the rows with †." * has_cold_rows
 
 
 def _warmth(results: Sequence[Result]) -> str:
