@@ -255,7 +255,7 @@ class _Application:
 
     @property
     def _is_crashed_between_records(self) -> bool:
-        """Whether it is a service that commits each record, and is crashed at these commits.
+        """Whether it is a service that writes and commits each record, and is crashed there.
 
         A pause in its input then finds it without uncommitted work, and shows nothing new.
         """
@@ -264,6 +264,7 @@ class _Application:
             bool(self.children.crashable and self.children.are_services)
             and {sent.activity.name for sent in commits} == set(self.groups) != set()
             and all(map(_commits_each_record, commits))
+            and all(write.records == 1 for aim in self.sending("Produce") for write in aim.requests)
         )
 
     def mishaps_at(self, aim: Traffic) -> Iterator[Mishap]:
