@@ -5,6 +5,7 @@ from __future__ import annotations
 import importlib
 import textwrap
 from collections.abc import Callable
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -12,6 +13,8 @@ import pytest
 from pabal.faults import scenarios
 from pabal.faults.scenarios import Mishap
 from pabal.fixtures import fault_verdict
+from pabal.fixtures.fault_runs import Run
+from pabal.fixtures.fault_stops import is_impatient
 
 pytest_plugins = ["pytester"]
 
@@ -227,7 +230,7 @@ def test_a_write_that_fails_for_good_may_stop_a_program_but_not_get_lost(
         result.stdout.fnmatch_lines(
             [story, "*the test failed*", "    pabal_cluster.fail(*", "*- pabal -*"]
         )
-        assert "The records are lost unless" in result.stdout.str()
+        assert "Clients do not retry this error" in result.stdout.str()
         is_blamed = "at offset 1, although its last write had failed" in result.stdout.str()
         assert is_blamed == ("commits_anyway=True" in body)
 
@@ -342,6 +345,15 @@ def test_input_that_is_left_after_a_deployment_excuses_no_duplicate(
     result.assert_outcomes(**{outcome: 1})
     result.stdout.no_fnmatch_line("*not judged*")
     result.stdout.fnmatch_lines(["The test fails under*" if outcome == "failed" else "*stop*"])
+
+
+@pytest.mark.parametrize(("written", "is_excused"), [(2, True), (9.9, False), (11, True)])
+def test_a_check_that_fails_right_after_a_write_is_not_impatient(
+    written: float, is_excused: bool
+) -> None:
+    write = SimpleNamespace(name="Produce", time=written, duration=0, process=0)
+    run = Run(requests=[write], reports=[SimpleNamespace(duration=12)], ended=10, is_cut_short=True)
+    assert is_impatient(run, Run()) == is_excused
 
 
 def test_guesses_are_answered_with_the_right_spelling(search: Search) -> None:

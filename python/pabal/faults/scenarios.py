@@ -255,10 +255,7 @@ class _Application:
 
     @property
     def _is_crashed_between_records(self) -> bool:
-        """Whether it is a service that writes and commits each record, and is crashed there.
-
-        A pause in its input then finds it without uncommitted work, and shows nothing new.
-        """
+        """Whether it is a service that writes and commits each record, and is crashed there."""
         commits = self.sending("OffsetCommit")
         return (
             bool(self.children.crashable and self.children.are_services)
@@ -345,12 +342,13 @@ class _Application:
         first = step("shorten_fetches", 1, topic=aim.activity.name, times=1, from_records=True)
         # A consumer fetches ahead, so it has worked on the first response by the third request.
         singly = _singly(aim, _SLOW_LINE_SECONDS, times=2)
-        rank: Rank = "other" if self._is_crashed_between_records else "telling"
+        rank = self._if_shutting_down("telling") if self._is_crashed_between_records else "telling"
         yield Mishap(rank, 1, [*singly, before(skip=2, do=restart)])
         if self.children.are_services:
             # aiokafka does not fetch ahead, so no request shows that it is at work on a record.
             soon = aim.step("after", from_records=True, do=step("restart", delay=_GENTLE_SECONDS))
-            yield Mishap(self._if_shutting_down("telling"), 1, [soon])
+            rank = self._if_shutting_down("telling") if self.sending("Produce") else "telling"
+            yield Mishap(rank, 1, [soon])
         setting, add = [first], partial(step, "add_instance")
         if _is_divisible(aim):
             # An empty response first, so that the next one has a record of each partition.
@@ -359,10 +357,13 @@ class _Application:
             leaving, staying = [add(then="stop"), add(then="crash")], add()
         else:
             leaving, staying = [add(then="stop", works=False)], add(then="take_over")
+        # After the second instance has left, a classic member also works with fewer partitions,
+        # until its next heartbeat. A service without output may race for its store, though.
+        copies = self._is_crashed_between_records and bool(self.sending("Produce"))
+        is_covered = copies and all(map(self._is_classic, self.groups))
         for second in [*leaving, staying] if self.children.are_services else leaving:
             if self.children.crashable or second.option("then") not in ("crash", "take_over"):
-                # Until it leaves, an instance that stops does the same as one that stays.
-                rank = "other" if second == add() and self._is_crashed_between_records else "slow"
+                rank = "other" if second == add() and is_covered else "slow"
                 yield Mishap(rank, 1, [*setting, before(skip=1, do=second)])
         yield Mishap(self._if_shutting_down("telling"), 1, [before(skip=1, do=restart)])
 
@@ -456,15 +457,15 @@ class _Application:
         pause, before = _pause(aim, _LATE_SECONDS), partial(aim.step, "before", from_records=True)
         places = sum(bool(fetch.delivered) for fetch in aim.requests)
         only_reads = not self.sending("Produce")
-        # While a second instance joins, the input pauses as well.
-        paused: Rank = "other" if self._is_crashed_between_records and self.may_double else "slow"
+        # The crash after its first commit would end this pause at once.
+        paused: Rank = "other" if self._is_crashed_between_records else "slow"
         for crash in self._crashes_after_commits():
             yield Mishap(paused, 1, [*_pause(aim, _OUTAGE_SECONDS), before(skip=1, do=crash)])
         if not self.groups:
             yield Mishap("slow", 1, pause)
         for group in self.groups:
             expel, rebalance = step("expel", group), step("rebalance", group)
-            yield Mishap(paused, 1, [*pause, before(skip=1, do=expel), *self._refusal(group)])
+            yield Mishap("slow", 1, [*pause, before(skip=1, do=expel), *self._refusal(group)])
             yield Mishap(self._unless_crashed("telling"), places, [before(skip=1, do=expel)])
             if only_reads:
                 rank: Rank = "other" if self.may_double else "slow"

@@ -30,9 +30,11 @@ class Supervisor:
     extra_restarts : int
         Those that the search allows in one test; with ``restarts_always``, also after status 0.
     resumes : int
-        How often it is started again if it ends by itself with input left.
+        How often it is started again if it ends with status 0 and input left.
     restart_time : float
         When `restart` is due.
+    stopped_at : float
+        When this test has asked it to end, in seconds since 1970.
     ended : float or None
         When the application has ended for good.
     events : list of (float, str)
@@ -57,6 +59,8 @@ class Supervisor:
         self.deaths: list[str] = []
         self.extra_restarts = self.resumes = 0
         self.restarts_always = False
+        self.stopped_at = math.inf
+        self._has_lost_member = self._was_restarting = False
         self.restart_time = math.inf
 
     def start(self) -> None:
@@ -89,6 +93,11 @@ class Supervisor:
         """Whether it runs, and was not asked to end."""
         return not self.is_stopped and self.status() is None
 
+    @property
+    def is_restarting(self) -> bool:
+        """Whether a `restart` is under way, or was when the test stopped the application."""
+        return self.main.is_terminated if self.is_serving else self._was_restarting
+
     def crash(self, meanwhile: Callable[[], None] = lambda: None) -> bool:
         """Kill the main instance and replace it; return False if the application had ended."""
         with self._lock:
@@ -107,6 +116,7 @@ class Supervisor:
         with self._lock:
             if self.is_serving:
                 self.note("the program got SIGTERM")
+                self._has_lost_member |= bool(self.main.memberships())
                 self.main.terminate(GRACE_SECONDS)
             return self.main
 
@@ -129,6 +139,10 @@ class Supervisor:
     def stop(self, grace: float) -> None:
         """End all instances for good: with SIGTERM if there is a grace, and then with SIGKILL."""
         with self._lock:
+            if not self.is_stopped:
+                is_joining = self._has_lost_member and not self.main.memberships()
+                self._was_restarting = self.main.is_terminated or is_joining
+                self.stopped_at = since_1970()
             self.is_stopped = True
             for instance in (self.main, *self._others):
                 if grace:
@@ -155,7 +169,7 @@ class Supervisor:
             self.extra_restarts -= 1
         elif self._restarts and status:
             self._restarts -= 1
-        elif self.resumes and self.main.has_input_left():
+        elif self.resumes and not status and self.main.has_input_left():
             self.resumes -= 1
         else:
             return False

@@ -173,6 +173,7 @@ def copier(pabal_cluster, pabal_application, feed, application, wrong):
     services.going_on_after_three_attempts,
     services.later_delivery_commits_a_failed_one,
     services.early_commit_of_one_record,
+    services.empty_poll_not_expected,
     aiokafka.cancelled_work_committed,
 )
 def test_the_service_of_a_fixture_copies_all(pabal_cluster, copier, feed):

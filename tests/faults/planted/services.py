@@ -143,6 +143,17 @@ def early_commit_of_one_record(servers, wrong):
             commit(consumer, message)
 
 
+def empty_poll_not_expected(servers, wrong):
+    producer = producer_of(servers)
+    with consumer_of(servers) as consumer:
+        message = next(messages(consumer))
+        while True:
+            if (wrong or message is not None) and not message.error():
+                deliver(producer, message.value())
+                commit(consumer, message)
+            message = consumer.poll(2)
+
+
 def database_at(path):
     database = sqlite3.connect(path, isolation_level=None, timeout=30)
     database.execute("pragma synchronous = off")
