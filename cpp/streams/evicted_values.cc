@@ -22,8 +22,10 @@ constexpr std::size_t least_garbage_bytes = 4 << 10;
 constexpr std::size_t hashes_ahead = 16;
 // Making this many copies costs about as much as one search in the saved state.
 constexpr std::size_t copies_per_search = 32;
-// Bounds the pause of a batch, and the growth of the index before the next eviction.
-constexpr std::size_t most_copies_per_batch = 64 << 10;
+constexpr std::size_t least_searches_per_scan = 16;
+// Bounds the pause of a scan, and the growth of the index before the next eviction.
+constexpr std::size_t most_copies_per_scan = 64 << 10;
+constexpr std::size_t scanned_bytes_per_copy = 256;  // A larger value counts as several.
 
 struct EvictedValue {
     std::string_view key;
@@ -108,37 +110,43 @@ void EvictedValues::searched(std::size_t count, const IsEvicted& is_evicted) {
     if (count == 0 || skipped_count_ == 0) return;
     searched_count_ += count;
     if (searched_count_ * copies_per_search >= skipped_count_) start_copying();
-    if (is_copying_)
-        copy_saved(std::min(count * copies_per_search, most_copies_per_batch), is_evicted);
+    if (!is_copying_ || searched_count_ < least_searches_per_scan) return;
+    const std::size_t copy_count = std::exchange(searched_count_, 0) * copies_per_search;
+    copy_saved(std::min(copy_count, most_copies_per_scan), is_evicted);
 }
 
-// Reads the next `count` saved keys. It ends for good before their copies would displace others.
+// Reads up to `count` more saved keys. It ends for good before their copies would displace others.
 void EvictedValues::copy_saved(std::size_t count, const IsEvicted& is_evicted) {
     const std::string from = std::exchange(next_saved_key_, {});
     saved_.scan("", from, [&](std::string_view key, std::string_view value) {
         if (index_.is_full() || 2 * file_bytes_ > most_file_bytes_) return false;
-        if (count-- == 0) {
+        if (count == 0) {
             next_saved_key_ = key;
             return false;
         }
+        count -= std::min(count, 1 + value.size() / scanned_bytes_per_copy);
         const std::uint64_t hashed = SlotTable::hash(key);
         index_.prefetch(hashed);
-        if (!is_evicted(key, hashed) || index_.find(hashed).bytes > 0) return true;
-        put(key, hashed, value);
-        return --skipped_count_ > 0;
+        if (is_evicted(key, hashed) && index_.find(hashed).bytes == 0) put(key, hashed, value);
+        return true;
     });
     if (next_saved_key_.empty()) skipped_count_ = 0;
     flush();
 }
 
 void EvictedValues::put(std::string_view key, std::uint64_t hashed, std::string_view value) {
-    if (!is_copying_) {
-        ++skipped_count_;
-        return;
-    }
     const EvictedValue copy{key, value};
     const std::size_t bytes = copy.padded_bytes();
     if (bytes > ScratchIndex::most_entry_bytes) return erase(hashed);
+    if (!is_copying_) {
+        // Evictions that an index would have forgotten by now must not delay the start.
+        const std::size_t most_index_bytes = most_file_bytes_ / file_bytes_per_index_byte;
+        if (++skipped_count_ > most_index_bytes / sizeof(std::uint64_t)) {
+            skipped_count_ /= 2;
+            searched_count_ /= 2;
+        }
+        return;
+    }
     if (unwritten_.size() + bytes > piece_bytes) write();
     if (file_bytes_ + unwritten_.size() + bytes > most_file_bytes_) {
         write();

@@ -29,7 +29,7 @@ public:
 
     void start_copying() { is_copying_ = true; }
     // Reports keys that had no copy, and were found in the saved state. Once copying has started,
-    // each call makes up for some of the skipped copies, with saved keys that `is_evicted` accepts.
+    // these calls gradually make up for skipped copies, with saved keys that `is_evicted` accepts.
     using IsEvicted = std::function<bool(std::string_view key, std::uint64_t hashed)>;
     void searched(std::size_t count, const IsEvicted& is_evicted);
 
@@ -50,9 +50,9 @@ private:
     void compact();
 
     SavedState& saved_;
-    bool is_copying_ = false;
-    std::size_t skipped_count_ = 0;   // Of copies that are still to be made up for.
-    std::size_t searched_count_ = 0;  // Since the first copy was skipped.
+    bool is_copying_ = false;         // Never reset: a skipped copy would leave an outdated one.
+    std::size_t skipped_count_ = 0;   // Of recent copies; zero once they are made up for.
+    std::size_t searched_count_ = 0;  // In the same period, or since the last `copy_saved`.
     std::string next_saved_key_;      // Where `copy_saved` continues.
 
     std::unique_ptr<ScratchFile> file_;  // Null while there is no copy.

@@ -151,11 +151,10 @@ TEST(State, EvictionKeepsTheKeysInUseAndNewKeysRarelyReachTheDisk) {
     add_keys(0, 20'000, &state);
     disk.save(&state);
     for (int number = 0; number < 1000; ++number) state.get(numbered(number));
-    // With much less, the hash table would halve, which frees more than is asked for.
-    const std::size_t most_bytes = state.memory_bytes() * 7 / 8;
+    const std::size_t most_bytes = state.memory_bytes() * 2 / 3;
     ASSERT_TRUE(state.evict(most_bytes));
     EXPECT_LE(state.memory_bytes(), most_bytes);
-    EXPECT_GT(state.memory_bytes(), most_bytes * 3 / 4);
+    EXPECT_GT(state.memory_bytes(), most_bytes * 2 / 3);  // The hash table has halved at the end.
     for (int number = 0; number < 1000; ++number) EXPECT_EQ(state.get(numbered(number)), "a value");
     EXPECT_EQ(disk.search_count, 0U);
     add_keys(20'000, 40'000, &state);
@@ -212,6 +211,31 @@ TEST_F(ManyKeys, SkippedCopiesAreMadeOnceManyAreRead) {
     EXPECT_LT(read_in_batches(0, key_count), key_count / 16U);
     write_all(300'000);
     EXPECT_LT(read(0, key_count), 10U);
+}
+
+TEST_F(ManyKeys, ALongRestoreWritesNoFileAndDoesNotDelayTheCopies) {
+    write_all(300'000);
+    std::vector<Record> records;
+    records.reserve(expected.size());
+    for (const auto& [key, value] : expected) records.push_back({key, value});
+    for (int round = 0; round < 8; ++round) {
+        state.restore(records);
+        disk.save(&state);
+        ASSERT_TRUE(state.evict(300'000));
+    }
+    EXPECT_EQ(disk.file, nullptr);
+    EXPECT_LT(read_in_batches(0, key_count), key_count / 10U);
+}
+
+TEST_F(ManyKeys, LateCopiesEndWhenTheIndexIsFull) {
+    write_all(60'000);
+    state.expect_reads();
+    read_in_batches(0, 1000);
+    ASSERT_NE(disk.file, nullptr);
+    EXPECT_LT(disk.file->bytes.size(), 48U * key_count / 2);
+    ASSERT_TRUE(state.evict(60'000));
+    EXPECT_LE(state.memory_bytes(), 60'000U);
+    read(0, key_count);
 }
 
 TEST_F(ManyKeys, LateCopiesBringNoErasedKeyBack) {
