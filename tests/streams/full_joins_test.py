@@ -9,7 +9,7 @@ import pytest
 from polars.testing import assert_frame_equal
 
 import pabal
-from pabal.streams import Streams, TestDriver, col, struct
+from pabal.streams import Streams, TestDriver, col, record, struct
 from streams.live import BROKERS
 
 
@@ -68,10 +68,9 @@ def regions(buyers, sellers):
         lambda *both: sizes(both[0]).join(regions(*both), on="region", how="left", suffix="_2"),
     ],
 )
-def test_the_rows_are_those_of_polars(report, caplog):
+def test_the_rows_are_those_of_polars(report):
     expected = report(*map(pl.DataFrame, ROWS.values())).to_dicts()
     assert Counter(map(repr, by_key(driven(report)).values())) == Counter(map(repr, expected))
-    assert not caplog.text
 
 
 def test_a_missing_side_has_nulls_of_any_type():
@@ -103,6 +102,43 @@ def test_a_division_by_a_sum_of_zero_is_null():
 def test_groups_without_nulls_keep_their_key(by, key):
     test = driven(lambda *both: full(*(sizes(firms, by.alias("by")) for firms in both), on="by"))
     assert by_key(test)[key]["size_right"] == 64
+
+
+@pytest.mark.parametrize(
+    ("step", "key"),
+    [
+        (lambda joined, _: joined.filter(record.key == "west"), "west"),
+        (lambda joined, _: joined.group_by(k=record.key).agg(col("size").sum()), "west"),
+        (lambda joined, firms: full(joined, sizes(firms), left_on="region", suffix="_2"), "west"),
+        (lambda joined, firms: firms.join(joined, on="region", suffix="_2"), '{"id":3}'),
+    ],
+)
+def test_a_later_step_sees_the_joined_key(step, key):
+    assert key in by_key(driven(lambda *both: step(regions(*both), both[0])))
+
+
+def test_a_key_serializer_gets_the_joined_key():
+    def report(*both):
+        regions(*both).to("upper", key_serializer=lambda key: str(key).upper().encode())
+        return both[0]
+
+    assert "WEST" in {row.key for row in driven(report).read_records("upper")}
+
+
+def test_a_function_runs_once_for_both_forms():
+    def report(*both):
+        joined = regions(*both).peek(seen.append)
+        joined.table("regions")
+        return joined
+
+    seen = []
+    driven(report).finish()
+    assert [row["region"] for row in seen].count("west") == 1
+
+
+def test_a_join_on_an_expression_keeps_the_columns_of_both_sides():
+    rows = by_key(driven(lambda *both: full(*both, on=col("region").str.to_uppercase()))).values()
+    assert (None, "west") in [(row["region"], row["region_right"]) for row in rows]
 
 
 def test_a_step_that_needs_the_key_gets_it_with_a_warning(caplog):

@@ -200,7 +200,8 @@ class Flow(Generic[T]):
             serializer = serializer_of(serializer, "value_serializer")
         if isinstance(key_serializer, str):
             key_serializer = serializer_of(key_serializer, "key_serializer")
-        node, identity = self._node, row_key(self._node.step)
+        node = self._node if key_serializer is None else self._node.with_joined_key()
+        identity = row_key(node.step)
         if isinstance(topic, Expr):
             label, name, names = labelled("to", [repr(topic)]), "", listed_topics(topic, topics)
             node = _with_hidden(node, label, "destination", topic.cast(str))

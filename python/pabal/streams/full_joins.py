@@ -13,6 +13,7 @@ from dataclasses import replace
 from pabal.rows.inference import widened
 from pabal.streams.expressions.expr import Expr, column
 from pabal.streams.joins import Join
+from pabal.streams.key_match import KeyMatch
 from pabal.streams.lineage import columns_in, key_origins, may_be_null, right_name
 from pabal.streams.node import Exprs, Node, key_of, legal_name
 from pabal.streams.table_steps import with_matches
@@ -30,7 +31,14 @@ def joined_tables(join: Join, on: Exprs, left_on: Exprs, right_on: Exprs) -> Nod
             return _fully_joined(sides, on, left_on, right_on)
         return sides.without_copies(sides.of_tables(on, left_on, right_on), on)
 
-    joined, left, right = add(join), join.left.with_joined_key(), join.right.with_joined_key()
+    left, right = join.left.with_joined_key(), join.right.with_joined_key()
+    lefts, rights = join.compared(on, left_on, right_on)
+    # Nulls match nothing, so pairing them does no harm to a side whose unmatched rows are dropped.
+    if join.how == "inner" and KeyMatch(left.step, lefts).is_key:
+        join = replace(join, left=left)
+    if join.how != "full" and KeyMatch(right.step, rights).is_key:
+        join = replace(join, right=right)
+    joined = add(join)
     if (left.step, right.step) != (join.left.step, join.right.step):
         with suppress(ValueError):  # Then no earlier program has this join.
             return _beside(joined, add(replace(join, left=left, right=right)).with_joined_key())
@@ -50,12 +58,15 @@ def _has_columns(side: Node, compared: Exprs) -> bool:
 def _fully_joined(join: Join, on: Exprs, left_on: Exprs, right_on: Exprs) -> Node:
     lefts, rights = (left_on, right_on) if on is None else (on, on)
     if not (_has_columns(join.left, lefts) and _has_columns(join.right, rights)):
-        return join.of_tables(on, left_on, right_on)
+        left, right = join.left.with_joined_key(), join.right.with_joined_key()
+        return replace(join, left=left, right=right).of_tables(on, left_on, right_on)
     try:
         by_key = join.of_tables(on, left_on, right_on)
     except ValueError:  # They are not both keys. The left join raises any other mistake again.
-        joined = _by_columns(join, on, left_on, right_on, coalesces=on is not None)
-        copies = {name + join.suffix for name, _ in key_of(on)} if on is not None else set()
+        if on is None or any(repr(part) != repr(column(name)) for name, part in key_of(on)):
+            return _by_columns(join, None, lefts, rights, coalesces=False)  # As in Polars.
+        joined = _by_columns(join, on, None, None, coalesces=True)
+        copies = {name + join.suffix for name, _ in key_of(on)}
         own = {*join.left.names, *join.right.names}
         return _selected(joined, [name for name in joined.names if name not in copies - own])
     parts = zip(key_origins(join.left.step), key_origins(join.right.step), strict=False)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from pabal._base.arguments import text, topic_name
 from pabal.errors import InvalidTopicError
+from pabal.rows.column_types import hidden
 from pabal.rows.row_types import RowType, untyped
 from pabal.streams.expressions.expr import Expr, IntoExpr
 from pabal.streams.expressions.functions import record
@@ -82,7 +83,8 @@ class Node:
             raise ValueError(
                 f"{label} combines two programs; take both inputs from the same pabal.Streams"
             )
-        inputs = tuple(node.step for node in (self, *others))
+        first = self.with_joined_key() if _reads_key([*options.values()]) else self
+        inputs = tuple(node.step for node in (first, *others))
         state = "" if name is None else checked_name(name, "name")
         step = self.program._steps.add(Step(kind, label, inputs, options, state, call))
         if rows is not None:
@@ -111,6 +113,13 @@ class Node:
         """Keep the step in the program, even if no other step reads it."""
         self.program._steps.add_end(self.step)
         return self
+
+
+def _reads_key(option: object) -> bool:
+    if isinstance(option, Expr):
+        is_key = (option._function, option._value) == ("col", hidden("key"))
+        return is_key or _reads_key(option._arguments)
+    return isinstance(option, list | tuple) and any(map(_reads_key, option))
 
 
 def labelled(verb: str, arguments: Iterable[str], most: int = 60) -> str:

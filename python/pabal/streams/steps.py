@@ -17,6 +17,8 @@ if TYPE_CHECKING:
     from pabal.streams.functions.keyed import KeyedCall
     from pabal.streams.functions.stateless import Call
 
+_PASS_KEY_ON = ("select", "filter", "call", "explode", "join_foreign")
+
 
 @dataclass(eq=False)
 class Step:
@@ -81,7 +83,7 @@ class Steps:
         self._ends: list[_End] = []
         self._by_definition: WeakValueDictionary[object, Step] = WeakValueDictionary()
         self.earlier_joins: WeakKeyDictionary[Step, EarlierJoin] = WeakKeyDictionary()
-        self._keyed_joins: WeakKeyDictionary[Step, Step] = WeakKeyDictionary()
+        self._keyed: WeakKeyDictionary[Step, Step] = WeakKeyDictionary()
 
     def add(self, step: Step) -> Step:
         """Return ``step``, or an equal one that was written before, whose state it shares."""
@@ -93,18 +95,20 @@ class Steps:
 
     def add_keyed_join(self, step: Step, by_key: Step) -> None:
         """Note the version of a join in which full joins pair their groups of nulls."""
-        self._keyed_joins[step] = by_key
+        self._keyed[step] = by_key
         self.earlier_joins[step] = EarlierJoin(by_key, may_mean_key=True)
 
     def with_joined_key(self, step: Step) -> Step:
         """Return a table whose full join keeps the key of its sides, for a step that needs it."""
-        if step in self._keyed_joins:
-            return self._keyed_joins[step]
-        if not step.shape.is_table or step.kind not in ("select", "filter", "call", "join_foreign"):
+        if step in self._keyed:
+            return self._keyed[step]
+        if not step.shape.is_table or step.kind not in _PASS_KEY_ON:
             return step
         first, *others = step.inputs
-        keyed = self.with_joined_key(first)
-        return step if keyed is first else self.add(replace(step, inputs=(keyed, *others)))
+        if (keyed := self.with_joined_key(first)) is first:
+            return step
+        self._keyed[step] = self.add(replace(step, inputs=(keyed, *others)))
+        return self._keyed[step]
 
     def add_end(self, step: Step) -> None:
         """Keep a step of `add` in the program, in place of the one that it is a new version of."""
@@ -142,7 +146,13 @@ class Steps:
 
         for end in ends or [end.step for end in self._ends]:
             visit(end)
-        return inputs
+        # A function must not run for both forms of a full join.
+        twice = {
+            step: self._keyed[step]
+            for step in inputs
+            if step.call and self._keyed.get(step) in inputs
+        }
+        return self.ordered(*ends, replaced={**(replaced or {}), **twice}) if twice else inputs
 
 
 def _may_redefine(new: Run, old: Run) -> bool:
