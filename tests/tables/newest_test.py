@@ -46,7 +46,17 @@ def test_decimals_are_equal_whatever_their_scale(topic: Topic) -> None:
 def test_keys_that_only_look_alike_stay_apart(topic: Topic) -> None:
     keys = ["1.1", "1.10", "1", '"1"', '{"user":1}', '{"order":1}', "[1]", "{", b"\0\1", "{}"]
     topic.write(range(len(keys)), keys=keys)
-    assert topic.read(latest=True).keys == keys
+    with pytest.warns(RuntimeWarning, match="name different fields"):
+        assert topic.read(latest=True).keys == keys
+    assert topic.read(key=1.1).keys == ["1.1"]
+
+
+def test_a_text_that_looks_like_json_is_a_text(topic: Topic) -> None:
+    texts = ["[1,2]", "[1, 2]", "a", '{"p":"a"}', "[3,4]"]
+    topic.write([0], keys=texts[:1])
+    topic.write([{"p": text} for text in texts], key="p")
+    topic.write([None], keys=texts[-1:])
+    assert topic.read(latest=True).keys == texts[:-1]
 
 
 def test_a_program_deletes_only_the_old_spelling_of_a_key(topic: Topic) -> None:

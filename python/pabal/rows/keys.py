@@ -24,6 +24,7 @@ _Shape = _Names | int  # The names of an object's fields, or the number of anoth
 
 _MEANINGS = {"decimal": "n", "real": "n", "duration": "n", "timestamp": "t", "time": "t"}
 _TEXT = " "
+_UNKNOWN = "?"  # The prefix of keys whose names are ambiguous.
 
 
 def is_key(wanted: Any, key: Any, layout: Layout) -> bool:
@@ -89,8 +90,7 @@ class KeyValues:
         if names and not isinstance(key, dict):
             self._declared[len(names)].add(names)
         for name, value in zip(names, values, strict=False):
-            # A float shows nothing about the texts of other keys.
-            if meaning := _meaning(layout, name, None if isinstance(value, float) else value):
+            if meaning := _meaning(layout, name, value):
                 self._meanings[name].add(meaning)
             elif layout.key and isinstance(value, str) and _kind_in(layout, name) != "integer":
                 self._meanings[name].add(_TEXT)  # Its writer would have declared another type.
@@ -111,11 +111,19 @@ class KeyValues:
         old, self._recipes = self._recipes, {shape: self._recipe(shape) for shape in self._recipes}
         return old != self._recipes
 
+    @property
+    def is_ambiguous(self) -> bool:
+        """Whether keys without names were kept apart from objects, since several names fit them."""
+        counts = (len(shape) for shape in self._recipes if not isinstance(shape, int))
+        return any(
+            self._recipes[count][0] == _UNKNOWN for count in counts if count in self._recipes
+        )
+
     def _recipe(self, shape: _Shape) -> Recipe:
         if isinstance(shape, int):
             known = self._declared[shape] or {n for n in self._orders.values() if len(n) == shape}
             if len(known) != 1:
-                return "?" if known else "", [(index, _TEXT) for index in range(shape)]
+                return _UNKNOWN if known else "", [(index, _TEXT) for index in range(shape)]
             (shape,) = known
         order = self._orders.setdefault(frozenset(shape), shape)
         meanings = (self._meanings[name] for name in order)
@@ -146,7 +154,9 @@ def _kind_in(layout: Layout, name: str) -> str:
 
 
 def _meaning(layout: Layout, name: str, *values: object) -> str | None:
-    kinds = (_kind_in(layout, name), *(type_of(value).kind for value in values))
+    """A float is a number in JSON, so it shows nothing about the texts of other keys."""
+    shown = (type_of(value).kind for value in values if not isinstance(value, float))
+    kinds = (_kind_in(layout, name), *shown)
     return next(filter(None, map(_MEANINGS.get, kinds)), None)
 
 

@@ -10,6 +10,7 @@ from collections.abc import Callable, Generator
 from contextlib import closing, suppress
 
 from pabal import _core
+from pabal._base.notices import warn
 from pabal.records import Record
 from pabal.rows.decoding import is_from_source, unwrapped
 from pabal.rows.json_values import from_json
@@ -25,12 +26,16 @@ Read = Callable[[], Generator[_core.RecordList, None, None]]
 _Identify = Callable[[Record], bytes | None]
 
 _HEADERS = [*DESCRIBING - {FRAME}, SCHEMA_IDS["key"]]
+_AMBIGUOUS = (
+    'latest=True keeps keys like 1 apart from keys like {"id":1}, because the keys of the topic '
+    "name different fields: replace or delete a row with the spelling that it has"
+)
 _NO_KEY = "is null, so latest=True cannot tell which record it replaces"
 
 
 def newest_offsets(read: Read, decoder: RowDecoder) -> tuple[_core.OffsetSet, int]:
     """Return the offsets of the current rows, and for how many keys the timestamps are tied."""
-    keys = _Keys(decoder)
+    keys = _Keys(decoder, values := KeyValues())
     while True:
         newest = _core.NewestRecords(_HEADERS, keys.identifier)
         decoder.misfits.clear()
@@ -39,6 +44,8 @@ def newest_offsets(read: Read, decoder: RowDecoder) -> tuple[_core.OffsetSet, in
                 decoder.misfits.add(record.topic, record.partition, record.offset, "key", _NO_KEY)
         if not keys.revise():
             decoder.misfits.report()
+            if values.is_ambiguous:
+                warn(_AMBIGUOUS)
             return newest.result()
 
 
@@ -54,10 +61,12 @@ def _identity(record: Record) -> bytes | None:
 class _Keys:
     """Tells the core how to compare each kind of record, by those that it has met so far."""
 
-    def __init__(self, decoder: RowDecoder) -> None:
+    def __init__(self, decoder: RowDecoder, values: KeyValues) -> None:
         self._decoder = decoder
-        self._values = KeyValues()
+        self._values = values
         self._is_plain: dict[object, bool] = {}  # For each format, whether the core can read it.
+        self._texts: set[object] = set()  # The formats of texts that only look like JSON.
+        self._is_outdated = False
         self._has_plain_rows = False
         self._has_compared_bytes = False
         self._decoded: dict[object, bytes | None] = {}
@@ -68,7 +77,13 @@ class _Keys:
         if layout.row_key or record.key is None:
             return _identity if layout.row_key else None, None
         key, form = self._key_of(record), (shape, _schema_id(record))
+        is_known = form in self._is_plain
         is_plain = self._is_plain.setdefault(form, self._is_spelled_out(key, record.key))
+        if isinstance(key, dict | list) and self._is_text_field(record, layout):
+            self._is_outdated |= is_known and form not in self._texts
+            self._texts.add(form)
+        if form in self._texts:
+            return None, None
         self._values.learn(key, Layout() if record.value is None else layout)
         if record.value is not None and not self._has_plain_rows:
             self._has_plain_rows = not (layout.is_table or self._is_from_source(record))
@@ -79,8 +94,8 @@ class _Keys:
 
     def revise(self) -> bool:
         """End a pass, and return whether it has to be repeated with what is known now."""
-        was_wrong = self._has_compared_bytes and self._compares_values()
-        self._has_compared_bytes, self._decoded = False, {}
+        was_wrong = self._is_outdated or (self._has_compared_bytes and self._compares_values())
+        self._is_outdated, self._has_compared_bytes, self._decoded = False, False, {}
         return self._values.revise() or was_wrong
 
     def _compares_values(self) -> bool:
@@ -96,6 +111,13 @@ class _Keys:
             with suppress(ValueError):
                 return repr(key) == repr(from_json(data))  # NaN equals nothing.
         return not self._decoder.has_deserializer("key") and key == text_or_bytes(data)
+
+    @staticmethod
+    def _is_text_field(record: Record, layout: Layout) -> bool:
+        with suppress(ValueError, LookupError, TypeError):
+            (name,) = layout.key
+            return bool(from_json(record.value or b"")[name] == text_or_bytes(record.key or b""))
+        return False
 
     def _value_of(self, record: Record) -> bytes | None:
         if (encoded := (record.key, _schema_id(record))) not in self._decoded:
