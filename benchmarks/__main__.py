@@ -54,7 +54,8 @@ def parse_arguments() -> argparse.Namespace:
     add(
         "--short",
         action="store_true",
-        help=f"short forms of {', '.join(page.SHORT_SECTIONS)}, in about ten minutes",
+        help=f"short forms of {', '.join(page.SHORT_SECTIONS)}, in about ten minutes; "
+        "with the name streams, the table of the manual",
     )
     add(
         "--seconds",

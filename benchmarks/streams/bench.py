@@ -94,6 +94,8 @@ class Bench:
 
     def others(self, *systems: str) -> list[str]:
         """Returns those of the systems that pabal is compared with."""
+        if self.options.short:  # There is no time to warm up a JVM.
+            systems = tuple(system for system in systems if system != KAFKA)
         return [system for system in systems if self.options.kafka and is_available(system)]
 
     def create_topic(self, name: str) -> str:

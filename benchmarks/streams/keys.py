@@ -1,4 +1,4 @@
-"""Six jobs with state, with ever more keys: exactly once, and with the default `memory`."""
+"""Six jobs with state, exactly once: with ever more keys, and with too little `memory`."""
 
 from __future__ import annotations
 
@@ -18,6 +18,7 @@ from benchmarks.streams.systems import KAFKA, PABAL, Application
 from benchmarks.streams.throughput import RATE
 
 MEMORY_BYTES = 512 << 20
+SMALL_MEMORY_BYTES = MEMORY_BYTES // 8
 FEW_KEYS = 10_000  # Up to here, one record for each key would be too little to measure.
 WARM_UP_COUNT = 200_000
 PATIENCE_SECONDS = 900  # A run without a time limit fails after this.
@@ -66,17 +67,40 @@ def keys(bench: Bench, count: int) -> Iterator[Figure]:
         yield from _kafka(bench, job, sizes, warm_up, ours)
 
 
+def evicted(bench: Bench, count: int) -> Iterator[Figure]:
+    """Measure ``count`` keys in an eighth of the default `memory`, and in all of it, by turns."""
+    loads = {job: (job, Payments(count)) for job in bench.options.jobs}
+    if "sum" in loads:
+        loads["sum, each key twice"] = "sum", Payments(count, round_count=2)
+    small, growths = f"{count:,} keys in {SMALL_MEMORY_BYTES >> 20} MiB", []
+    for name, (job, payments) in loads.items():
+        pairs = [
+            _in_new_process(bench, job, payments, memory)
+            for _ in bench.runs
+            for memory in (SMALL_MEMORY_BYTES, MEMORY_BYTES)
+        ]
+        rates = [run.rate for run, _ in pairs]
+        growths += [growth for _, growth in pairs[::2]]
+        yield Figure(f"{name}, {small}: {RATE}", rates[::2], "the default `memory`", rates[1::2])
+    what = f"the largest of these jobs, {small}: peak MB above idle"
+    yield Figure(what, [max(growths)], "`memory`", [SMALL_MEMORY_BYTES / 1e6])
+
+
+def _in_new_process(bench: Bench, job: str, payments: Payments, memory: int) -> tuple[_Run, float]:
+    """Return a run of pabal, and its peak MB above idle."""
+    with Application(PABAL, bench.servers) as application:
+        idle = peak_megabytes(application.pid)
+        run = _measure(bench, application, job, payments, memory=memory)
+    return run, run.peak_megabytes - idle
+
+
 def _pabal(
     bench: Bench, job: str, sizes: list[Payments], rates: dict[tuple[str, Payments], list[float]]
 ) -> Iterator[Figure]:
     smaller: tuple[Payments, list[float]] | None = None
     for payments in sizes:
-        runs, growths = [], []
-        for _ in bench.runs:
-            with Application(PABAL, bench.servers) as application:
-                idle = peak_megabytes(application.pid)
-                runs.append(_measure(bench, application, job, payments))
-                growths.append(runs[-1].peak_megabytes - idle)
+        measured = [_in_new_process(bench, job, payments, MEMORY_BYTES) for _ in bench.runs]
+        runs, growths = zip(*measured, strict=True)
         what = f"{job}, {payments.key_count:,} keys"
         rates[job, payments] = [run.rate for run in runs]
         yield Figure(f"{what}: {RATE}", rates[job, payments])
@@ -130,11 +154,16 @@ def _kafka(
 
 
 def _measure(
-    bench: Bench, application: Application, job: str, payments: Payments, limit: float | None = None
+    bench: Bench,
+    application: Application,
+    job: str,
+    payments: Payments,
+    limit: float | None = None,
+    **settings: object,
 ) -> _Run:
     """Run a job until its last result can be read. Only a JVM within the limit stays alive."""
     source, count = _input(bench, job, payments)
-    wanted, settings = payments.expected(job), SETTINGS[application.system]
+    wanted, settings = payments.expected(job), SETTINGS[application.system] | settings
     with bench.task(f"keys {job}", source, **settings) as (task, results):
         results.keep = payments.is_result(job)
         application.start(dataclasses.replace(task, within_ms=payments.round_ms))

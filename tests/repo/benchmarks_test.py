@@ -188,6 +188,11 @@ def test_the_stream_jobs_with_many_keys_write_the_expected_results() -> None:
 
 
 @pytest.mark.exhaustive
+def test_the_table_of_the_stream_jobs_is_measured() -> None:
+    run_benchmarks("streams", "--short", "--no-kafka", "--records", "2000")
+
+
+@pytest.mark.exhaustive
 def test_damage_is_measured() -> None:
     run_benchmarks("damage", "--runs", "1", "--records", "10", "--seconds", "0.05")
 
