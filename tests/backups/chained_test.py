@@ -97,4 +97,5 @@ def test_a_cut_stands_if_the_second_has_not_read_the_first(shop, empty, folder, 
 def test_the_group_is_named_if_each_cut_has_only_the_second(shop, folder, monkeypatch):
     Chain(shop).run_within_cuts(monkeypatch, 100)
     with pytest.warns(RuntimeWarning, match="group billing has read a transaction in sales-0"):
-        pabal.backup(shop, folder)
+        pabal.backup(shop, folder, groups=[])
+    assert pabal.backup(shop, folder, topics="sales", groups=[]).problems == ()

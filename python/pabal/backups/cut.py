@@ -71,8 +71,8 @@ def _exact_cut(source: Source, copies: LogCopies) -> Cut | None:
     assert cut
     cut.progress.problems.extend(
         f"group {group} has read a transaction in {names_of(partitions)} that committed after this "
-        "backup, which has the group's results: back up again, and check that the group reads with "
-        "isolation.level=read_committed"
+        "backup, so a restore aborts those records but keeps the group's results; another backup "
+        "can be exact if the group reads with isolation.level=read_committed"
         for group, partitions in sorted(ahead.items())
     )
     return cut
@@ -255,14 +255,20 @@ class _Observation:
                 ended = pending.pop(batch.producer_id, [])
                 if commits(batch) and batch.base_offset not in cut.undone[partition]:
                     records += ended
-                    for group, position in _positions_in(ended):
-                        self._consumed[TopicPartition(*position[:2])][group] = position.offset
+                    self._note_consumed(batch.producer_id, ended)
             elif batch.transactional:
                 pending[batch.producer_id] += batch.records()
             elif not batch.control and batch.base_offset < self._samples[0].ends[partition]:
                 records += batch.records()
         for group, position in _positions_in(sorted(records)):
             cut.progress.add(group, position)
+
+    def _note_consumed(self, producer_id: int, records: list[StoredRecord]) -> None:
+        own = (ending for ending in self._endings if ending.producer_id == producer_id)
+        has_saved_results = any(at in self._stable for ending in own for at in ending.partitions)
+        for group, position in _positions_in(records):
+            if has_saved_results or self._source.selection.has_group(group):
+                self._consumed[TopicPartition(*position[:2])][group] = position.offset
 
 
 def _positions_in(records: Iterable[StoredRecord]) -> Iterator[tuple[str, Position]]:
