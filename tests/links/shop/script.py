@@ -154,7 +154,9 @@ def script_of(seed: int, setup: Setup, rounds: int = len(MOVES)) -> Script:
     # The last move shows whether the way back has left a sound copy.
     lines += ["operator: promote", *some(work, 2, 6), "operator: abandon"]
     if not setup.restores_latest:
-        lines += [*some(stray_work, 5, 7), "operator: back_up_elsewhere"]
+        lines += [*some(stray_work, 5, 7), "stray till: sell {}"]
+        lines += ["stray billing: rehearse", "stray mailers: rehearse"]
+        lines.append("operator: back_up_elsewhere")
     lines += ["operator: restore", "till: sell {}", "operator: audit"]
     for index, line in enumerate(lines):
         if setup.has_crashes and line in CHANGES:
