@@ -269,7 +269,8 @@ class Admin:
     ) -> None:
         """Bring a deleted topic back with its records and settings, but without groups' offsets.
 
-        Servers keep a deleted topic for ``pabal.deleted.topics.retention.ms``.
+        Servers keep a deleted topic for ``pabal.deleted.topics.retention.ms``. The logger ``pabal``
+        gets a reminder to set the offsets.
 
         Parameters
         ----------
@@ -302,7 +303,7 @@ class Admin:
             force=flag(force, "force"),
         )
         logging.getLogger("pabal").warning(
-            "topic %s is back, but groups have lost their offsets in it: set them with "
+            "topic %s is back, but any offsets of groups in it are lost: set them with "
             "reset_group_offsets()",
             new_name or name,
         )

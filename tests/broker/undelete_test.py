@@ -152,7 +152,15 @@ def test_the_loss_of_offsets_is_logged_once(cluster, admin, caplog):
     cluster.create_topic("orders", 3)
     delete(admin)
     admin.undelete_topic("orders", new_name="sales")
-    assert caplog.text.count("topic sales is back, but groups have lost their offsets") == 1
+    assert caplog.text.count("topic sales is back, but any offsets of groups") == 1
+
+
+def test_a_folder_that_cannot_be_kept_is_logged(cluster, admin):
+    cluster.create_topic("orders").write([b"tea"])
+    (cluster.broker(0).directory / "orders-0" / "pabal-deleted").mkdir()  # Blocks the note.
+    delete(admin)
+    eventually(lambda: "cannot keep a deleted partition" in "".join(cluster.broker(0).log_tail()))
+    assert admin.list_deleted_topics() == []
 
 
 def test_a_folder_that_missed_an_undeletion_is_not_taken_for_the_topic(cluster, admin):
