@@ -187,7 +187,7 @@ class Admin:
     ) -> tuple[str, int, list[_BrokerRow], list[_TopicRow]]:
         """Return the ids of the cluster and of its controller, the brokers and the topics."""
     def exchange(
-        self, requests: Sequence[tuple[int | bytes, ...]], timeout: float, /
+        self, requests: Sequence[tuple[int | bytes | bytearray, ...]], timeout: float, /
     ) -> list[tuple[int, str, int, bytes]]:
         """Send each (broker or -1, API key, version, *pieces), if that is the broker's version.
 

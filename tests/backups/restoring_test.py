@@ -2,6 +2,7 @@
 
 import shutil
 from datetime import datetime, timedelta, timezone
+from random import Random
 
 import pytest
 from confluent_kafka import Producer
@@ -9,8 +10,9 @@ from confluent_kafka import Producer
 import pabal
 from backups.contents import PATIENCE, committed, records, values
 from links.clusters import small_cluster
-from pabal import _requests
+from pabal import _core, _requests
 from pabal.backups import BackupError, loading
+from pabal.backups.batch_runs import Run, abort_marker
 from pabal.backups.target import Target
 from pabal.errors import ClusterAuthorizationFailedError, PolicyViolationError
 from pabal.registry_client import RegistryClient
@@ -116,6 +118,24 @@ def test_no_group_is_ahead_of_its_log(shop, empty, folder):
     pabal.backup(shop, folder)
     pabal.restore(folder, empty)
     assert committed(empty, "hasty", "orders") == 3
+
+
+def test_batches_of_any_size_get_right_checksums(shop, empty, folder):
+    random = Random(0)
+    with shop.producer() as producer:
+        for size in [0, *range(4080, 4100), *[700_000] * 8]:  # Several fetches and two chunks.
+            producer.send("orders", random.randbytes(size)).result(PATIENCE)
+    pabal.backup(shop, folder)
+    pabal.restore(folder, empty)
+    assert records(empty, "orders") == records(shop, "orders")
+
+
+def test_a_new_checksum_does_not_hide_damage():
+    batch = bytearray(abort_marker(0, 0, (7, 0), 0))
+    batch[-1] ^= 1
+    _core.disown_batches(batch)
+    with pytest.raises(ValueError, match="wrong checksum"):
+        Run.of(bytes(batch), 0)
 
 
 def test_retention_counts_from_the_restore(shop, folder, tmp_path):

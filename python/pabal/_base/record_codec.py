@@ -13,7 +13,7 @@ from pabal._base.ids import id_bytes, id_text
 from pabal._base.plurals import counted
 from pabal.record_layouts import Field, Layout
 
-__all__ = ["Cursor", "Malformed", "decode", "encode"]
+__all__ = ["Cursor", "Malformed", "decode", "encode", "encode_pieces"]
 
 _NUMBERS = {
     "int8": struct.Struct(">b"),
@@ -25,6 +25,7 @@ _NUMBERS = {
     "float64": struct.Struct(">d"),
 }
 _FIXED = {"bool": "?", **{kind: form.format[1:] for kind, form in _NUMBERS.items()}}
+_LARGE_BYTES = 64 << 10
 
 
 class Malformed(ValueError):
@@ -288,11 +289,23 @@ def encode(layout: Layout, version: int, message: Mapping[str, Any]) -> bytes:
     >>> encode(key, 0, {"group": "readers"})
     b'\\x00\\x07readers'
     """
+    return b"".join(encode_pieces(layout, version, message))
+
+
+def encode_pieces(layout: Layout, version: int, message: Mapping[str, Any]) -> list[bytes]:
+    """Like `encode`, but in several pieces if joining them would copy a large value.
+
+    Examples
+    --------
+    >>> from pabal.record_layouts import OFFSETS
+    >>> encode_pieces(OFFSETS[2][0], 0, {"group": "readers"})
+    [b'\\x00\\x07readers']
+    """
     _check_names(layout.name, layout.fields, [message])
     flexible = layout.flexible is not None and version >= layout.flexible
     parts: list[bytes] = []
     _encode(layout.fields, version, flexible, message, parts)
-    return b"".join(parts)
+    return parts if max(map(len, parts), default=0) > _LARGE_BYTES else [b"".join(parts)]
 
 
 def _check_names(path: str, fields: tuple[Field, ...], structs: list[Mapping[str, Any]]) -> None:

@@ -43,7 +43,7 @@ class Store(ABC):
         """Return a file, or its end."""
 
     @abstractmethod
-    def create(self, name: str, data: bytes) -> bool:
+    def create(self, name: str, data: bytes, *more: bytes) -> bool:
         """Add a whole, durable file in one step, or return False if the name is taken."""
 
     @abstractmethod
@@ -69,13 +69,13 @@ class LocalStore(Store):
                 file.seek(max(0, file.seek(0, os.SEEK_END) - last_bytes))
             return file.read()
 
-    def create(self, name: str, data: bytes) -> bool:
+    def create(self, name: str, data: bytes, *more: bytes) -> bool:
         path = self.root / name
         make_folder(path.parent)
         partial = path.with_name(f".{path.name.lstrip('.')}.{uuid.uuid4().hex}.partial")
         try:
             with partial.open("xb") as file:
-                file.write(data)
+                file.writelines([data, *more])
                 file.flush()
                 sync_file(file.fileno())
                 if hasattr(os, "posix_fadvise"):  # Leaves the page cache to the brokers' logs.
@@ -130,10 +130,10 @@ class S3Store(Store):
         with self._explained("read", name):
             return bytes(self._store.get(name, options=options).bytes())
 
-    def create(self, name: str, data: bytes) -> bool:
+    def create(self, name: str, data: bytes, *more: bytes) -> bool:
         with self._explained("write", name):
             try:
-                self._store.put(name, data, mode="create")
+                self._store.put(name, b"".join([data, *more]), mode="create")
             except self._errors.AlreadyExistsError:
                 return False
         return True

@@ -9,7 +9,7 @@ from typing import Any, Generic, NamedTuple, TypeVar
 
 from pabal import errors
 from pabal._base.arguments import INT32
-from pabal._base.record_codec import Cursor, Malformed, decode, encode
+from pabal._base.record_codec import Cursor, Malformed, decode, encode_pieces
 from pabal._requests.client import Client
 from pabal._requests.results import REFUSALS, Message, Results, error_in, failed_parts
 from pabal.errors import KafkaError
@@ -245,14 +245,15 @@ class _Call(Generic[K]):
         timeout = {}
         if any(field.name == "timeoutMs" for field in self._request_layout.fields):
             timeout["timeoutMs"] = int(min(max(client.left * 1000, 1), INT32))
-        requests, asked = [], []
+        requests: list[tuple[int | bytes, ...]] = []
+        asked = []
         for broker, subjects in by_broker.items():
             version = client.versions.get((broker, api.name), -1)
             if version < api.lowest_version:
                 version = self._request_layout.high
             for own in self._split(subjects, version):
-                body = encode(self._request_layout, version, timeout | self._request(own))
-                requests.append((broker, self._key, version, body))
+                pieces = encode_pieces(self._request_layout, version, timeout | self._request(own))
+                requests.append((broker, self._key, version, *pieces))
                 asked.append((broker, version, own))
         unsent: dict[int, list[K]] = {}
         answers = client.connections.exchange(requests, client.left)

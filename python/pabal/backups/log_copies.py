@@ -226,19 +226,21 @@ class LogCopies:
     def _store(self, partition: TopicPartition) -> None:
         log = self.logs[partition]
         runs, log.held = log.held, []
-        content = b"".join(run.content for run in runs)
+        pieces, checksum = [run.content for run in runs], 0
+        for piece in pieces:
+            checksum = _core.crc32c(piece, checksum)
         chunk = Chunk(
             backup=self._number,
             start=runs[0].start,
             end=runs[-1].end,
-            size_bytes=len(content),
-            checksum=_core.crc32c(content),
+            size_bytes=sum(map(len, pieces)),
+            checksum=checksum,
             record_count=sum(run.record_count for run in runs),
             max_timestamp=max(run.max_timestamp for run in runs),
             has_gaps=any(run.has_gaps for run in runs),
             has_transactions=any(run.transactions for run in runs),
             last_batch=runs[-1].last_batch(),
         )
-        self._repository.write_chunk(object_name(log.topic_id, partition.partition, chunk), content)
+        self._repository.write_chunk(object_name(log.topic_id, partition.partition, chunk), pieces)
         log.chunks.append(chunk)
-        self._held_bytes -= len(content)
+        self._held_bytes -= chunk.size_bytes

@@ -84,9 +84,9 @@ class Repository:
             raise self._damage(name, "its checksum is wrong")
         return content
 
-    def write_chunk(self, name: str, content: bytes) -> None:
+    def write_chunk(self, name: str, pieces: Iterable[bytes]) -> None:
         """Store a chunk, unless another run for the same backup has stored it."""
-        if not self._create(f"data/{name}", content):
+        if not self._create(f"data/{name}", *pieces):
             raise self._damage(f"data/{name}", "an unfinished run has left it; delete it")
 
     def commit(self, manifest: Manifest) -> bool:
@@ -121,9 +121,9 @@ class Repository:
                 if (found := _CHUNK.fullmatch(name)) and int(found[1]) <= kept[-1]:
                     self._store.delete(f"data/{name}")
 
-    def _create(self, name: str, content: bytes) -> bool:
+    def _create(self, name: str, *pieces: bytes) -> bool:
         with self._explained():  # A request that is repeated finds its own object.
-            return self._store.create(name, content) or self._store.read(name) == content
+            return self._store.create(name, *pieces) or self._store.read(name) == b"".join(pieces)
 
     def _read(self, name: str) -> bytes:
         with self._explained():

@@ -58,11 +58,11 @@ class LocalStore(stores.LocalStore):
         check_spelling(self.root / folder)
         yield from super().names(folder)
 
-    def create(self, name: str, data: bytes) -> bool:
+    def create(self, name: str, data: bytes, *more: bytes) -> bool:
         folder = (self.root / name).parent
         make_folder(folder)
         check_spelling(folder)
-        return super().create(name, data)
+        return super().create(name, data, *more)
 
 
 def check_spelling(path: Path) -> None:
