@@ -12,7 +12,9 @@ from typing import Any
 
 from benchmarks.load import (
     STORED_LIMIT_BYTES,
+    Clients,
     Figures,
+    Sample,
     connected,
     loading,
     medians,
@@ -53,6 +55,8 @@ WARM_UP = (
     Workload(partitions=10, batch_bytes=2500, tailing=2),
 )
 RATE = 1000  # Requests per second while latency is measured.
+LATENCY_ATTEMPTS = 5
+MOST_STOLEN_CORES = 0.02
 BACKLOG_BYTES = 200_000_000
 LOAD_CORES = CORES[-max(2, len(CORES) // 4) :]
 RATES = {"produced_mb": "throughput", "fetched_mb": "read throughput"}
@@ -92,6 +96,19 @@ def warm_up(target: Target, seconds: float, replicas: int = 1) -> None:
             clients.measure(seconds / len(workloads))
 
 
+def measure_latency(clients: Clients, seconds: float) -> Sample:
+    """Returns the first interval in which the host left the machine its cores, or else the last.
+
+    A virtual machine can stall for tens of milliseconds soon after a run has freed its memory, and
+    that would be the p99 of every server.
+    """
+    for _ in range(LATENCY_ATTEMPTS):
+        sample = clients.measure(seconds, RATE)
+        if sample.stolen_cpu <= MOST_STOLEN_CORES * sample.seconds:
+            break
+    return sample
+
+
 def measure_cell(target: Target, workload: Workload, seconds: float) -> Figures:
     """Measures latency at a fixed rate, then throughput in a closed loop."""
     with target.topic(workload) as topic:
@@ -102,7 +119,7 @@ def measure_cell(target: Target, workload: Workload, seconds: float) -> Figures:
                     written_bytes += writers.measure(0.05).produced_bytes
         with connected(topic, workload, LOAD_CORES) as clients:
             clients.measure(seconds / 4, RATE)
-            steady = clients.measure(seconds, RATE)
+            steady = measure_latency(clients, seconds)
             touch_free_memory()
             clients.measure(min(seconds / 4, 0.3))
             before = sum(map(compiler_seconds, topic.pids))
@@ -224,7 +241,9 @@ def describe(results: dict[str, Any], folder: Path) -> Iterator[str]:
     yield (
         f"A run measures the latency of {RATE * seconds:,.0f} produce requests at {RATE:,} per "
         f"second, then throughput and CPU in a closed loop for {seconds / 2:g} s or "
-        f"{STORED_LIMIT_BYTES / 1e9:g} GB. Kafka is warmed up first and has a heap of 1 GB. The "
+        f"{STORED_LIMIT_BYTES / 1e9:g} GB. Latency gets up to {LATENCY_ATTEMPTS} attempts while "
+        f"the host of a virtual machine takes more than {MOST_STOLEN_CORES} cores. "
+        "Kafka is warmed up first and has a heap of 1 GB. The "
         "load threads are pinned, the brokers are not. A single pabal broker has a shard on each "
         "core; three brokers have one each. The raw server does not decompress, and copies to its "
         "replicas batch by batch, so brokers whose followers fetch many batches at once, or lag "
