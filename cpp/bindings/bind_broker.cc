@@ -145,7 +145,11 @@ public:
         broker_->kill();
         broker_.reset();
     }
-    void pause() { live().pause(); }
+    void pause() {
+        const std::shared_future<void> held = live().pause();
+        const Released released;
+        held.wait();
+    }
     void resume() { live().resume(); }
     void apply_faults() {
         if (running()) broker_->apply_faults();

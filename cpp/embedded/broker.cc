@@ -24,8 +24,12 @@ namespace pabal::embedded {
 // Blocks the threads of shards.
 class Pause {
 public:
+    explicit Pause(std::size_t shard_count) : running_count_(shard_count) {}
+
+    std::shared_future<void> held() const { return held_; }
     void hold() {
         std::unique_lock lock(mutex_);
+        if (--running_count_ == 0) all_hold_.set_value();
         resumed_.wait(lock, [this] { return over_; });
     }
     void end() {
@@ -37,6 +41,9 @@ public:
 private:
     std::mutex mutex_;
     std::condition_variable resumed_;
+    std::size_t running_count_;
+    std::promise<void> all_hold_;
+    std::shared_future<void> held_ = all_hold_.get_future();
     bool over_ = false;
 };
 
@@ -241,11 +248,12 @@ void Broker::end_stop() {
     parts_->stopped = {};
 }
 
-void Broker::pause() {
-    if (parts_->pause) return;
-    parts_->pause = std::make_shared<Pause>();
+std::shared_future<void> Broker::pause() {
+    if (parts_->pause) return parts_->pause->held();
+    parts_->pause = std::make_shared<Pause>(parts_->ports.shard_count());
     for (std::size_t shard = 0; shard < parts_->ports.shard_count(); ++shard)
         parts_->ports.shard(shard).post([pause = parts_->pause] { pause->hold(); });
+    return parts_->pause->held();
 }
 
 void Broker::resume() {

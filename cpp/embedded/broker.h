@@ -85,8 +85,9 @@ public:
     // Ends the broker like a SIGKILL: it has no further effects, then everything is freed. Also
     // ends a running stop().
     void kill();
-    // Stops and continues the broker's thread, like SIGSTOP and SIGCONT. May be called repeatedly.
-    void pause();
+    // Stops and continues the broker's shards, like SIGSTOP and SIGCONT. May be called repeatedly.
+    // The future is ready when all shards have stopped.
+    std::shared_future<void> pause();
     void resume();
     // Makes the broker act on a change of its FaultFile, without waiting for that.
     void apply_faults();

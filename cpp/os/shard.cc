@@ -180,7 +180,7 @@ void Shard::main() {
         run_bulk(requests_began);
         if (!poller_.has_events()) collect_events();
         requests_began = steady_now();
-        // A task, such as a broker's pause, must precede the data that its sender caused later.
+        // A task, such as a change of faults, must precede the data that its sender caused later.
         if (remote_waiting_) run_posted();
         run_ready(steady_now() + events_time);
     }

@@ -16,6 +16,8 @@ def main() -> None:
 
     for isolation in ("thread", "process"):
         with pabal.Cluster(isolation=isolation) as cluster, cluster.producer() as producer:
+            cluster.broker(0).pause()
+            cluster.broker(0).resume()
             registry = cluster.registry()
             called = threading.Event()
             producer.send("orders", b"tea").add_done_callback(lambda _, event=called: event.set())

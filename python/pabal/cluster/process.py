@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import contextlib
+import glob
 import logging
 import os
+import re
 import signal
 import subprocess
 import tempfile
@@ -95,6 +97,16 @@ def start_server(
     finally:
         os.close(writer)
     return process, reader
+
+
+def _has_active_thread(pid: int) -> bool:
+    """Whether /proc shows a thread that has neither stopped nor ended."""
+    # Not with waitid(): gevent takes the reports of all children for itself.
+    for path in glob.glob(f"/proc/{pid}/task/*/status"):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            if re.search(rb"\nState:\s*[RSD]", Path(path).read_bytes()):
+                return True
+    return False
 
 
 class ServerProcess:
@@ -197,8 +209,11 @@ class ServerProcess:
         return None if self.running else self._unasked_end
 
     def pause(self) -> None:
-        """Send SIGSTOP."""
+        """Send SIGSTOP, and wait until it has reached all threads."""
         self._process.send_signal(signal.SIGSTOP)
+        if not is_true_by(monotonic() + 30, lambda: not _has_active_thread(self.pid)):
+            self.resume()
+            raise TimeoutError(f"pabal-server (pid {self.pid}) is still running 30 s after SIGSTOP")
 
     def resume(self) -> None:
         """Send SIGCONT."""
