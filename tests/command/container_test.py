@@ -116,6 +116,20 @@ def test_a_volume_of_apaches_image_is_preferred(monkeypatch, tmp_path):
     assert properties_of({})["log.dirs"] == str(tmp_path)
 
 
+@pytest.mark.parametrize("stored", [["second"], ["own"], ["first", "own"]])
+def test_data_in_another_usual_folder_is_not_passed_over(monkeypatch, tmp_path, stored):
+    first, second, own = (str(tmp_path / name) for name in ("first", "second", "own"))
+    monkeypatch.setattr("pabal.command.container.defaults._APACHE_FOLDERS", [first, second])
+    monkeypatch.setattr("pabal.command.container.defaults._OWN_FOLDER", own)
+    monkeypatch.setattr("os.path.ismount", lambda folder: folder == first)
+    for name in stored:
+        (tmp_path / name).mkdir()
+        (tmp_path / name / "meta.properties").touch()
+    with pytest.raises(PabalError, match=f"{stored[-1]} has a broker's data.*KAFKA_LOG_DIRS"):
+        properties_of({})
+    assert properties_of({"KAFKA_LOG_DIRS": own})["log.dirs"] == own
+
+
 def test_a_node_does_not_silently_become_a_cluster_of_its_own():
     with pytest.raises(PabalError, match="VOTERS is missing or empty"):
         properties_of(KRAFT | {"KAFKA_CONTROLLER_QUORUM_VOTERS": ""})

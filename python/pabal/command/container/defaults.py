@@ -16,6 +16,7 @@ __all__ = ["QUORUM_SETTINGS", "check_single_broker", "with_defaults"]
 _CONTROLLERS = ("controller.quorum.voters", "controller.quorum.bootstrap.servers")
 QUORUM_SETTINGS = ("process.roles", "controller.listener.names", *_CONTROLLERS)
 _APACHE_FOLDERS = ("/tmp/kafka-logs", "/tmp/kraft-combined-logs")
+_OWN_FOLDER = "/var/lib/kafka/data"
 _OWN = "PABAL_CONTROLLER"  # Some files with ZooKeeper have a listener named CONTROLLER.
 _ADVERTISED = "advertised.listeners"
 _ZOOKEEPER_AUTHORIZERS = (
@@ -51,8 +52,8 @@ def with_defaults(given: Mapping[str, str]) -> dict[str, str]:
     for name in ("listeners", _ADVERTISED, "log.dirs", "log.dir"):
         if properties.get(name) == "":
             del properties[name]
-    if "log.dir" not in properties:
-        properties.setdefault("log.dirs", _data_folder())
+    if "log.dir" not in properties and "log.dirs" not in properties:
+        properties["log.dirs"] = _data_folder()
     if PROTOCOL_MAP in properties:
         properties[PROTOCOL_MAP] = re.sub(r"\s*:\s*", ":", properties[PROTOCOL_MAP])
     if "listeners" not in properties:
@@ -73,10 +74,16 @@ def with_defaults(given: Mapping[str, str]) -> dict[str, str]:
 
 def _data_folder() -> str:
     """Prefer a volume where apache/kafka keeps its data. The image's own volume always exists."""
-    for folder in _APACHE_FOLDERS:
-        if os.path.ismount(folder) or os.path.exists(f"{folder}/meta.properties"):
-            return folder
-    return "/var/lib/kafka/data"
+    folders = (*_APACHE_FOLDERS, _OWN_FOLDER)
+    used = [folder for folder in folders if os.path.exists(f"{folder}/meta.properties")]
+    volumes = (folder for folder in _APACHE_FOLDERS if folder in used or os.path.ismount(folder))
+    chosen = next(volumes, _OWN_FOLDER)
+    if others := [folder for folder in used if folder != chosen]:
+        raise PabalError(
+            f"{others[0]} has a broker's data, but there is also a volume at {chosen}: "
+            "set KAFKA_LOG_DIRS to the folder that this broker should use"
+        )
+    return chosen
 
 
 def _advertised_wildcards(properties: Mapping[str, str]) -> dict[str, str]:
