@@ -95,8 +95,9 @@ dist: micromamba sdist
 	$(BIN)/python cmake/check_wheels.py $(PYTHONS)
 	CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) $(BIN)/python cmake/check_wheels.py sdist
 
+# Podman's own format has no health check.
 image: wheel
-	$(CONTAINER_ENGINE) build -t pabal .
+	BUILDAH_FORMAT=docker $(CONTAINER_ENGINE) build $(if $(BASE),--build-arg BASE=$(BASE)) -t pabal .
 
 docs: $(VENV)/.test $(VENV)/.installed
 	$(BIN)/python docs/make/kafka_users.py

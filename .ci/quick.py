@@ -118,6 +118,8 @@ def select(root: Path, changed: list[str]) -> Selection:
                 found.simulations = True
             case ("tests", folder, _, *_) if folder != "support":
                 add(folder)
+            case ("docs", "examples", *_) if path.name in ("compose.yaml", "pabal.service"):
+                add("command/container_test.py")
             case ("notebooks" | "benchmarks" as folder, *_):
                 add(f"repo/{folder}_test.py")
             case (".ci" | ".clang-tidy", *_):

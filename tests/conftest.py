@@ -10,7 +10,6 @@ import tempfile
 from collections.abc import Generator, Iterator
 from pathlib import Path
 
-import psutil
 import pytest
 
 import pabal
@@ -85,11 +84,22 @@ def pytest_sessionfinish(session: pytest.Session) -> Generator[None, None, None]
         terminal.write_line(suites.LONG_SUITE_ADDS)
 
 
-def pytest_configure() -> None:
+def pytest_configure(config: pytest.Config) -> None:
+    if suite_of(config) == "short" and (missing := suites.missing_libraries()):
+        raise pytest.UsageError(
+            f"pabal's tests need {', '.join(missing)}.\n"
+            "Run `make test`, or install them with `pip install '.[test-short]'`."
+        )
+    keep_clusters_in_memory()
+
+
+def keep_clusters_in_memory() -> None:
     """Keeps temporary clusters in memory, which halves the cost of a short-lived one.
 
     ``tmp_path`` stays on the disk, for the tests of stored data. Set ``TMPDIR`` to place both.
     """
+    import psutil  # After the check for missing libraries.
+
     if "TMPDIR" in os.environ or not os.access(MEMORY, os.W_OK):
         return
     memory = os.statvfs(MEMORY)

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import subprocess
 import sys
+import sysconfig
+import venv
+from pathlib import Path
 
 import pytest
 
@@ -26,6 +29,18 @@ def test_plain_pytest_has_each_listed_part_and_says_what_is_left():
     assert all(map(is_short, ids))
     assert [start for start in SHORT if not any(test.startswith(start) for test in ids)] == []
     assert lines[-1] == LONG_SUITE_ADDS
+
+
+def test_plain_pytest_names_missing_libraries_and_their_extra(tmp_path):
+    venv.create(tmp_path, symlinks=True)
+    (packages,) = tmp_path.glob("lib/*/site-packages")
+    for path in Path(sysconfig.get_path("purelib")).iterdir():
+        if not path.name.startswith(("psutil", "pytest_timeout")):
+            (packages / path.name).symlink_to(path)
+    command = [tmp_path / "bin" / "python", "-m", "pytest", "--collect-only"]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    assert done.returncode == pytest.ExitCode.USAGE_ERROR
+    assert "need psutil, pytest-timeout.\nRun `make test`" in done.stderr
 
 
 def test_the_two_suites_have_each_test_once():

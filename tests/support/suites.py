@@ -6,7 +6,11 @@ test is in the long suite. The lists hold beginnings of test ids, below tests/.
 
 from __future__ import annotations
 
+import re
+import runpy
 from collections.abc import Iterable
+from importlib.metadata import distributions
+from pathlib import Path
 
 SHORT = (
     # The main uses, as whole folders.
@@ -28,6 +32,7 @@ SHORT = (
     # A sample of each other feature.
     "backups/command_test.py",
     "balancing/command_test.py",
+    "command/container_test.py::test_an_only_broker_",
     "command/produce_consume_test.py",
     "conformance/apis_test.py",
     "conformance/transactions_test.py",
@@ -67,6 +72,15 @@ LONG_SUITE_ADDS = (
     "`make test-all` adds the C++ tests, simulations, slow tests, those with Apache Kafka, "
     "databases or a browser, and the other tests of Streams, connectors, links, security and tools."
 )
+
+
+def missing_libraries() -> list[str]:
+    """The packages of the extra `test-short` that are not installed."""
+    root = Path(__file__).parents[2]
+    requirements = runpy.run_path(str(root / "cmake" / "extras.py"))["requirements"]
+    needed = requirements((root / "pyproject.toml").read_text(encoding="utf-8"), "test-short")
+    names = {re.split(r"[^\w.-]", requirement)[0] for requirement in needed}
+    return sorted(name for name in names if not any(distributions(name=name)))
 
 
 def is_short(test_id: str, markers: Iterable[str] = (), fixtures: Iterable[str] = ()) -> bool:
