@@ -236,10 +236,10 @@ def _backlog(stage: Stage, name: str, count: int) -> str:
 
 def consuming(client: Client, backlog_count: int, stage: Stage, count: int) -> Sides:
     """Each run reads the start of a topic that the Java producer has filled."""
-    sides = {}
+    sides, backlog_count = {}, stage.options.records or backlog_count
     for name, side in stage.shared(one_broker).items():
-        topic = stage.shared(_backlog, name, stage.options.records or backlog_count)
+        topic = stage.shared(_backlog, name, backlog_count)
         if name == KAFKA:  # A usual run has too few requests for the JVM to compile their code.
-            client(side, topic, count, fetch_bytes=SMALL_FETCH_BYTES)
+            client(side, topic, backlog_count, fetch_bytes=SMALL_FETCH_BYTES)
         sides[name] = partial(_measure, client, side, topic, count)
     return sides
