@@ -142,10 +142,9 @@ def _load(name: str) -> object:
         return value
     if name.isidentifier() and name != "__main__" and importlib.util.find_spec(f"pabal.{name}"):
         return importlib.import_module(f"pabal.{name}")
-    from pabal._base.guesses import hint
+    from pabal._base.guesses import refuse_module_attribute
 
-    way = "" if name.startswith("_") else hint("pabal", name, __all__)
-    raise AttributeError(f"module 'pabal' has no attribute {name!r}{way}", name=name)
+    refuse_module_attribute("pabal", __all__, name)
 
 
 if not TYPE_CHECKING:  # Type checkers would accept every name.

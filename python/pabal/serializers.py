@@ -16,6 +16,7 @@ b'\\x00\\x00\\x00\\x00\\x00\\x00\\x00\\x07'
 
 from __future__ import annotations
 
+import dataclasses
 import json
 import math
 import struct
@@ -247,7 +248,8 @@ def json_serializer(data: object) -> bytes | None:
     """Encode an object as JSON in UTF-8; only None is a tombstone.
 
     NaN, NaT and ``pandas.NA``, which mark missing values in data frames, become ``null``. Numbers
-    and arrays of NumPy are written like Python's, and dates and times in ISO 8601.
+    and arrays of NumPy are written like Python's, dataclasses like dicts, and dates and times in
+    ISO 8601.
 
     Raises
     ------
@@ -291,6 +293,8 @@ def _json_value(data: Any, path: str) -> object:
         )
     if isinstance(value, str | int | float):
         return value
+    if dataclasses.is_dataclass(value) and not isinstance(value, type):
+        value = dataclasses.asdict(value)
     if isinstance(value, dict):
         return {_json_key(key): _json_value(item, f"{path}.{key}") for key, item in value.items()}
     if isinstance(value, list | tuple):

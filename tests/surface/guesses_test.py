@@ -85,6 +85,14 @@ GUESSES = {
     "row.cups": "row['cups']",
     "row.get": "row.value.get",
     "pabal.explore.spread([row], 3)": "topic.read().keys",
+    "pabal.explore.resize": "add_partitions(keys, before=3, after=4)",
+    "pabal.explore.spred": "did you mean spread?",
+    "pabal.explore.compare([{'id': 1}], key='id', partitions=[3, 6])": "explore.advise(rows, keys=",
+    "pabal.explore.spread(['ann'], num_partitions=3)": "did you mean partitions?",
+    "pabal.explore.spread(['ann'], 3).hot_keys": "spread.hottest",
+    "pabal.explore.add_partitions(['ann'], old=3, new=4)": "it takes keys, before, after",
+    "pabal.explore.examine(topic).hot_keys": "explore.spread(",
+    "producer.transaction(consumer=consumer)": "producer.send_offsets(consumer)",
     "cluster.capture": "cluster.worker().create(",
     "cluster.connector": "cluster.worker().create(",
     "worker.add": "worker.create(",
@@ -163,6 +171,26 @@ def test_the_hints_leave_right_code_alone(names: dict[str, Any]) -> None:
     assert found == (int, "CUPS", 1, "mine")
 
 
+def test_an_examination_has_the_skew_of_its_keys(names: dict[str, Any]) -> None:
+    topic, keys = names["cluster"].create_topic("skewed", partitions=3), ["ann", "ann", "bob"]
+    assert pabal.explore.examine(topic).skew == 1
+    topic.write(keys, keys=keys)
+    assert pabal.explore.examine(topic).skew == pabal.explore.spread(keys, 3).skew == 2
+
+
+def test_a_dataclass_takes_the_serializer_that_the_error_names(names: dict[str, Any]) -> None:
+    @dataclass
+    class Order:
+        cups: float
+
+    topic = names["cluster"].create_topic("objects")
+    with pytest.raises(TypeError, match='value_serializer="json"'):
+        names["producer"].send(topic, Order(2))
+    with names["cluster"].producer(value_serializer="json") as producer:
+        producer.send_many(topic, [Order(2), {"orders": [Order(float("nan"))]}])
+    assert topic.read().values == [{"cups": 2}, {"orders": [{"cups": None}]}]
+
+
 def test_a_table_without_its_connectors_prefix_is_named(names: dict[str, Any]) -> None:
     names["cluster"].create_topic("shop.public.items")
     with pytest.raises(ValueError, match=r"no such topic; did you mean shop\.public\.items\?"):
@@ -215,6 +243,7 @@ def test_async_with_points_to_the_asyncio_client(names: dict[str, Any]) -> None:
 
 def test_the_lines_fit_the_signatures(names: dict[str, Any]) -> None:
     stand_ins = {"job": object.__new__(pabal.Job), "running": object.__new__(Running)}
+    stand_ins["pabal_cluster"] = names["cluster"]
     stand_ins["application"] = object.__new__(Application)
     stand_ins["pabal_application"] = object.__new__(Applications)
     for line in (line for lines in LINES.values() for line in lines):

@@ -7,13 +7,23 @@ import inspect
 from collections.abc import Callable, Collection, Iterable
 from importlib import import_module
 from types import ModuleType
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn, TypeVar, cast
 
 from pabal._base.habits import LINES, SYNONYMS
 
-__all__ = ["GuidingModule", "did_you_mean", "guiding", "hint", "nearest", "refuse_keyword"]
+__all__ = [
+    "GuidingModule",
+    "checking_keywords",
+    "did_you_mean",
+    "guiding",
+    "hint",
+    "nearest",
+    "refuse_keyword",
+    "refuse_module_attribute",
+]
 
 C = TypeVar("C", bound=type)
+F = TypeVar("F", bound=Callable[..., Any])
 
 _OPERATORS = {"__getitem__": "is not subscriptable", "__contains__": "does not support 'in'"}
 
@@ -77,6 +87,30 @@ def refuse_keyword(function: str, name: str, known: Collection[str]) -> NoReturn
     raise TypeError(f"{function}() got an unexpected keyword argument {name!r}{way}") from None
 
 
+def refuse_module_attribute(module: str, known: Collection[str], name: str) -> NoReturn:
+    """Raise the error for a name that a module does not have."""
+    __tracebackhide__ = True
+    way = "" if name.startswith("_") else hint(module, name, known)
+    raise AttributeError(f"module {module!r} has no attribute {name!r}{way}", name=name)
+
+
+def checking_keywords(function: F) -> F:
+    """Add a `hint` to the error of a function or method for an unknown keyword."""
+    code = function.__code__
+    arguments = code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
+    known = [name for name in arguments if name != "self"]
+
+    @functools.wraps(function)
+    def call(*values: Any, **keywords: Any) -> Any:
+        __tracebackhide__ = True
+        for name in keywords:
+            if name not in arguments:
+                refuse_keyword(function.__qualname__, name, known)
+        return function(*values, **keywords)
+
+    return cast(F, call)
+
+
 def guiding(*, unwrapped: Collection[str] = ()) -> Callable[[C], C]:
     """Return a class decorator that adds a `hint` to errors for unknown attributes and keywords.
 
@@ -96,7 +130,7 @@ def guiding(*, unwrapped: Collection[str] = ()) -> Callable[[C], C]:
         for name, member in vars(kind).items():
             is_public = name in ("__init__", "__call__") or not name.startswith("_")
             if is_public and name not in unwrapped and _can_be_wrapped(member):
-                added[name] = _checking_keywords(member)
+                added[name] = checking_keywords(member)
         for name, complaint in _OPERATORS.items():
             if way := _line(kind.__name__, name):
                 added[name] = _refusing(f"{kind.__name__!r} object {complaint}{way}")
@@ -184,18 +218,3 @@ def _can_be_wrapped(member: object) -> bool:
     return inspect.isfunction(member) and not (
         member.__code__.co_flags & (special | inspect.CO_VARKEYWORDS)
     )
-
-
-def _checking_keywords(method: Callable[..., Any]) -> Callable[..., Any]:
-    code = method.__code__
-    known = code.co_varnames[1 : code.co_argcount + code.co_kwonlyargcount]
-
-    @functools.wraps(method)
-    def call(self: object, *arguments: Any, **keywords: Any) -> Any:
-        __tracebackhide__ = True
-        for name in keywords:
-            if name not in known:
-                refuse_keyword(method.__qualname__, name, known)
-        return method(self, *arguments, **keywords)
-
-    return call

@@ -43,6 +43,7 @@ SYNONYMS = {
 # An option of the command line, and what Kafka's tools and kcat call it.
 OPTIONS = {
     "--bootstrap-server HOST:PORT": "--broker --brokers --broker-list --server --servers",
+    "--config retention.ms=7d": "--retention --retention-ms",
     "--since earliest": "--from-beginning --beginning --earliest",
     "--since POSITION": "--offset --start",
     "--where FILTER": "--filter --grep",
@@ -71,6 +72,8 @@ _DEPLOYING = {
     "pabal_application.restart()": "restart deploy redeploy",
     "pabal_application.add_instance()": "add_instance scale",
 }
+_ADVISE = 'pabal.explore.advise(rows, keys=["shop", "guest"], partitions=[3, 6])'
+_SPREAD = 'pabal.explore.spread([row["guest"] for row in rows], partitions=6)'
 _FRAMES = "collect to_polars to_pandas to_arrow"
 
 # By class or method: the right line, and the attributes or keywords that are guesses at it.
@@ -88,6 +91,18 @@ LINES = {
         _CAPTURE: "capture cdc",
     },
     "pabal.connect": {_ELSEWHERE: "__call__"},
+    "pabal.explore": {
+        _ADVISE: "recommend suggest compare_keys",
+        _SPREAD: "skew hot_keys distribution histogram simulate",
+        "pabal.explore.add_partitions(keys, before=3, after=4)": "resize repartition moved_keys",
+    },
+    "compare": {f"{_ADVISE}  # compare() compares partitioners.": "key by columns"},
+    "spread": {_SPREAD: "key by column"},
+    "Spread": {"spread.hottest": "hot_keys top_keys"},
+    "Examination": {
+        "pabal.explore.spread(topic.read().keys, topic.partitions)": "hot_keys hottest top_keys",
+        "topic.plot()": "plot",
+    },
     "Cluster": {
         'pabal.backup(cluster, "folder")': "backup back_up",
         'pabal.restore("folder", cluster)': "restore",
@@ -147,7 +162,10 @@ LINES = {
         "pytest.mark.pabal(brokers=3)": "brokers",
     },
     "fixtures": {
-        'pabal_application(["python", "app.py"])': "pabal_app pabal_service pabal_process"
+        'pabal_application(["python", "app.py"])': "pabal_app pabal_service pabal_process",
+        "pabal_cluster.producer()": "pabal_producer",
+        "pabal_cluster.consumer(pabal_topic)": "pabal_consumer",
+        "pabal_cluster.admin()": "pabal_admin",
     },
     "Cluster.__init__": {
         'pabal.Topic("orders", "host:9092")': "bootstrap_servers servers address",
@@ -212,6 +230,7 @@ LINES = {
         "topic.assert_count(0)": "assert_empty assert_no_messages assert_no_records",
         'topic.wait_for(where="amount > 100")': "assert_contains expect wait_until",
         "topic.partition(0).isr": "isr",
+        "cluster.wait_until_in_sync()": "wait_until_in_sync",
         "cluster.consumer(topic)": "consumer subscribe follow",
         'topic.read(key="ann", latest=True)': "get lookup",
         "topic.head(1)": "first take",
@@ -303,6 +322,7 @@ LINES = {
         "admin.list_topics()": "list_topics",
         "async with cluster.aio.producer() as producer: ...": "__aenter__ start",
     },
+    "Producer.transaction": {"producer.send_offsets(consumer)  # Within the block.": "consumer"},
     "Producer.send": {_CALLBACK: "callback on_delivery"},
     "Producer.send_many": {
         'producer.send_many("orders", values, keys=keys) or topic.write(frame, key="id")': "key",

@@ -29,6 +29,9 @@ These are the partitioners. A *scattered* record gets a partition that does not 
 - ``"random"`` and ``"round_robin"`` scatter all records.
 """
 
+from typing import TYPE_CHECKING
+
+from pabal._base.guesses import refuse_module_attribute
 from pabal._client.partitioners import murmur2
 from pabal.explore.advising.advice import Advice, advise
 from pabal.explore.advising.results import Chart, HotKey, Measures, Option, Replay
@@ -81,3 +84,8 @@ __all__ = [
     "sketch",
     "spread",
 ]
+
+if not TYPE_CHECKING:  # Type checkers would accept every name.
+
+    def __getattr__(name: str) -> object:
+        refuse_module_attribute(__name__, __all__, name)

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from pabal._base.arguments import whole
 from pabal._base.duration import Duration, seconds
+from pabal._base.guesses import checking_keywords
 from pabal._base.plurals import counted
 from pabal._client.partitioners import MAX_COUNT, partition_for
 from pabal.display import html_table, plot_axes, rich_table
@@ -131,6 +132,7 @@ class BatchFill:
         ]
 
 
+@checking_keywords
 def batch_fill(
     partitions: int,
     partitioner: PartitionerName = "sticky",

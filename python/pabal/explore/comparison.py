@@ -9,6 +9,7 @@ from itertools import cycle
 from typing import TYPE_CHECKING, Any
 
 from pabal._base.arguments import items, whole
+from pabal._base.guesses import checking_keywords, guiding
 from pabal._base.plurals import counted
 from pabal._client.partitioners import MAX_COUNT
 from pabal.display import (
@@ -37,6 +38,7 @@ _KEYS_SHOWN = 16
 Places = tuple[int | None, ...]
 
 
+@guiding()
 @dataclass(frozen=True, repr=False)
 class Comparison:
     """The keys that get different partitions from different partitioners.
@@ -157,6 +159,7 @@ def _right_aligned(text: str, width: int) -> str:
     return " " * (width - text_width(text)) + text
 
 
+@checking_keywords
 def compare(
     keys: Iterable[object],
     partitions: int,

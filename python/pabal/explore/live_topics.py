@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pabal._base.guesses import checking_keywords
 from pabal.cluster.topic import Topic, admin_of, scan_of
 from pabal.partitioning.backlogs import TO_THE_END
 from pabal.partitioning.examination import LIMIT, Examination, examination_of
@@ -10,6 +11,7 @@ from pabal.settings import PartitionerName
 __all__ = ["examine"]
 
 
+@checking_keywords
 def examine(
     topic: Topic,
     partitions: int | None = None,

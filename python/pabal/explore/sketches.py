@@ -7,6 +7,7 @@ from dataclasses import replace
 from itertools import cycle
 
 from pabal._base.arguments import whole
+from pabal._base.guesses import checking_keywords
 from pabal._base.plurals import counted
 from pabal.partitioning.key_counts import key_list, key_text
 from pabal.partitioning.keys import partitions_for
@@ -20,6 +21,7 @@ __all__ = ["partitioner_name", "sketch"]
 _MOST = 100_000  # Partitions or consumers.
 
 
+@checking_keywords
 def sketch(
     keys: Iterable[object],
     partitions: int,

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from pabal._base.arguments import whole
+from pabal._base.guesses import checking_keywords, guiding
 from pabal._base.plurals import counted
 from pabal._client.partitioners import MAX_COUNT
 from pabal.display import COLORS, WARNING_COLOR, html_table, legend_below, plot_axes, rich_table
@@ -27,6 +28,7 @@ _BAR_CHARACTERS = 30
 HOT = 1.5
 
 
+@guiding()
 @dataclass(frozen=True, repr=False)
 class Spread:
     """The distribution of records over partitions by their keys.
@@ -132,6 +134,7 @@ class Spread:
         )
 
 
+@checking_keywords
 def spread(
     keys: Iterable[object],
     partitions: int,

@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from itertools import islice
 
 from pabal._base.arguments import whole
+from pabal._base.guesses import guiding
 from pabal._base.plurals import counted
 from pabal._client.partitioners import MAX_COUNT, key_partitioner, partitions_for
 from pabal._client.placement import Rule, explain
@@ -29,6 +30,7 @@ _BYTES_PER_KEY = 400  # What Python needs beside the key's own bytes.
 _KEYS_SHOWN = 5
 
 
+@guiding()
 @dataclass(frozen=True, repr=False)
 class Examination:
     """The result of `examine`, which prints as a report.
@@ -70,6 +72,11 @@ class Examination:
     after: tuple[PartitionerName, int] | None = None
     moving_keys: int = 0
     backlogs: tuple[Backlog, ...] = ()
+
+    @property
+    def skew(self) -> float:
+        """Records of the busiest partition divided by the mean; 1 is perfectly even."""
+        return max(self.counts) * self.partitions / self.records if self.records else 1.0
 
     def __repr__(self) -> str:
         headline = (

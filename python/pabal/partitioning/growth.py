@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from pabal._base.arguments import whole
+from pabal._base.guesses import checking_keywords, guiding
 from pabal._base.plurals import counted
 from pabal._client.partitioners import MAX_COUNT
 from pabal.display import html_table, legend_below, percent, plot_axes, rich_table
@@ -25,6 +26,7 @@ __all__ = ["Growth", "add_partitions"]
 _COLUMNS = ("", "before", "after", "moving")
 
 
+@guiding()
 @dataclass(frozen=True, repr=False)
 class Growth:
     """The keys that move when partitions are added. Their records lose their order.
@@ -117,6 +119,7 @@ class Growth:
         ]
 
 
+@checking_keywords
 def add_partitions(
     keys: Iterable[object],
     before: int,

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from pabal._base.arguments import flag, text, topic_name
 from pabal._base.duration import Duration, seconds
+from pabal._base.guesses import guiding
 from pabal._base.libraries import library
 from pabal._client.partitioners import key_partitioner
 from pabal.display import html_table, text_table
@@ -113,6 +114,7 @@ def advise(
     return Advice(found, wording.report_of(found))
 
 
+@guiding()
 class Advice:
     """The result of `advise`. It prints as a report, to which a notebook adds the chart.
 
