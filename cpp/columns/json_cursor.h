@@ -84,8 +84,9 @@ public:
     // Checks that only white space is left.
     bool finish() { return (peek() == 0 && at_ == end_) || fail("the end"); }
 
-    // Reports that something else than `expected` is at this position. Returns false.
-    [[gnu::cold]] bool fail(std::string_view expected);
+    // Reports that something else than `expected` is at this position. Returns false. Without
+    // `noinline`, a flattened caller would get hundreds of copies.
+    [[gnu::cold, gnu::noinline]] bool fail(std::string_view expected);
 
 private:
     // Compares a few bytes faster than a call of memcmp would.
@@ -100,7 +101,7 @@ private:
     bool skip_escape();
     bool skip_array(int depth);
     bool skip_object(int depth);
-    [[gnu::cold]] bool fail_because(std::string_view reason);
+    [[gnu::cold, gnu::noinline]] bool fail_because(std::string_view reason);
 
     const char* begin_ = nullptr;
     const char* at_ = nullptr;

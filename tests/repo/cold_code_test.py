@@ -135,6 +135,14 @@ def test_records_reach_no_cold_function():
     assert not leaks, "\n".join(leaks)
 
 
+def test_no_function_has_grown_huge_by_inlining():
+    """One such function takes minutes to compile."""
+    listing = output("nm", "-S", "-C", binary_of(CORE).path, binary_of(EXTENSION).path)
+    sizes = re.findall(r"^\w+ (\w+) [TtW] (.+)", listing, re.MULTILINE)
+    assert sizes
+    assert [name for size, name in sizes if int(size, 16) > 100_000] == []
+
+
 def test_only_the_simulator_can_switch_the_probes_on():
     def can_begin(path):
         return "pabal::probe::begin(" in output("nm", "--demangle", path)
