@@ -19,6 +19,8 @@ target_compile_options(pabal_flags INTERFACE -fmacro-prefix-map=${CMAKE_SOURCE_D
 if(CMAKE_UNITY_BUILD AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     # In a batch, g++ takes the content of a .cc file for a header's.
     target_compile_options(pabal_flags INTERFACE -Wno-subobject-linkage)
+    # A batch needs this much memory anyway, so collecting garbage sooner would only cost time.
+    target_compile_options(pabal_flags INTERFACE --param=ggc-min-heapsize=400000)
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
     # g++ would clear small structs with `rep stos`, which is slow to start, and call malloc
@@ -75,6 +77,14 @@ function(pabal_batches target)
     set_target_properties(${target} PROPERTIES UNITY_BUILD_MODE GROUP)
 endfunction()
 
+set(PABAL_COLD_FLAGS -Os)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+    # These passes take a tenth of the time, and hardly make the code smaller.
+    list(APPEND PABAL_COLD_FLAGS
+        -fno-code-hoisting -fno-gcse -fno-inline-functions -fno-ipa-cp -fno-ipa-icf -fno-ipa-modref
+        -fno-ipa-sra -fno-schedule-insns2 -fno-thread-jumps -fno-tree-pre -fno-tree-pta -fno-tree-vrp)
+endif()
+
 # pabal_cold(NAME SOURCES FILES): moves the files from the list SOURCES to the object library
 # NAME_cold. An installation optimizes them for size, so no record may pass through them, and they
 # must be linked last. See docs/decisions/0030-cold-code-is-named-and-linked-last.md.
@@ -90,7 +100,7 @@ function(pabal_cold name list)
     add_library(${name}_cold OBJECT ${files})
     pabal_batches(${name}_cold ${files})
     if(PABAL_SHARED)
-        target_compile_options(${name}_cold PRIVATE $<$<CONFIG:Release>:-Os>)
+        target_compile_options(${name}_cold PRIVATE "$<$<CONFIG:Release>:${PABAL_COLD_FLAGS}>")
     endif()
 endfunction()
 

@@ -1,4 +1,9 @@
-# The folders in the order of their layers; see README.md.
+# The bindings have the longest batch. If it started last, the other cores would wait for it.
+if(PABAL_PYTHON)
+    add_subdirectory(bindings)
+endif()
+
+# The other folders in the order of their layers; see README.md.
 add_subdirectory(schema)
 add_subdirectory(base)
 add_subdirectory(wire)
@@ -31,6 +36,3 @@ elseif(PABAL_TESTS)
 endif()
 add_subdirectory(embedded)
 add_subdirectory(bin)
-if(PABAL_PYTHON)
-    add_subdirectory(bindings)
-endif()

@@ -1,7 +1,8 @@
 add_executable(pabal-server pabal_server.cc outside_settings.cc)
 target_compile_definitions(pabal-server PRIVATE PABAL_VERSION="${PABAL_VERSION}")
 if(PABAL_SHARED)
-    target_compile_options(pabal-server PRIVATE $<$<CONFIG:Release>:-Os>)  # It only parses options.
+    # It only parses options.
+    target_compile_options(pabal-server PRIVATE "$<$<CONFIG:Release>:${PABAL_COLD_FLAGS}>")
 endif()
 target_link_libraries(pabal-server PRIVATE pabal pabal_commit CLI11::CLI11)
 set(programs pabal-server)
