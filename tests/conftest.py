@@ -5,6 +5,7 @@ from __future__ import annotations
 import fcntl
 import gc
 import os
+import signal
 import sys
 import tempfile
 from collections.abc import Generator, Iterator
@@ -91,6 +92,10 @@ def pytest_configure(config: pytest.Config) -> None:
             "Run `make test`, or install them with `pip install '.[test-short]'`."
         )
     keep_clusters_in_memory()
+    # Under nohup and in background jobs, the tests' programs would inherit that these are ignored.
+    for number in (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT):
+        if signal.getsignal(number) == signal.SIG_IGN:
+            signal.signal(number, lambda *_: None)
 
 
 def keep_clusters_in_memory() -> None:
