@@ -131,7 +131,6 @@ class Service:
 
 if __name__ == "__main__":
     service = Service(json.loads(sys.argv[1]))
-    signal.signal(signal.SIGINT, signal.default_int_handler)  # A background job ignores it.
     signal.signal(signal.SIGTERM, service.end)
     if service.plan["tasks"]:
         asyncio.run(service.run_awaited())

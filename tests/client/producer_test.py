@@ -534,7 +534,6 @@ def test_control_c_ends_a_wait() -> None:
     done = run(
         """
 producer = pabal.Producer(servers, max_block_ms=3_600_000)
-signal.signal(signal.SIGINT, signal.default_int_handler)  # nohup ignores it.
 threading.Timer(0.3, lambda: os.kill(os.getpid(), signal.SIGINT)).start()
 try:
     producer.send(topic, b"")

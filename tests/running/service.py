@@ -64,7 +64,6 @@ async def in_loop():
         await consumer.run(copy, **OPTIONS)
 
 
-signal.signal(signal.SIGINT, signal.default_int_handler)
 signal.signal(signal.SIGUSR1, lambda *_: is_doomed.append(True))
 if form == "aio":
     asyncio.run(in_loop())
