@@ -32,9 +32,10 @@ export CCACHE_BASEDIR := $(CURDIR)
 export CCACHE_NOHASHDIR := true
 
 CTEST = ctest --output-on-failure -j $(JOBS) --test-dir
-# Many tests wait, so there is one worker more than there are cores. Without cached bytecode, each
-# process that a test starts would compile its imports again.
-PYTEST = env -u PYTHONDONTWRITEBYTECODE $(BIN)/python -m pytest -n $$(($(JOBS) + 1)) \
+# Many tests wait, so there are more workers than cores. Without cached bytecode, each process that
+# a test starts would compile its imports again.
+SPARE_WORKERS = 1
+PYTEST = env -u PYTHONDONTWRITEBYTECODE $(BIN)/python -m pytest -n $$(($(JOBS) + $(SPARE_WORKERS))) \
     --dist loadgroup --no-loadscope-reorder
 PYTEST_WITH_EXHAUSTIVE = $(PYTEST) -m ""
 SERVERS = $(CURDIR)/build/servers
@@ -61,6 +62,7 @@ lab: $(VENV)/.lab $(PRODUCT)
 
 build: $(VENV)/.installed
 
+test: SPARE_WORKERS = 3
 test: $(VENV)/.test-short $(PRODUCT)
 	$(PYTEST) $(PYTEST_FLAGS)
 
