@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from rich.table import Table
 
-__all__ = ["Spread", "spread", "spread_of"]
+__all__ = ["Spread", "skew_of", "spread", "spread_of"]
 
 _HOTTEST_SHOWN = 5
 _BAR_CHARACTERS = 30
@@ -64,8 +64,7 @@ class Spread:
     @property
     def skew(self) -> float:
         """Records of the busiest partition divided by the mean; 1 is perfectly even."""
-        busiest = max(self.counts) * self.partitions + self.scattered
-        return busiest / self.records if self.records else 1.0
+        return skew_of(self.counts, self.scattered)
 
     @property
     def idle(self) -> int:
@@ -161,6 +160,12 @@ def spread(
     count = whole(partitions, "partitions", 1, MAX_COUNT)
     tallied = tally(keys, key_serializer, topic)
     return spread_of(tallied, tallied.places(count, partitioner), count)
+
+
+def skew_of(counts: Sequence[int], scattered: int = 0) -> float:
+    """Divide the largest count by the mean. ``scattered`` further records are spread evenly."""
+    records = sum(counts) + scattered
+    return (max(counts) * len(counts) + scattered) / records if records else 1.0
 
 
 def spread_of(tallied: Tally, places: Sequence[int | None], partitions: int) -> Spread:

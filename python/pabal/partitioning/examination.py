@@ -17,6 +17,7 @@ from pabal._client.placement import Rule, explain
 from pabal._requests import Client
 from pabal.display import percent, text_table
 from pabal.partitioning.backlogs import Backlog, backlogs_of, positions_of
+from pabal.partitioning.distribution import skew_of
 from pabal.partitioning.key_counts import key_text
 from pabal.partitioning.sampling import newest_share, offset_count
 from pabal.settings import PartitionerName
@@ -76,7 +77,7 @@ class Examination:
     @property
     def skew(self) -> float:
         """Records of the busiest partition divided by the mean; 1 is perfectly even."""
-        return max(self.counts) * self.partitions / self.records if self.records else 1.0
+        return skew_of(self.counts)
 
     def __repr__(self) -> str:
         headline = (

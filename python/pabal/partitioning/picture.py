@@ -8,6 +8,7 @@ from pathlib import Path
 
 from pabal._base.plurals import counted
 from pabal.display import text_table
+from pabal.partitioning.distribution import skew_of
 from pabal.partitioning.drawing import draw
 from pabal.partitioning.lanes import Lane
 from pabal.partitioning.svg import in_page, saved
@@ -55,8 +56,7 @@ class Picture:
     @property
     def skew(self) -> float:
         """Records of the busiest partition divided by the mean; 1 is perfectly even."""
-        counts = self.counts
-        return max(counts) * len(counts) / sum(counts) if any(counts) else 1.0
+        return skew_of(self.counts)
 
     @property
     def svg(self) -> str:
