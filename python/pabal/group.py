@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
 from pabal import _requests
-from pabal._base.arguments import INT32, Connected, TopicName, flag, items, text, whole
+from pabal._base.arguments import INT32, GroupHandle, TopicName, flag, items, text, whole
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address
@@ -44,7 +44,7 @@ _UNKNOWN = "\N{EN DASH}"
 
 
 @guiding()
-class Group(Connected):
+class Group(GroupHandle):
     """A consumer group. Each property asks the group's coordinator when it is read.
 
     It may also be a share group, whose start offsets take the place of committed offsets.

@@ -9,7 +9,9 @@ import operator
 import re
 from collections.abc import Iterable, Mapping
 from datetime import datetime
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn, TypeVar, overload
+
+from pabal._base.local_clusters import ClusterHandle
 
 __all__ = [
     "INT32",
@@ -19,7 +21,11 @@ __all__ = [
     "MAX_STRING_BYTES",
     "MAX_TIMESTAMP",
     "SETTINGS_BY_NAME",
+    "BrokerHandle",
+    "BrokerId",
     "Connected",
+    "GroupHandle",
+    "GroupName",
     "InvalidTextError",
     "TopicHandle",
     "TopicName",
@@ -28,6 +34,8 @@ __all__ = [
     "either",
     "flag",
     "host_and_port",
+    "id_of",
+    "is_address",
     "items",
     "mapping_of",
     "named",
@@ -91,36 +99,86 @@ class TopicHandle(Connected):
     _owner: object  # Its `pabal.Cluster`; None if that runs elsewhere.
 
 
+class GroupHandle(Connected):
+    """The base of `pabal.Group`, which can stand wherever the id of a group does."""
+
+    _id: str
+
+
+class BrokerHandle(Connected):
+    """The base of `pabal.Broker`, which can stand wherever the id of a broker does."""
+
+    _id: int
+
+
 TopicName = str | TopicHandle
+GroupName = str | GroupHandle
+BrokerId = int | BrokerHandle
 
 
-def named(value: V | TopicHandle) -> V | str:
-    """Return the name of a `pabal.Topic`, and any other value as it is.
+def named(value: V | TopicHandle | GroupHandle) -> V | str:
+    """Return the name of a `pabal.Topic` or `pabal.Group`, and any other value as it is.
 
     Examples
     --------
     >>> named(cluster.create_topic("orders")), named("bills")
     ('orders', 'bills')
     """
+    if isinstance(value, GroupHandle):
+        return value._id
     return value._name if isinstance(value, TopicHandle) else value
 
 
-def either(**spellings: V | None) -> V | None:
-    """Return the value of an argument that has two names.
+def id_of(broker: V | BrokerHandle) -> V | int:
+    """Return the id of a `pabal.Broker`, and any other value as it is.
+
+    Examples
+    --------
+    >>> id_of(cluster.broker(0)), id_of(1)
+    (0, 1)
+    """
+    return broker._id if isinstance(broker, BrokerHandle) else broker
+
+
+def is_address(value: object) -> bool:
+    """Return whether a value is a `pabal.Cluster`, or a text that ends with a port.
+
+    Examples
+    --------
+    >>> is_address(cluster), is_address("kafka:9092"), is_address("orders")
+    (True, True, False)
+    """
+    if isinstance(value, str):
+        return re.search(r":\d+$", value) is not None
+    return isinstance(value, ClusterHandle)
+
+
+@overload
+def either(**spellings: V | None) -> V | None: ...
+@overload
+def either(default: V, /, **spellings: V | None) -> V: ...
+def either(default: V | None = None, /, **spellings: V | None) -> V | None:
+    """Return the value of an argument that has two names. None and ``default`` mean not given.
 
     Examples
     --------
     >>> either(value_serializer=None, serializer="json")
     'json'
+    >>> either(10, limit=3, max_records=10)
+    3
     """
-    given = [value for value in spellings.values() if value is not None]
+    given = [
+        value
+        for value in spellings.values()
+        if value is not None and not (type(value) is type(default) and value == default)
+    ]
     if len(given) > 1:
         raise TypeError(f"{' and '.join(spellings)} are the same argument; give one of them")
-    return given[0] if given else None
+    return given[0] if given else default
 
 
 def text(value: object, name: str) -> str:
-    """Return ``value`` if it is a str that UTF-8 can encode, or the name of a `pabal.Topic`.
+    """Return ``value`` if it is a str that UTF-8 can encode, or the name of a topic or group.
 
     Raises
     ------
@@ -199,6 +257,10 @@ def topic_name(value: object) -> str:
     if not _TOPIC.fullmatch(name) or name in (".", ".."):
         from pabal.errors import InvalidTopicError
 
+        if is_address(name):
+            raise InvalidTopicError(
+                f"invalid topic name {_shown(name)}: pass an address as bootstrap_servers"
+            )
         raise InvalidTopicError(
             f"invalid topic name {_shown(name)}: use 1 to 249 letters, digits, '.', '_' and '-', "
             "but not '.' or '..' alone"
@@ -424,7 +486,7 @@ def _shown(value: object) -> str:
     return shown if len(shown) <= _MOST_SHOWN else f"{shown[:_MOST_SHOWN]}..."
 
 
-def broker_ids(brokers: Iterable[int]) -> list[int]:
+def broker_ids(brokers: Iterable[BrokerId]) -> list[int]:
     """Return the ids of brokers, checked.
 
     Examples
@@ -432,7 +494,7 @@ def broker_ids(brokers: Iterable[int]) -> list[int]:
     >>> broker_ids((0, 1))
     [0, 1]
     """
-    return [whole(broker, "a broker's id", -1, INT32) for broker in items(brokers, "brokers")]
+    return [whole(id_of(one), "a broker's id", -1, INT32) for one in items(brokers, "brokers")]
 
 
 def address_text(host: str, port: int) -> str:

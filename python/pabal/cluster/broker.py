@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Literal, Protocol
 
 from pabal import _core
-from pabal._base.arguments import Connected, TopicName, topic_name, whole
+from pabal._base.arguments import BrokerHandle, TopicName, topic_name, whole
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.real_time import monotonic, since_1970, time_until
@@ -45,7 +45,7 @@ class _DiskFaults(Protocol):
 
 
 @guiding()
-class Broker(Connected):
+class Broker(BrokerHandle):
     """One broker of a cluster, running or not.
 
     Examples
