@@ -37,7 +37,7 @@ from pabal import admin as blocking_admin
 from pabal import consumer as blocking_consumer
 from pabal import producer as blocking_producer
 from pabal._base import ending
-from pabal._base.arguments import Connected, TopicName, named, text
+from pabal._base.arguments import Connected, GroupName, TopicName, either, named, text
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address, ClusterHandle
@@ -46,7 +46,7 @@ from pabal._client import consumer_calls as calls
 from pabal._client.holders import POLLS, Holder
 from pabal._client.loop_driver import LoopDriver, TaskWorker, in_thread, outlast
 from pabal._client.loop_sender import AwaitedDelivery, LoopSender
-from pabal._client.poller import LONGEST_END
+from pabal._client.poller import ARROW_RECORDS, LONGEST_END
 from pabal._client.ranges import RangeReader, Ranges
 from pabal._client.steps import Steps
 from pabal._core import ArrowBatch, Record, RecordMetadata
@@ -302,7 +302,7 @@ class Producer(_Client[blocking_producer.Producer]):
     send_arrow = _in_bulk(blocking_producer.Producer.send_arrow)
     metrics = _direct(blocking_producer.Producer.metrics)
 
-    async def partitions_for(self, topic: str) -> int:
+    async def partitions_for(self, topic: TopicName) -> int:
         """Return the number of partitions of a topic."""
         self._check_loop()
         return await self._sender.partition_count(text(topic, "topic"))
@@ -526,31 +526,38 @@ class Consumer(_Client[blocking_consumer.Consumer]):
         await self._begin()
         await self._driver.run(calls.assign(self._poller, partitions))
 
-    async def poll(self, timeout: Duration = 0.0, max_records: int | None = None) -> list[Record]:
+    async def poll(
+        self, timeout: Duration = 0.0, max_records: int | None = None, *, limit: int | None = None
+    ) -> list[Record]:
         """Return the next records, or an empty list if none arrive in time."""
         poller, caller = self._poller, TaskWorker.current()
-        return await self._take(poller.poll(poller.take_records, timeout, max_records, caller))
+        most = max_records if limit is None else either(limit=limit, max_records=max_records)
+        return await self._take(poller.poll(poller.take_records, timeout, most, caller))
 
-    async def poll_arrow(self, timeout: Duration = 0.0, max_records: int = 1_000_000) -> ArrowBatch:
+    async def poll_arrow(
+        self, timeout: Duration = 0.0, max_records: int = ARROW_RECORDS, *, limit: int | None = None
+    ) -> ArrowBatch:
         """Return the next records as an Arrow record batch."""
         poller, caller = self._poller, TaskWorker.current()
-        return await self._take(poller.poll(poller.take_arrow, timeout, max_records, caller))
+        most = either(ARROW_RECORDS, limit=limit, max_records=max_records)
+        return await self._take(poller.poll(poller.take_arrow, timeout, most, caller))
 
     async def read(
-        self, ranges: Ranges | None = None, *, timeout: Duration = 30.0
+        self, ranges: Ranges | None = None, *, limit: int | None = None, timeout: Duration = 30.0
     ) -> AsyncIterator[Record]:
         """Yield the records up to the end that the partitions have when ``async for`` begins.
 
         See `pabal.Consumer.read`. Cancelling it loses nothing.
         """
         poller = self._poller
-        reader = RangeReader(poller, timeout)
+        reader = RangeReader(poller, timeout, limit)
         quick_step = poller.core.quick_step_function(POLLS.number)
+        is_quick = reader.limit is None  # Quick steps are not counted.
         try:
             await self._take(reader.begin(ranges, TaskWorker.current()))
             while record := await self._take(reader.next_record(TaskWorker.current())):
                 yield record
-                while poller.read is reader.identity and (record := quick_step()):
+                while is_quick and poller.read is reader.identity and (record := quick_step()):
                     yield record
         finally:
             reader.close()
@@ -564,7 +571,7 @@ class Consumer(_Client[blocking_consumer.Consumer]):
         tries: int = 1,
         retry_delay: Duration | None = None,
         max_retry_delay: Duration | None = None,
-        dead_letters: bool | str = False,
+        dead_letters: bool | TopicName = False,
         until_empty: bool = False,
     ) -> None:
         """Await ``function(record)`` for each record, and commit up to the first unfinished one.
@@ -579,7 +586,7 @@ class Consumer(_Client[blocking_consumer.Consumer]):
             tries=tries,
             retry_delay=retry_delay,
             max_retry_delay=max_retry_delay,
-            dead_letters=dead_letters,
+            dead_letters=named(dead_letters),
             until_empty=until_empty,
         )
         await self._begin()
@@ -695,7 +702,7 @@ class Queue(_Client[queue_client.QueueClient]):
         self,
         bootstrap_servers: Address,
         *topics: TopicName,
-        group: str,
+        group: GroupName,
         **config: Unpack[QueueArguments],
     ) -> None:
         super().__init__(
@@ -711,10 +718,13 @@ class Queue(_Client[queue_client.QueueClient]):
                 yield job
                 self._blocking.jobs.take_back(job, blocking_queue.UNDECIDED)
 
-    async def poll(self, timeout: Duration = _POLL_SECONDS, max_records: int = 10) -> list[Job]:
+    async def poll(
+        self, timeout: Duration = _POLL_SECONDS, max_records: int = 10, *, limit: int | None = None
+    ) -> list[Job]:
         """Return the next jobs, or an empty list if none arrive in time."""
         await self._begin()
-        return await self._polled(functools.partial(self._blocking.poll, timeout, max_records))
+        most = either(10, limit=limit, max_records=max_records)
+        return await self._polled(functools.partial(self._blocking.poll, timeout, most))
 
     async def run(
         self,

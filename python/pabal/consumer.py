@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from pabal import _core
 from pabal._base import ending
-from pabal._base.arguments import Connected, TopicName, either, topic_partition
+from pabal._base.arguments import Connected, TopicName, either, is_address, named, topic_partition
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address, ClusterHandle, located
@@ -27,7 +27,7 @@ from pabal._client.client_config import CONSUMER, bootstrap_text, group_options,
 from pabal._client.client_security import ClientSecurity
 from pabal._client.holders import POLLS, Holder, ThreadWorker, Worker
 from pabal._client.metrics import Meter
-from pabal._client.poller import LONGEST_END, Partition, Poller
+from pabal._client.poller import ARROW_RECORDS, LONGEST_END, Partition, Poller
 from pabal._client.ranges import RangeReader, Ranges
 from pabal._client.steps import Steps, run_steps
 from pabal._core import ArrowBatch, Record
@@ -121,7 +121,7 @@ class Consumer(Connected):
         start: Bound | None = None
         if since is not None:
             either(since=since, auto_offset_reset=given.get("auto_offset_reset"))
-            given["auto_offset_reset"], start = _start(since, given.get("group_id"))
+            given["auto_offset_reset"], start = _start(since, named(given.get("group_id")))
         options = resolve("Consumer", CONSUMER, given)
         group_options(options)
         self._group: str | None = options["group_id"]
@@ -235,14 +235,16 @@ class Consumer(Connected):
         self._poller.follow()
         return [TopicPartition(*one) for one in self._core.assignment()]
 
-    def poll(self, timeout: Duration = 0.0, max_records: int | None = None) -> list[Record]:
+    def poll(
+        self, timeout: Duration = 0.0, max_records: int | None = None, *, limit: int | None = None
+    ) -> list[Record]:
         """Return the next records, or an empty list if none arrive in time.
 
         Parameters
         ----------
         timeout : str, timedelta or float
             How long to wait for the first record, in seconds.
-        max_records : int, optional
+        limit, max_records : int, optional
             The most records to return; by default ``max_poll_records``.
 
         Raises
@@ -264,9 +266,12 @@ class Consumer(Connected):
         [b'tea']
         """
         poller, caller = self._poller, ThreadWorker.current()
-        return self._take(poller.poll(poller.take_records, timeout, max_records, caller))
+        most = max_records if limit is None else either(limit=limit, max_records=max_records)
+        return self._take(poller.poll(poller.take_records, timeout, most, caller))
 
-    def poll_arrow(self, timeout: Duration = 0.0, max_records: int = 1_000_000) -> ArrowBatch:
+    def poll_arrow(
+        self, timeout: Duration = 0.0, max_records: int = ARROW_RECORDS, *, limit: int | None = None
+    ) -> ArrowBatch:
         """Return the next records as an Arrow record batch, without a Python object for each.
 
         Pass it to ``pyarrow.record_batch``, ``polars.DataFrame``, ``duckdb`` or another reader of
@@ -277,7 +282,7 @@ class Consumer(Connected):
         ----------
         timeout : str, timedelta or float
             How long to wait for the first record, in seconds.
-        max_records : int
+        limit, max_records : int
             The most records to return.
 
         Examples
@@ -290,9 +295,12 @@ class Consumer(Connected):
         (2, ['topic', 'partition', 'offset', 'timestamp', 'key', 'value', 'headers'])
         """
         poller, caller = self._poller, ThreadWorker.current()
-        return self._take(poller.poll(poller.take_arrow, timeout, max_records, caller))
+        most = either(ARROW_RECORDS, limit=limit, max_records=max_records)
+        return self._take(poller.poll(poller.take_arrow, timeout, most, caller))
 
-    def read(self, ranges: Ranges | None = None, *, timeout: Duration = 30.0) -> Iterator[Record]:
+    def read(
+        self, ranges: Ranges | None = None, *, limit: int | None = None, timeout: Duration = 30.0
+    ) -> Iterator[Record]:
         """Yield the records up to the end that the partitions have now, and then stop.
 
         It continues after the last poll, read or seek, or at the group's committed offset.
@@ -305,6 +313,8 @@ class Consumer(Connected):
         ranges : mapping of partition to range, optional
             Read those of these offsets that exist now, and wait for open transactions among them.
             The partitions replace the consumer's, as with `assign`.
+        limit : int, optional
+            The most records to yield.
         timeout : str, timedelta or float
             How long to wait without progress, in seconds. The time in your loop does not count.
 
@@ -325,17 +335,18 @@ class Consumer(Connected):
         [b'tea', b'coffee', b'mate']
         [b'coffee']
         """
-        reader = RangeReader(self._poller, timeout)
+        reader = RangeReader(self._poller, timeout, limit)
         self._take(reader.begin(ranges, ThreadWorker.current()))
         return self._yielded(reader)
 
     def _yielded(self, reader: RangeReader) -> Iterator[Record]:
         # As a method, it keeps a consumer alive that nothing else refers to.
         poller, quick_step = self._poller, self._core.quick_step_function(POLLS.number)
+        is_quick = reader.limit is None  # Quick steps are not counted.
         with closing(reader):
             while record := self._take(reader.next_record(ThreadWorker.current())):
                 yield record
-                while poller.read is reader.identity and (record := quick_step()):
+                while is_quick and poller.read is reader.identity and (record := quick_step()):
                     yield record
 
     def __iter__(self) -> Iterator[Record]:
@@ -471,7 +482,7 @@ class Consumer(Connected):
         >>> producer.send_many("orders", [b"tea", b"coffee"]).result()
         2
         >>> with cluster.consumer("orders", since="earliest") as consumer:
-        ...     _ = consumer.poll(timeout=10, max_records=1)
+        ...     _ = consumer.poll(timeout=10, limit=1)
         ...     consumer.lag(("orders", 0))
         1
         """
@@ -573,7 +584,7 @@ class Consumer(Connected):
         >>> producer.send_many("orders", [b"tea", b"coffee"]).result()
         2
         >>> with cluster.consumer("orders", since="earliest") as consumer:
-        ...     _ = consumer.poll(timeout=10, max_records=1)
+        ...     _ = consumer.poll(timeout=10, limit=1)
         ...     consumer.metrics()["records_total"], consumer.metrics()["lag"]
         (1, 1)
         """
@@ -593,7 +604,7 @@ class Consumer(Connected):
         tries: int = 1,
         retry_delay: Duration | None = None,
         max_retry_delay: Duration | None = None,
-        dead_letters: bool | str = False,
+        dead_letters: bool | TopicName = False,
         until_empty: bool = False,
     ) -> None:
         """Call ``function(record)`` for each record, and commit up to the first unfinished one.
@@ -639,7 +650,7 @@ class Consumer(Connected):
             tries=tries,
             retry_delay=retry_delay,
             max_retry_delay=max_retry_delay,
-            dead_letters=dead_letters,
+            dead_letters=named(dead_letters),
             until_empty=until_empty,
         )
         self._runs.run(plan)
@@ -705,9 +716,7 @@ class Consumer(Connected):
 
 def address_and_topics(given: tuple[Any, ...], keyword: Address) -> tuple[Address, tuple[Any, ...]]:
     """Split a consumer's positional arguments. No topic has a name that ends in ``:PORT``."""
-    first = given[0] if given else None
-    is_text = isinstance(first, str) and re.search(r":\d+$", first) is not None
-    if keyword == "localhost:9092" and (is_text or isinstance(first, ClusterHandle)):
+    if keyword == "localhost:9092" and given and is_address(given[0]):
         return given[0], given[1:]
     if any(isinstance(one, ClusterHandle) for one in given):
         raise TypeError('give the address once, and first: pabal.Consumer(cluster, "orders")')

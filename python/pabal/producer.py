@@ -564,7 +564,7 @@ class Producer(Connected):
                 "with producer.transaction(): ..."
             )
 
-    def partitions_for(self, topic: str) -> int:
+    def partitions_for(self, topic: TopicName) -> int:
         """Return the number of partitions of a topic.
 
         Examples

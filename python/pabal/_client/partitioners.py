@@ -11,7 +11,7 @@ from inspect import signature
 from typing import Any, get_args, overload
 
 from pabal import _core
-from pabal._base.arguments import text, whole
+from pabal._base.arguments import TopicName, text, whole
 from pabal._base.frame_values import column_items
 from pabal.serializers import Format, Serializer, serialized, serializer_of
 from pabal.settings import Partitioner, PartitionerName
@@ -105,7 +105,7 @@ def partition_for(
     *,
     partitioner: PartitionerName | Partitioner = ...,
     key_serializer: Serializer | Format | None = ...,
-    topic: str = ...,
+    topic: TopicName = ...,
 ) -> int | None: ...
 def partition_for(
     key: object,
@@ -113,7 +113,7 @@ def partition_for(
     *,
     partitioner: PartitionerName | Partitioner = "java",
     key_serializer: Serializer | Format | None = None,
-    topic: str = "topic",
+    topic: TopicName = "topic",
 ) -> int | None:
     """Return the partition of a key, or None if the key does not decide it."""
     return partitions_for(
@@ -132,7 +132,7 @@ def partitions_for(
     *,
     partitioner: PartitionerName | Partitioner = ...,
     key_serializer: Serializer | Format | None = ...,
-    topic: str = ...,
+    topic: TopicName = ...,
 ) -> list[int | None]: ...
 def partitions_for(
     keys: Iterable[object],
@@ -140,11 +140,12 @@ def partitions_for(
     *,
     partitioner: PartitionerName | Partitioner = "java",
     key_serializer: Serializer | Format | None = None,
-    topic: str = "topic",
+    topic: TopicName = "topic",
 ) -> list[Any]:
     """Return the same for each key, which must be one that a producer takes."""
     count = whole(partitions, "partitions", 1, MAX_COUNT)
     given = column_items(keys, "keys", keeps_nan=key_serializer is not None)
+    topic = text(topic, "topic")
     data = serialized_keys(given, key_serializer, topic)
     if not callable(partitioner):
         return _core.partitions_for(data, count, key_partitioner(partitioner))
@@ -160,7 +161,7 @@ def serialized_keys(
 ) -> list[Any]:
     """Return the keys as the serializer writes them; without one, as they are."""
     key_serializer = serializer_of(key_serializer, "key_serializer")
-    text(topic, "topic")
+    topic = text(topic, "topic")
     if key_serializer is None:
         return keys
     return [serialized(key_serializer, key, topic, "key") for key in keys]

@@ -29,8 +29,10 @@ from pabal._core import ArrowBatch, Record
 from pabal.descriptions import OffsetAndMetadata, TopicPartition
 from pabal.settings import RebalanceListener
 
-__all__ = ["LONGEST_END", "Batch", "Partition", "Poller"]
+__all__ = ["ARROW_RECORDS", "LONGEST_END", "Batch", "Partition", "Poller"]
 
+# The default limit of an Arrow batch.
+ARROW_RECORDS = 1_000_000
 # How long it may take to commit and to leave the group.
 LONGEST_END: float = ending.LONGEST
 # Seconds for leaving the group, even if the commit has used up the time.
@@ -108,7 +110,7 @@ class Poller:
     ) -> Steps[Batch]:
         """Carry out `Consumer.poll`, with `take_records` or `take_arrow`."""
         limit = seconds(timeout, "timeout")
-        most = self.max_poll_records if most is None else whole(most, "max_records", 1)
+        most = self.max_poll_records if most is None else whole(most, "limit or max_records", 1)
         self.ask_for_more(POLLS, caller)
         self.end_read()
         if got := (yield from self.await_records(partial(take, most), limit)):

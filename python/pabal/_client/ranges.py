@@ -12,7 +12,7 @@ from contextlib import suppress
 from typing import Any, TypeVar
 
 from pabal import errors
-from pabal._base.arguments import LOG_END, LOG_START, mapping_of, topic_partition
+from pabal._base.arguments import LOG_END, LOG_START, mapping_of, topic_partition, whole
 from pabal._base.duration import Duration, seconds
 from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic, time_until
@@ -36,7 +36,9 @@ _ASSIGNMENT_SECONDS = 3.0
 class RangeReader:
     """One read. It ends early when its consumer polls, is reassigned or begins another read."""
 
-    def __init__(self, poller: Poller, timeout: Duration) -> None:
+    def __init__(self, poller: Poller, timeout: Duration, limit: int | None = None) -> None:
+        self.limit = None if limit is None else whole(limit, "limit")  # For `next_record`.
+        self._count = 0
         self._poller = poller
         self._core = poller.core
         self._timeout = seconds(timeout, "timeout")
@@ -90,6 +92,9 @@ class RangeReader:
         """Make a full step of the loop. Returns None at the end."""
         self._check_current()
         self._poller.ask_for_more(POLLS, caller)
+        if self._count == self.limit:
+            self.close()
+        self._count += 1
         record = None
         while record is None and not self.is_done:
             record = yield from self.advance(lambda: self._poller.take_next(POLLS))
@@ -259,7 +264,7 @@ def _checked(ranges: Mapping[Any, range] | int) -> dict[Partition, range]:
     if isinstance(ranges, int):
         raise TypeError(
             "expected a mapping of ranges by partition, not int; for a number of records, "
-            f"write list(itertools.islice(consumer.read(), {ranges}))"
+            f"write consumer.read(limit={ranges})"
         )
     for wanted in mapping_of(ranges, "ranges by partition").values():
         if not isinstance(wanted, range):

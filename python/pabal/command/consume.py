@@ -49,7 +49,9 @@ def add_options(parser: CommandParser) -> None:
     parser.add_request_options(_consume)
     parser.add_argument("topics", nargs="+", metavar="TOPIC")
     parser.add_argument("-f", "--follow", action="store_true", help="wait for more at the end")
-    parser.add_argument("-n", "--count", type=count, help="stop after this many records")
+    parser.add_argument(
+        "-n", "--limit", "--count", dest="count", type=count, help="stop after this many records"
+    )
     parser.add_argument(
         "--format",
         metavar="TEMPLATE",

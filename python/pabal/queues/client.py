@@ -14,7 +14,16 @@ from typing import Any
 
 from pabal import _core
 from pabal._base import ending
-from pabal._base.arguments import INT32, either, short_text, topic_names, whole
+from pabal._base.arguments import (
+    INT32,
+    GroupName,
+    TopicName,
+    either,
+    named,
+    short_text,
+    topic_names,
+    whole,
+)
 from pabal._base.duration import Duration, seconds
 from pabal._base.local_clusters import Address, located, open_queues
 from pabal._base.real_time import backoff, monotonic, time_until
@@ -63,11 +72,11 @@ class QueueClient:
         servers: Address,
         topics: tuple[object, ...],
         *,
-        group: str,
+        group: GroupName,
         tries: int | None = None,
         retry_delay: Duration | None = None,
         max_retry_delay: Duration | None = None,
-        dead_letters: bool | str | None = None,
+        dead_letters: bool | TopicName | None = None,
         job_timeout: Duration | None = 300.0,
         since: str | None = None,
         auto_offset_reset: str | None = None,
@@ -83,11 +92,11 @@ class QueueClient:
         self.topics = list(dict.fromkeys(topic_names(topics)))
         if not self.topics:
             raise TypeError('a queue needs a topic, as in Queue("host:9092", "mails", group="g")')
-        self.group = short_text(group, "group")
+        self.group = group = short_text(group, "group")
         if not group.strip():
             raise ValueError("group must not be empty")
         self._wishes = group_settings.wishes_of(
-            *(group, tries, retry_delay, max_retry_delay, dead_letters),
+            *(group, tries, retry_delay, max_retry_delay, named(dead_letters)),
             *(either(since=since, auto_offset_reset=auto_offset_reset), isolation_level),
         )
         if dead_letters and self._wishes[DEAD_LETTER_TOPIC].value in self.topics:
@@ -175,7 +184,7 @@ class QueueClient:
         self, timeout: float, max_records: int, goes_on: Callable[[], bool], is_run: bool = False
     ) -> list[Job]:
         """Return the next jobs. The wait ends early if the queue stops, or ``goes_on`` says so."""
-        most = whole(max_records, "max_records", 1, INT32)
+        most = whole(max_records, "limit or max_records", 1, INT32)
         deadline = monotonic() + timeout
 
         def is_wanted() -> bool:

@@ -7,7 +7,7 @@ from types import TracebackType
 from typing import TYPE_CHECKING
 
 from pabal._base import ending
-from pabal._base.arguments import Connected, TopicName
+from pabal._base.arguments import Connected, GroupName, TopicName, either
 from pabal._base.duration import Duration
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address
@@ -70,7 +70,7 @@ class Queue(Connected):
         self,
         bootstrap_servers: Address,
         *topics: TopicName,
-        group: str,
+        group: GroupName,
         **config: Unpack[QueueArguments],
     ) -> None:
         self._client = QueueClient(bootstrap_servers, topics, group=group, **config)
@@ -102,11 +102,13 @@ class Queue(Connected):
                 yield job
                 self._client.jobs.take_back(job, UNDECIDED)
 
-    def poll(self, timeout: Duration = POLL_SECONDS, max_records: int = 10) -> list[Job]:
+    def poll(
+        self, timeout: Duration = POLL_SECONDS, max_records: int = 10, *, limit: int | None = None
+    ) -> list[Job]:
         """Return the next jobs, or an empty list if none arrive within ``timeout``.
 
         The queue holds each job until it is decided or ``job_timeout`` has passed, also across
-        further polls. Ask for no more than you can finish in that time.
+        further polls. Set ``limit`` (or ``max_records``) to what you can finish in that time.
 
         Raises
         ------
@@ -126,7 +128,7 @@ class Queue(Connected):
         [(b'to bob', 2)]
         """
         self._client.check_open()
-        return self._client.poll(timeout, max_records)
+        return self._client.poll(timeout, either(10, limit=limit, max_records=max_records))
 
     def run(
         self, function: Callable[[Job], object], *, concurrency: int = 1, until_empty: bool = False
