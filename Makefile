@@ -52,7 +52,7 @@ SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
 .PHONY: demo build test test-all quick lint format wheel wheels docs databases browser sanitize \
     sanitize-build check-all check-compilers check-wheels check-aarch64 check-databases check-seeds \
     check-faults check-exhaustive check-macos check-shop check-reports check-bare bench bench-short \
-    bench-summary check-buckets lab sdist dist image check-image micromamba clean
+    bench-summary check-buckets lab sdist dist image check-image micromamba clean test-released
 
 demo: $(VENV)/.demo $(PRODUCT)
 	$(BIN)/pabal demo
@@ -71,6 +71,11 @@ test-all: SUITE = all
 test-all: databases browser $(VENV)/.test build/.tests
 	$(CTEST) build/release -LE exhaustive
 	$(PYTEST) --suite=$(SUITE) $(PYTEST_FLAGS)
+
+# The tests and examples of the last release, or of RELEASE=COMMIT, that were edited since.
+test-released: BIN := $(CURDIR)/$(BIN)
+test-released: databases browser $(VENV)/.test build/.tests
+	$(BIN)/python .ci/released.py $(if $(RELEASE),--release $(RELEASE)) -- $(PYTEST) $(PYTEST_FLAGS)
 
 quick: $(VENV)/.test $(VENV)/.installed
 	$(BIN)/python .ci/quick.py $(if $(SINCE),--since $(SINCE)) -- $(PYTEST)
@@ -118,7 +123,7 @@ sanitize-build: build/.system-clang
 
 check-all: demo lint wheel test-all sanitize check-seeds check-wheels check-databases check-aarch64 \
     check-exhaustive check-macos check-compilers check-faults check-shop check-reports check-bare \
-    check-buckets check-image
+    check-buckets check-image test-released
 
 check-exhaustive: databases $(VENV)/.test build/.tests
 	$(CTEST) build/release -L exhaustive

@@ -1,0 +1,108 @@
+"""`make test-released` finds a break, however the test that showed it was edited."""
+
+import os
+import subprocess
+import sys
+
+import pytest
+
+from changes import git
+from repo.lint_test import ROOT, commit
+
+RELEASE = {
+    "pytest.ini": "[pytest]\npythonpath = tests\naddopts = --import-mode=importlib\n",
+    "python/shop.py": "PRICE = 2\n",
+    "docs/guides/shop.md": "Prices\n\n```python\nassert shop.PRICE == 2\n```\n",
+    "tests/support/prices.py": "def expected(): return 2\n",
+    "tests/conftest.py": "import pytest\n@pytest.fixture\ndef price(): return 2\n",
+    "tests/shop/price.txt": "2",
+    "tests/shop/price_test.py": """
+import shop
+from pathlib import Path
+from support.prices import expected
+
+USUAL = 2
+def test_body(): assert shop.PRICE == 2
+def test_constant(): assert shop.PRICE == USUAL
+def test_helper(): assert shop.PRICE == expected()
+def test_fixture(price): assert shop.PRICE == price
+def test_data(): assert shop.PRICE == int(Path(__file__).with_name("price.txt").read_text())
+""",
+    "tests/repo/manual_test.py": """
+import pytest, shop
+
+@pytest.mark.parametrize("name", [f"guides/{shop.__name__}"])
+def test_page(name): exec(open(f"docs/{name}.md").read().split("\\n")[3])
+""",
+}
+PRICES = "tests/shop/price_test.py"
+
+
+@pytest.fixture
+def root(tmp_path):
+    """A repository in which a break has followed the release."""
+    for name, text in RELEASE.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text)
+    git(tmp_path, "init", "--quiet")
+    commit(tmp_path)
+    edit(tmp_path, "python/shop.py", "2", "3")
+    return tmp_path
+
+
+def edit(root, name, old, new):
+    (root / name).write_text(RELEASE[name].replace(old, new))
+
+
+def gate(root):
+    command = [sys.executable, ROOT / ".ci" / "released.py", "--release", "HEAD", "--"]
+    variables = {"PYTHONPATH": str(root / "python"), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    return subprocess.run(
+        [*command, sys.executable, "-m", "pytest"],
+        cwd=root,
+        env=os.environ | variables,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+
+
+@pytest.mark.parametrize(
+    ("name", "old", "new", "test"),
+    [
+        (PRICES, "== 2", "== 3", "test_body"),
+        (PRICES, "def test_body", "# ", "test_body"),
+        (PRICES, "def test_body", "@skip\ndef test_body", "test_body"),
+        (PRICES, "USUAL = 2", "USUAL = 3", "test_constant"),
+        ("tests/support/prices.py", "2", "3", "test_helper"),
+        ("tests/conftest.py", "2", "3", "test_fixture"),
+        ("tests/shop/price.txt", "2", "3", "test_data"),
+        ("docs/guides/shop.md", "2", "3", "test_page"),
+    ],
+)
+def test_only_the_edited_test_runs_and_shows_the_break(root, name, old, new, test):
+    edit(root, name, old, new)
+    done = gate(root)
+    assert done.returncode == 1
+    assert f"::{test}" in done.stdout
+    assert " 1 failed" in done.stdout
+
+
+def test_a_deleted_file_runs_whole(root):
+    (root / PRICES).unlink()
+    assert " 5 failed" in gate(root).stdout
+
+
+def test_comments_prose_and_new_tests_run_nothing_twice(root):
+    edit(root, PRICES, "USUAL = 2", "USUAL = 2  # Euros.\ndef test_new(): pass")
+    edit(root, "docs/guides/shop.md", "Prices", "Our prices")
+    assert gate(root).returncode == 0
+
+
+@pytest.mark.parametrize("test", [PRICES, f"{PRICES}::test_b*"])
+@pytest.mark.parametrize(("kind", "status"), [("wrong result", 0), ("inconvenient", 1)])
+def test_a_failure_needs_one_of_the_known_reasons(root, test, kind, status):
+    edit(root, PRICES, "== 2", "== 3")
+    (root / "tests/upgrade").mkdir()
+    (root / "tests/upgrade/may_fail.txt").write_text(f"{test}  {kind}: the tax was missing\n")
+    assert gate(root).returncode == status
