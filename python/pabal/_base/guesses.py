@@ -94,7 +94,7 @@ def refuse_module_attribute(module: str, known: Collection[str], name: str) -> N
     raise AttributeError(f"module {module!r} has no attribute {name!r}{way}", name=name)
 
 
-def checking_keywords(function: F) -> F:
+def checking_keywords(function: F, shown_as: str | None = None) -> F:
     """Add a `hint` to the error of a function or method for an unknown keyword."""
     code = function.__code__
     arguments = code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]
@@ -105,18 +105,19 @@ def checking_keywords(function: F) -> F:
         __tracebackhide__ = True
         for name in keywords:
             if name not in arguments:
-                refuse_keyword(function.__qualname__, name, known)
+                refuse_keyword(shown_as or function.__qualname__, name, known)
         return function(*values, **keywords)
 
     return cast(F, call)
 
 
-def guiding(*, unwrapped: Collection[str] = ()) -> Callable[[C], C]:
+def guiding(*, unwrapped: Collection[str] = (), known_as: str | None = None) -> Callable[[C], C]:
     """Return a class decorator that adds a `hint` to errors for unknown attributes and keywords.
 
     Type checkers do not see the ``__getattr__`` that it adds, so they still report both mistakes.
     The ``unwrapped`` methods run once per record, and keep the error of Python for a keyword.
-    It also explains the operators and assignments that `habits` lists.
+    It also explains the operators and assignments that `habits` lists. A base class gets the hints
+    of the class that it is ``known_as``.
 
     Examples
     --------
@@ -126,19 +127,21 @@ def guiding(*, unwrapped: Collection[str] = ()) -> Callable[[C], C]:
     """
 
     def decorate(kind: C) -> C:
-        added: dict[str, object] = {"__getattr__": _explaining_attributes(kind)}
+        owner = known_as or kind.__name__
+        missing = vars(kind).get("__getattr__") or _explaining_attributes(kind, known_as)
+        added: dict[str, object] = {"__getattr__": missing}
         for name, member in vars(kind).items():
             is_public = name in ("__init__", "__call__") or not name.startswith("_")
             if is_public and name not in unwrapped and _can_be_wrapped(member):
-                added[name] = checking_keywords(member)
+                added[name] = checking_keywords(member, f"{owner}.{name}")
         for name, complaint in _OPERATORS.items():
-            if way := _line(kind.__name__, name):
-                added[name] = _refusing(f"{kind.__name__!r} object {complaint}{way}")
+            if way := _line(owner, name):
+                added[name] = _refusing(f"{owner!r} object {complaint}{way}")
         if "__getitem__" in added and not hasattr(kind, "__iter__"):
             added["__iter__"] = None  # Otherwise Python would iterate by index.
-        if f"{kind.__name__}.__setattr__" in LINES:
+        if f"{owner}.__setattr__" in LINES:
             added["__setattr__"] = _checking_assignments(kind)
-        if not hasattr(kind, "__aenter__") and _line(kind.__name__, "__aenter__"):
+        if not hasattr(kind, "__aenter__") and _line(owner, "__aenter__"):
             # `async with` does not call __getattr__.
             added["__aenter__"] = property(lambda self: _refuse_attribute(self, "__aenter__"))
             added["__dir__"] = _readable_names
@@ -188,14 +191,14 @@ def _line(owner: str, name: str) -> str:
     return ""
 
 
-def _explaining_attributes(kind: Any) -> Callable[[Any, str], object]:
+def _explaining_attributes(kind: Any, known_as: str | None) -> Callable[[Any, str], object]:
     def missing(self: Any, name: str) -> object:
         __tracebackhide__ = True
         if inherited := getattr(super(kind, self), "__getattr__", None):  # From a user's mixin.
             return inherited(name)
         if name.startswith("_") or hasattr(self.__class__, name):
             return object.__getattribute__(self, name)  # Raises Python's error, or a property's.
-        return _refuse_attribute(self, name)
+        return _refuse_attribute(self, name, known_as)
 
     return missing
 
@@ -204,9 +207,9 @@ def _readable_names(self: object) -> list[str]:
     return [name for name in object.__dir__(self) if name != "__aenter__" or hasattr(self, name)]
 
 
-def _refuse_attribute(self: object, name: str) -> NoReturn:
+def _refuse_attribute(self: object, name: str, known_as: str | None = None) -> NoReturn:
     __tracebackhide__ = True
-    owner = type(self).__name__
+    owner = known_as or type(self).__name__
     way = hint(owner, name, [one for one in object.__dir__(self) if not one.startswith("_")])
     # Without `obj`, Python appends no second suggestion of its own.
     raise AttributeError(f"{owner!r} object has no attribute {name!r}{way}", name=name)

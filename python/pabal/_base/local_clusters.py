@@ -1,4 +1,4 @@
-"""The clusters that this process has started and not closed yet, and the queues on them."""
+"""The clusters that this process has started or connected to, and the queues on them."""
 
 from __future__ import annotations
 
@@ -43,11 +43,20 @@ class KnownClients(Protocol):
     def first_offset(self, group: str, topic_id: str, partition: int) -> int | None: ...
 
 
-class LocalCluster(Protocol):
-    """What the lower layers need of the parts of a cluster."""
+class OpenCluster(Protocol):
+    """What the lower layers need of any cluster; see ``cluster/backend.py``."""
 
-    owner: object  # The `pabal.Cluster`.
-    services: list[Callable[[], object]]  # Called before the brokers stop.
+    owner: object  # The object that users hold.
+    services: list[Callable[[], object]]  # Called when the cluster is closed.
+
+    @property
+    def registry(self) -> Any: ...
+    def client_arguments(self, config: Mapping[str, object]) -> dict[str, Any]: ...
+
+
+class LocalCluster(OpenCluster, Protocol):
+    """What they need of a cluster that this process has started."""
+
     wait_checks: list[Callable[[], None]]  # Each raises if an application has died.
 
     @property
@@ -58,9 +67,6 @@ class LocalCluster(Protocol):
     def has_shortcuts(self) -> bool: ...
     @property
     def data_dir(self) -> Path: ...
-    @property
-    def registry_url(self) -> str | None: ...
-    def client_arguments(self, config: Mapping[str, object]) -> dict[str, Any]: ...
     def watch_fetches(self) -> FetchWatch: ...
     def is_among(self, servers: str) -> bool: ...
     def await_topic(self, name: str, topic_id: str, partitions: int) -> None: ...
@@ -77,8 +83,15 @@ class OpenQueue(Protocol):
 
 open_queues: weakref.WeakSet[OpenQueue] = weakref.WeakSet()
 open_clusters: weakref.WeakSet[LocalCluster] = weakref.WeakSet()
+connected_clusters: weakref.WeakSet[OpenCluster] = weakref.WeakSet()
 # Called with the parts of each cluster that has started.
 start_watchers: list[Callable[[Any], None]] = []
+
+
+def backend_of(address: Address) -> OpenCluster | None:
+    """Return the inside of an open cluster that stands for an address."""
+    clusters: list[OpenCluster] = [*open_clusters, *connected_clusters]
+    return next((one for one in clusters if one.owner is address), None)
 
 
 def located(
@@ -93,8 +106,7 @@ def located(
     """
     if not isinstance(address, ClusterHandle):
         return address, dict(settings)
-    parts = next((one for one in open_clusters if one.owner is address), None)
-    if parts is None:
+    if (backend := backend_of(address)) is None:
         raise RuntimeError(f"{address!r} is not an open pabal.Cluster")
-    arguments = parts.client_arguments(settings)
+    arguments = backend.client_arguments(settings)
     return arguments.pop("bootstrap_servers"), arguments

@@ -7,17 +7,17 @@ import warnings
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pabal import _requests
-from pabal._base.arguments import broker_ids, mapping_of, topic_name, whole
+from pabal._base.arguments import BrokerId, broker_ids, mapping_of, topic_name, whole
 from pabal._base.duration import Duration, seconds
 from pabal._base.plurals import counted
 from pabal._base.real_time import attempts, monotonic
 from pabal._requests import Client
 from pabal.balancing.mover import Move, Mover, Progress, cancel_running, elect_preferred
 from pabal.balancing.planner import plan_replicas
-from pabal.balancing.scope import Scope, Topics
+from pabal.balancing.scope import Factors, Scope, Topics
 from pabal.balancing.state import CORDON, ClusterState, read_state
 from pabal.balancing.throttles import Throttles
 from pabal.descriptions import TopicPartition
@@ -77,17 +77,17 @@ class Plan:
     def __init__(
         self,
         connect: Connect,
-        remove: Iterable[int],
-        factors: Mapping[str, int] | None,
+        remove: Iterable[BrokerId],
+        factors: Factors | None,
         only: Topics | None = None,
         exclude: Topics = (),
     ) -> None:
         self._connect = connect
         self._leaving = broker_ids(remove)
-        given = {} if factors is None else mapping_of(factors, "replication factors by topic")
+        given: Mapping[Any, int] = {} if factors is None else factors
         self._factors = {
             topic_name(topic): whole(factor, "a replication factor", 1, _MOST_REPLICAS)
-            for topic, factor in given.items()
+            for topic, factor in mapping_of(given, "replication factors by topic").items()
         }
         self._scope = Scope.of(only, exclude, self._factors, is_removal=bool(self._leaving))
         with connect() as connected:
@@ -234,8 +234,8 @@ class Plan:
 def plan_balance(
     admin: Admin,
     *,
-    remove: Iterable[int] = (),
-    replication_factors: Mapping[str, int] | None = None,
+    remove: Iterable[BrokerId] = (),
+    replication_factors: Factors | None = None,
     only: Topics | None = None,
     exclude: Topics = (),
 ) -> Plan:

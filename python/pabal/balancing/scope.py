@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple
 
-from pabal._base.arguments import topic_names
+from pabal._base.arguments import TopicName, topic_names
 from pabal.balancing.state import ClusterState
 
-__all__ = ["Scope", "Topics"]
+__all__ = ["Factors", "Scope", "Topics"]
 
-Topics = str | Iterable[str]
+Topics = TopicName | Iterable[TopicName]
+Factors = Mapping[str, int] | Mapping[TopicName, int]  # The keys of a mapping are invariant.
 
 
 class Scope(NamedTuple):

@@ -7,10 +7,10 @@ While the network is cut, brokers are waited for at most three seconds.
 from __future__ import annotations
 
 import secrets
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, TypedDict
 
-from pabal._base.arguments import items, text
+from pabal._base.arguments import GroupName, TopicName, items, text
 from pabal._base.duration import Duration, seconds
 from pabal._base.real_time import since_1970
 from pabal.cluster.certificates import NEVER
@@ -20,7 +20,7 @@ from pabal.cluster.waiting import wait_for_brokers
 if TYPE_CHECKING:
     from pabal.acls import Acl
     from pabal.admin import Admin
-    from pabal.cluster.broker import Broker
+    from pabal.cluster.backend import Backend
     from pabal.cluster.parts import Parts
 
 _ITERATIONS = 4096  # The fewest that SCRAM allows.
@@ -30,8 +30,8 @@ _DAY = 86_400
 class Resources(TypedDict, total=False):
     """What an ACL applies to; see `Cluster.allow`."""
 
-    topic: str | Sequence[str]
-    group: str | Sequence[str]
+    topic: TopicName | Sequence[TopicName]
+    group: GroupName | Sequence[GroupName]
     transactional_id: str | Sequence[str]
     cluster: bool
     prefixed: bool
@@ -39,7 +39,7 @@ class Resources(TypedDict, total=False):
 
 
 def add_rules(
-    parts: Parts,
+    backend: Backend,
     permission: str,
     user: str,
     operations: Iterable[str],
@@ -52,16 +52,16 @@ def add_rules(
         known = ", ".join(Resources.__annotations__)
         raise TypeError(f"{permission}() has no argument {min(unknown)!r}; it takes {known}")
     principal = f"User:{text(user, 'user').removeprefix('User:')}"
-    return _add_acls(parts, rules(permission, principal, operations, **resources), deadline)
+    return _add_acls(backend, rules(permission, principal, operations, **resources), deadline)
 
 
-def revoke(parts: Parts, acls: Iterable[Acl], deadline: float) -> None:
+def revoke(backend: Backend, acls: Iterable[Acl], deadline: float) -> None:
     if isinstance(acls, str):
         raise TypeError("revoke() takes what allow() returned; for a user, call revoke_user()")
-    _check_acls(parts)
-    with parts.new_admin(deadline) as admin:
+    backend.check_acls()
+    with backend.new_admin(deadline) as admin:
         removed = set(admin.delete_acls(items(acls, "acls")))
-    _await(parts, "the ACLs", lambda admin: removed.isdisjoint(admin.describe_acls()), deadline)
+    backend.await_change("the ACLs", lambda admin: removed.isdisjoint(admin.describe_acls()), deadline)
 
 
 def add_user(parts: Parts, user: str, password: str | None, deadline: float) -> None:
@@ -78,13 +78,17 @@ def revoke_user(parts: Parts, user: str, deadline: float) -> None:
         keyring.check_known(user)
         _add_acls(parts, _ban(user), deadline)
     if keyring.security._mechanism:
-        with parts.new_admin(deadline) as admin:
-            admin.delete_user(user)
-        _await(parts, "the users", lambda admin: user not in admin.describe_users(), deadline)
+        delete_password(parts, user, deadline)
+
+
+def delete_password(backend: Backend, user: str, deadline: float) -> None:
+    with backend.new_admin(deadline) as admin:
+        admin.delete_user(user)
+    backend.await_change("the users", lambda admin: user not in admin.describe_users(), deadline)
 
 
 def set_quota(
-    parts: Parts,
+    backend: Backend,
     user: str | None,
     client_id: str | None,
     limits: Mapping[str, float | None],
@@ -97,14 +101,14 @@ def set_quota(
     }
     if not entity or not limits:
         raise TypeError("set_quota() needs a user or client_id, and a limit")
-    with parts.new_admin(deadline) as admin:
+    with backend.new_admin(deadline) as admin:
         admin.alter_quotas(entity, limits)
 
     def is_applied(admin: Admin) -> bool:
         found = next((one.limits for one in admin.describe_quotas() if one.entity == entity), {})
         return all(found.get(name) == limit for name, limit in limits.items())
 
-    _await(parts, "the quota", is_applied, deadline)
+    backend.await_change("the quota", is_applied, deadline)
 
 
 def renew_certificate(
@@ -147,7 +151,7 @@ def _add_users(parts: Parts, users: Mapping[str, str | None], deadline: float) -
             user: password or keyring.passwords.get(user) or secrets.token_hex(16)
             for user, password in users.items()
         }
-        _set_passwords(parts, passwords, deadline)
+        set_passwords(parts, passwords, deadline)
     if security._certificate_suffices and security._acls:
         _lift_bans(parts, users, deadline)
     if security._mutual_tls:
@@ -156,9 +160,9 @@ def _add_users(parts: Parts, users: Mapping[str, str | None], deadline: float) -
     keyring.passwords.update(users)
 
 
-def _set_passwords(parts: Parts, passwords: Mapping[str, str], deadline: float) -> None:
+def set_passwords(backend: Backend, passwords: Mapping[str, str], deadline: float) -> None:
     # Brokers reveal only the iterations of a password, so each change takes another number.
-    with parts.new_admin(deadline) as admin:
+    with backend.new_admin(deadline) as admin:
         before = admin.describe_users()
         counts = {
             user: _ITERATIONS + (_ITERATIONS in before.get(user, {}).values()) for user in passwords
@@ -172,7 +176,7 @@ def _set_passwords(parts: Parts, passwords: Mapping[str, str], deadline: float) 
             list(found.get(user, {}).values()) == [count, count] for user, count in counts.items()
         )
 
-    _await(parts, "the users", is_applied, deadline)
+    backend.await_change("the users", is_applied, deadline)
 
 
 def _lift_bans(parts: Parts, users: Iterable[str], deadline: float) -> None:
@@ -182,26 +186,12 @@ def _lift_bans(parts: Parts, users: Iterable[str], deadline: float) -> None:
         revoke(parts, bans, deadline)
 
 
-def _add_acls(parts: Parts, acls: list[Acl], deadline: float) -> list[Acl]:
-    _check_acls(parts)
-    with parts.new_admin(deadline) as admin:
+def _add_acls(backend: Backend, acls: list[Acl], deadline: float) -> list[Acl]:
+    backend.check_acls()
+    with backend.new_admin(deadline) as admin:
         admin.create_acls(acls)
-    _await(parts, "the ACLs", lambda admin: set(acls) <= set(admin.describe_acls()), deadline)
+    backend.await_change("the ACLs", lambda admin: set(acls) <= set(admin.describe_acls()), deadline)
     return acls
-
-
-def _check_acls(parts: Parts) -> None:
-    if not parts.logins.secured().security._acls:
-        raise RuntimeError("the cluster has no ACLs: start it with Security(acls=True)")
-
-
-def _await(parts: Parts, what: str, is_applied: Callable[[Admin], bool], deadline: float) -> None:
-    def is_applied_by(broker: Broker, limit: float) -> bool:
-        with parts.new_admin(limit, broker) as admin:
-            return is_applied(admin)
-
-    brokers = parts.network.best_connected()
-    wait_for_brokers(brokers, is_applied_by, what, deadline, is_cut=parts.network.is_cut)
 
 
 def _ban(user: str) -> list[Acl]:

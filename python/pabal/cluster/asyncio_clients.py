@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from pabal import aio
-from pabal._base.arguments import TopicName
+from pabal._base.arguments import GroupName, TopicName
 from pabal._base.guesses import guiding
-from pabal.cluster.logins import Logins
+from pabal.cluster.backend import Backend
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -21,8 +21,8 @@ __all__ = ["AsyncioClients"]
 class AsyncioClients:
     """Makes the clients of `pabal.aio`, with the arguments of the same methods of a cluster."""
 
-    def __init__(self, logins: Logins) -> None:
-        self._logins = logins
+    def __init__(self, backend: Backend) -> None:
+        self._backend = backend
 
     def producer(
         self,
@@ -32,7 +32,7 @@ class AsyncioClients:
         **config: Unpack[ProducerArguments],
     ) -> aio.Producer:
         """Return a `pabal.aio.Producer` that is connected to the cluster."""
-        return aio.Producer(**self._logins.arguments(user, config, listener))
+        return aio.Producer(**self._backend.client_arguments(config, user, listener))
 
     def consumer(
         self,
@@ -42,18 +42,18 @@ class AsyncioClients:
         **config: Unpack[ConsumerArguments],
     ) -> aio.Consumer:
         """Return a `pabal.aio.Consumer` that is connected to the cluster."""
-        return aio.Consumer(*topics, **self._logins.arguments(user, config, listener))
+        return aio.Consumer(*topics, **self._backend.client_arguments(config, user, listener))
 
     def queue(
         self,
         *topics: TopicName,
-        group: str,
+        group: GroupName,
         user: str | None = None,
         listener: str | None = None,
         **config: Unpack[QueueArguments],
     ) -> aio.Queue:
         """Return a `pabal.aio.Queue` that is connected to the cluster."""
-        arguments = self._logins.arguments(user, config, listener)
+        arguments = self._backend.client_arguments(config, user, listener)
         return aio.Queue(arguments.pop("bootstrap_servers"), *topics, group=group, **arguments)
 
     def admin(
@@ -64,4 +64,4 @@ class AsyncioClients:
         **config: Unpack[AdminSettings],
     ) -> aio.Admin:
         """Return a `pabal.aio.Admin` that is connected to the cluster."""
-        return aio.Admin(**self._logins.arguments(user, config, listener))
+        return aio.Admin(**self._backend.client_arguments(config, user, listener))

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Literal
 
-__all__ = ["Login", "java_properties_text", "settings_for"]
+__all__ = ["Login", "Settings", "java_properties_text", "login_of", "settings_for"]
 
 Library = Literal["pabal", "librdkafka", "confluent-kafka", "java", "kafka-python", "aiokafka"]
 
@@ -26,12 +26,41 @@ class Login:
     password: str | None = field(default=None, repr=False)
 
 
-class _Settings(dict[str, Any]):
+class Settings(dict[str, Any]):
     """A dict that hides its passwords in notebooks and in the reports of failed tests."""
 
     def __repr__(self) -> str:
-        hidden = {name: "[hidden]" for name in self if re.search("password|jaas", name)}
+        secret = "password|jaas|secret|key$|key_pem|oauthbearer_config"
+        hidden = {name: "[hidden]" for name in self if re.search(secret, name)}
         return repr({**self, **hidden})
+
+
+def login_of(servers: str, security: Mapping[str, str]) -> Login:
+    """Return the login that these settings of the core describe, if all libraries can spell it."""
+    left = dict(security)
+
+    def pem_file(name: str) -> Path | None:
+        is_pem = name in left and b"-----BEGIN" in Path(left[name]).read_bytes()
+        return Path(left.pop(name)) if is_pem else None
+
+    if (key := left.get("ssl.key.location")) and key == left.get("ssl.certificate.location"):
+        left["ssl.keystore.location"] = key
+        del left["ssl.key.location"], left["ssl.certificate.location"]
+    login = Login(
+        servers,
+        left.pop("security.protocol", "PLAINTEXT"),
+        pem_file("ssl.truststore.location"),
+        pem_file("ssl.keystore.location"),
+        left.pop("sasl.mechanism", None),
+        left.pop("sasl.username", None),
+        left.pop("sasl.password", None),
+    )
+    if left:
+        raise ValueError(
+            f"cannot translate {', '.join(sorted(left))} for another library: "
+            "give its clients their login yourself"
+        )
+    return login
 
 
 def settings_for(library: Library, login: Login) -> dict[str, Any]:
@@ -44,7 +73,7 @@ def settings_for(library: Library, login: Login) -> dict[str, Any]:
     """
     if not isinstance(library, str) or library not in _LIBRARIES:
         raise ValueError(f"library must be one of {', '.join(_LIBRARIES)}, not {library!r}")
-    return _Settings(
+    return Settings(
         (name, str(value) if isinstance(value, Path) else value)
         for name, value in _LIBRARIES[library](login).items()
         if value is not None

@@ -1,74 +1,63 @@
 """A cluster of real brokers on loopback ports, started and controlled from Python.
 
-This file declares and documents what users call. The state is in `Parts`.
+This file declares and documents what only the owner of the brokers can do; `BaseCluster` has the
+rest. The state is in `Parts`.
 """
 
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from datetime import timedelta
+from collections.abc import Callable, Collection, Iterable, Mapping
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
-from pabal import _requests
 from pabal._base import reruns
-from pabal._base.arguments import Connected, TopicName, flag, items, text, topic_count
+from pabal._base.arguments import (
+    BrokerId,
+    GroupName,
+    TopicName,
+    items,
+    text,
+)
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
-from pabal._base.properties import topic_properties
-from pabal._base.real_time import monotonic
-from pabal.balancing.plan import DEFAULT_THROTTLE, Plan
-from pabal.balancing.scope import Topics
+from pabal._base.local_clusters import Address
+from pabal.balancing.plan import DEFAULT_THROTTLE
 from pabal.cluster import access, resizing
-from pabal.cluster.access import Resources
+from pabal.cluster.base import BaseCluster, deadline_of
 from pabal.cluster.broker import Broker, Isolation, start_brokers
-from pabal.cluster.client_settings import Library
 from pabal.cluster.clock import Clock
+from pabal.cluster.connected import ConnectedCluster
 from pabal.cluster.layout import Ports
 from pabal.cluster.overview import overview_html
 from pabal.cluster.parts import Parts
 from pabal.cluster.racks import Rack, rack_name
 from pabal.cluster.security import Security
 from pabal.cluster.timeline import Timeline
-from pabal.cluster.topic import Topic, topic_of
-from pabal.cluster.waiting import wait_for_topic, wait_until, wait_until_in_sync
 from pabal.faults import Fault, on_coordinators, on_network, on_requests
 from pabal.faults.catalog import ErrorChoice
 from pabal.faults.on_requests import Selection
 from pabal.faults.requests import Requests, select_requests
-from pabal.faults.target import OWN_CLIENT_ID
-from pabal.group import Group, group_of
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from typing_extensions import Self, Unpack
+    from typing_extensions import Unpack
 
-    from pabal.acls import Acl
-    from pabal.admin import Admin
     from pabal.backups import Backups
-    from pabal.cluster.asyncio_clients import AsyncioClients
-    from pabal.connect.worker import Worker
     from pabal.console import Console
-    from pabal.consumer import Consumer
-    from pabal.links import Link
-    from pabal.producer import Producer
-    from pabal.queues import Queue
-    from pabal.registry import Registry
-    from pabal.settings import AdminSettings, ConsumerArguments, ProducerArguments, QueueArguments
-    from pabal.streams import Streams
+    from pabal.registry_client import RegistryClient
+    from pabal.settings import SecuritySettings
 
 __all__ = ["Cluster", "parts_of"]
 
-T = TypeVar("T")
-
 
 @guiding()
-class Cluster:
+class Cluster(BaseCluster):
     """A cluster of brokers on loopback ports, which runs until it is closed.
 
-    A notebook's cell that runs again closes the cluster that it replaces.
+    A notebook's cell that runs again closes the cluster that it replaces. For a cluster that runs
+    elsewhere, use `connect`.
 
     Parameters
     ----------
@@ -100,9 +89,9 @@ class Cluster:
         Gives up pabal's shortcuts and defaults for Kafka's, so that a test cannot rely on them. A
         missing topic is first reported as unknown, a new group waits three seconds, a killed leader
         is replaced after nine, and topics have one replica. ``config`` still applies.
-    restore : path or Backups, optional
-        A folder or ``s3://bucket/prefix``, with whose latest backup the cluster begins.
-        `pabal.restore` can choose an earlier backup, a time or some topics.
+    restore : path, Backups or dict, optional
+        A folder or ``s3://bucket/prefix``, with whose latest backup the cluster begins. A dict has
+        the arguments of `pabal.restore`, such as ``{"path": "shop", "topics": "orders"}``.
     timeout : str, timedelta or float
         How long the start may take, in seconds.
 
@@ -136,12 +125,12 @@ class Cluster:
         config: Mapping[str, object] | None = None,
         security: Security | None = None,
         like_kafka: bool = False,
-        restore: str | os.PathLike[str] | Backups | None = None,
+        restore: str | os.PathLike[str] | Backups | Mapping[str, Any] | None = None,
         timeout: Duration = 30.0,
     ) -> None:
-        deadline = _deadline(timeout)
+        deadline = deadline_of(timeout)
         with reruns.replacing(self, port=port, folder=data_dir, has_data=True):
-            self._parts = Parts(
+            self._backend = self._parts = Parts(
                 self, brokers, port, racks, isolation, data_dir, config, security, like_kafka
             )
             if restore is None:
@@ -151,10 +140,48 @@ class Cluster:
 
                 open_restored(self._parts, restore, deadline)
 
-    @property
-    def cluster_id(self) -> str:
-        """The cluster id, which stays the same as long as the data exist."""
-        return self._parts.cluster_id
+    @staticmethod
+    def connect(
+        bootstrap_servers: Address,
+        *,
+        registry: str | RegistryClient | None = None,
+        client_id: str | None = None,
+        timeout: Duration = 30.0,
+        **login: Unpack[SecuritySettings],
+    ) -> ConnectedCluster:
+        """Connect to a running cluster of pabal or Apache Kafka, instead of starting one.
+
+        The result has the same topics, groups, clients, programs and users. It cannot inject faults
+        or control brokers. Closing it closes its clients and services, and deletes nothing.
+
+        Parameters
+        ----------
+        bootstrap_servers : str, list of str or Cluster
+            ``host:port`` of some of its brokers.
+        registry : str or RegistryClient, optional
+            The schema registry by which topics, stream programs and the console decode records.
+        client_id : str, optional
+            The name of its clients in the brokers' logs and quotas.
+        timeout : str, timedelta or float
+            How long the first answer may take, in seconds.
+        **login
+            The settings for TLS and SASL, such as ``username`` and ``password``.
+
+        Raises
+        ------
+        pabal.errors.KafkaError
+            If no broker answers, or the login is refused.
+
+        Examples
+        --------
+        >>> with Cluster.connect(cluster.bootstrap_servers) as connected:
+        ...     connected.create_topic("orders").write(["tea"])
+        1
+        >>> cluster.topic("orders").read().values
+        ['tea']
+        """
+        limit = seconds(timeout, "timeout")
+        return ConnectedCluster(Cluster, bootstrap_servers, login, client_id, registry, limit)
 
     @property
     def data_dir(self) -> Path:
@@ -165,11 +192,6 @@ class Cluster:
     def clock(self) -> Clock:
         """The brokers' clock, which can be moved forward; ``isolation="thread"`` only."""
         return self._parts.clock
-
-    @property
-    def is_closed(self) -> bool:
-        """Whether `close` was called."""
-        return self._parts.is_closed
 
     def close(self) -> None:
         """Stop all brokers, and remove the directory if it is temporary.
@@ -185,13 +207,6 @@ class Cluster:
         reruns.forget(self)
         self._parts.close()
 
-    # Clients and services
-
-    @property
-    def bootstrap_servers(self) -> str:
-        """The value for a client's ``bootstrap.servers``: ``host:port`` of every broker."""
-        return self._parts.bootstrap_servers
-
     @property
     def listeners(self) -> dict[str, str]:
         """The bootstrap servers of each listener, by its name; the first are `bootstrap_servers`.
@@ -205,361 +220,9 @@ class Cluster:
         """
         return self._parts.logins.listeners
 
-    def client_settings(
-        self, user: str | None = None, library: Library = "pabal", *, listener: str | None = None
-    ) -> dict[str, Any]:
-        """The settings with which a client connects: addresses, certificates and login.
-
-        Parameters
-        ----------
-        user : str, optional
-            A user of a cluster with `Security`; by default its super user, ``pabal``.
-        library : {"pabal", "librdkafka", "confluent-kafka", "java", "kafka-python", "aiokafka"}
-            The library whose names the settings have.
-        listener : str, optional
-            One of `listeners`; by default the first.
-
-        Examples
-        --------
-        >>> cluster.client_settings(library="librdkafka")
-        {'bootstrap.servers': '127.0.0.1:...', 'security.protocol': 'PLAINTEXT'}
-        """
-        return self._parts.logins.client_settings(user, library, listener)
-
-    def client_properties(self, user: str | None = None, *, listener: str | None = None) -> Path:
-        """A file with Java's `client_settings`, for ``--command-config``. `close` removes it.
-
-        Examples
-        --------
-        >>> print(cluster.client_properties().read_text(), end="")
-        bootstrap.servers=127.0.0.1:...
-        security.protocol=PLAINTEXT
-        """
-        return self._open().logins.client_properties(user, listener)
-
-    def producer(
-        self,
-        *,
-        user: str | None = None,
-        listener: str | None = None,
-        **config: Unpack[ProducerArguments],
-    ) -> Producer:
-        """A `pabal.Producer` that is connected to this cluster. It takes the same settings.
-
-        In a cluster with `Security` it logs in as ``user``. Without a user and without security
-        settings it may do everything. The same holds for the other clients, workers and registries.
-        The four clients also take one of the cluster's `listeners`.
-
-        Examples
-        --------
-        >>> with cluster.producer(acks="all") as producer:
-        ...     producer.send("orders", b"tea").result().partition
-        0
-        """
-        from pabal.producer import Producer
-
-        return Producer(**self._parts.logins.arguments(user, config, listener))
-
-    def consumer(
-        self,
-        *topics: TopicName,
-        user: str | None = None,
-        listener: str | None = None,
-        **config: Unpack[ConsumerArguments],
-    ) -> Consumer:
-        """A `pabal.Consumer` that is connected to this cluster. It takes the same settings.
-
-        Examples
-        --------
-        >>> _ = producer.send("orders", b"tea").result()
-        >>> with cluster.consumer("orders", since="earliest") as consumer:
-        ...     consumer.poll(timeout=10)[0].value
-        b'tea'
-        """
-        from pabal.consumer import Consumer
-
-        return Consumer(*topics, **self._parts.logins.arguments(user, config, listener))
-
-    def queue(
-        self,
-        *topics: TopicName,
-        group: str,
-        user: str | None = None,
-        listener: str | None = None,
-        **config: Unpack[QueueArguments],
-    ) -> Queue:
-        """A `pabal.Queue` that is connected to this cluster. It takes the same settings.
-
-        Examples
-        --------
-        >>> _ = producer.send("mails", b"to ann").result()
-        >>> with cluster.queue("mails", group="senders", tries=5, dead_letters=True) as queue:
-        ...     queue.run(lambda job: print(job.value), until_empty=True)
-        b'to ann'
-        """
-        from pabal.queues import Queue
-
-        arguments = self._parts.logins.arguments(user, config, listener)
-        return Queue(arguments.pop("bootstrap_servers"), *topics, group=group, **arguments)
-
-    def admin(
-        self,
-        *,
-        user: str | None = None,
-        listener: str | None = None,
-        **config: Unpack[AdminSettings],
-    ) -> Admin:
-        """A `pabal.Admin` that is connected to this cluster. It takes the same settings.
-
-        Examples
-        --------
-        >>> with cluster.admin() as admin:
-        ...     admin.list_topics()
-        []
-        """
-        from pabal.admin import Admin
-
-        return Admin(**self._parts.logins.arguments(user, config, listener))
-
-    @property
-    def aio(self) -> AsyncioClients:
-        """The same four clients for asyncio, as in ``cluster.aio.producer()``.
-
-        Examples
-        --------
-        >>> import asyncio
-        >>> async def main():
-        ...     async with cluster.aio.producer() as producer:
-        ...         return (await producer.send_and_wait("orders", b"tea")).offset
-        >>> asyncio.run(main())
-        0
-        """
-        from pabal.cluster.asyncio_clients import AsyncioClients
-
-        return AsyncioClients(self._parts.logins)
-
-    def streams(self, id: str, *, user: str | None = None, **options: Any) -> Streams:
-        """A `pabal.Streams` program with these options, which runs on this cluster.
-
-        Examples
-        --------
-        >>> _ = producer.send("amounts", b"30").result()
-        >>> shop = cluster.streams("shop")
-        >>> amounts = shop.stream("amounts", int).peek(print)
-        >>> shop.run(until="end")
-        30
-        """
-        from pabal.streams import Streams
-
-        if user is None:
-            return Streams(id, bootstrap_servers=self, **options)
-        return Streams(id, **self._parts.logins.arguments(user, options))
-
-    def worker(self, *, user: str | None = None, **options: Any) -> Worker:
-        """A `pabal.connect.Worker` with these options. It is closed with the cluster.
-
-        Examples
-        --------
-        >>> with cluster.worker() as worker:
-        ...     worker.statuses()
-        {}
-        """
-        from pabal.connect.worker import Worker
-
-        return self._parts.start_service(Worker, user, options)
-
-    def registry(self, *, user: str | None = None, **options: Any) -> Registry:
-        """A `pabal.registry.Registry` of schemas on a free port. It is closed with the cluster.
-
-        Examples
-        --------
-        >>> with cluster.registry() as registry:
-        ...     registry.url
-        'http://127.0.0.1:...'
-        """
-        from pabal.registry import Registry
-
-        registry = self._parts.start_service(Registry, user, options)
-        self._parts.registries.append(registry)
-        return registry
-
     def console(self, *, user: str | None = None, **options: Any) -> Console:
-        """A `pabal.Console` with these options and buttons for faults. It ends with the cluster.
-
-        Examples
-        --------
-        >>> cluster.console()
-        <pabal.Console at http://127.0.0.1:...>
-        """
-        from pabal.console import Console
-
-        # Under this id, its requests neither use up faults nor appear among `requests`.
-        defaults = {"cluster": self, "client_id": OWN_CLIENT_ID}
-        options.setdefault("registry", self._parts.registry_url)
-        return self._parts.start_service(Console, user, defaults | options)
-
-    # Topics, groups and links
-
-    def create_topic(
-        self,
-        name: str,
-        partitions: int | None = None,
-        replication_factor: int | None = None,
-        *,
-        config: Mapping[str, object] | None = None,
-        retention: str | timedelta | None = None,
-        compact: bool = False,
-        exist_ok: bool = False,
-        replace: bool = False,
-        timeout: Duration = 30.0,
-    ) -> Topic:
-        """Create a topic, and return when every partition has a leader and all brokers know it.
-
-        A broker that is cut off from the others is waited for at most three seconds.
-
-        Parameters
-        ----------
-        name : str
-            Up to 249 letters, digits, dots, underscores and hyphens.
-        partitions, replication_factor : int, optional
-            By default, the brokers' ``num.partitions`` and ``default.replication.factor``.
-        config : mapping, optional
-            Topic configuration under Kafka's names, e.g. ``{"retention.ms": -1}``.
-        retention : str or timedelta, optional
-            How long records are kept, such as ``"7d"``.
-        compact : bool
-            Keep only the newest record of each key; with ``retention``, only for that long.
-        exist_ok : bool
-            Keep a topic that exists. If it has fewer partitions, that is still an error; any other
-            difference is a `RuntimeWarning`.
-        replace : bool
-            Delete a topic that exists, with all its records.
-        timeout : str, timedelta or float
-            How long it may take, in seconds.
-
-        Raises
-        ------
-        pabal.errors.TopicAlreadyExistsError, pabal.errors.InvalidTopicError
-            If the topic exists, or its name is not allowed.
-        pabal.errors.InvalidConfigError
-            If ``config`` has an unknown name or a bad value.
-
-        Examples
-        --------
-        >>> cluster.create_topic("orders", partitions=6, config={"retention.ms": -1}).name
-        'orders'
-        """
-        topic_id = _requests.existing_topics.create(
-            self._parts.admin().within(seconds(timeout, "timeout")),
-            text(name, "name"),
-            topic_count(partitions, "partitions"),
-            topic_count(replication_factor, "replication_factor"),
-            topic_properties(config, retention, compact),
-            exist_ok=flag(exist_ok, "exist_ok"),
-            replace=flag(replace, "replace"),
-        )
-        self._parts.created_topics.add(name)
-        wait_for_topic(self.brokers, name, topic_id, self._parts.connect_to)
-        return self._topic(name, topic_id)
-
-    def delete_topic(self, name: str, *, timeout: Duration = 30.0) -> None:
-        """Delete a topic with all its records.
-
-        Raises
-        ------
-        pabal.errors.UnknownTopicOrPartitionError
-            If there is no such topic.
-        """
-        admin = self._parts.admin().within(seconds(timeout, "timeout"))
-        _requests.topics.delete(admin, text(name, "name"))
-
-    def topic(self, name: str) -> Topic:
-        """The topic with this name.
-
-        Raises
-        ------
-        pabal.errors.UnknownTopicOrPartitionError
-            If there is no such topic.
-        """
-        described = _requests.topics.describe(self._parts.admin(), text(name, "name"))
-        return self._topic(name, described.id)
-
-    def topics(self) -> dict[str, Topic]:
-        """All topics by name, except for internal ones."""
-        listing = self._parts.admin().topic_ids().items()
-        return {name: self._topic(name, topic_id) for name, topic_id in listing}
-
-    def _topic(self, name: str, topic_id: str) -> Topic:
-        return topic_of(self._parts, name, topic_id)
-
-    def group(self, group_id: str) -> Group:
-        """The consumer group or share group with this id, which need not exist yet.
-
-        Examples
-        --------
-        >>> cluster.group("readers")
-        <pabal.Group 'readers'>
-        """
-        return group_of(self._parts.admin, group_id)
-
-    def groups(self) -> dict[str, Group]:
-        """All groups by id."""
-        listed = _requests.groups.list_all(self._parts.admin())
-        return {one.id: self.group(one.id) for one in listed}
-
-    def link(
-        self,
-        source: Cluster | str | Sequence[str],
-        *,
-        topics: str | Iterable[str] = ".*",
-        exclude: str | Iterable[str] = (),
-        groups: str | Iterable[str] = (),
-        name: str = "source",
-        source_config: Mapping[str, Any] | None = None,
-        throttle: int | None = None,
-        acls: bool | None = None,
-        timeout: Duration = 30.0,
-    ) -> Link:
-        """Copy topics from another cluster, continuously, with the same offsets.
-
-        Parameters
-        ----------
-        source : Cluster, str or list of str
-            A cluster of this process, or the addresses of any pabal or Apache Kafka.
-        topics, exclude, groups, name, source_config, throttle, acls
-            As in `pabal.Admin.create_link`.
-
-        Examples
-        --------
-        >>> import pabal
-        >>> _ = producer.send("orders", b"tea").result()
-        >>> with pabal.Cluster() as tokyo:
-        ...     tokyo.link(cluster, topics="orders.*", groups=".*").wait_until_in_sync()
-        ...     tokyo.topic("orders").offsets()
-        ((0, 1),)
-        """
-        from pabal.cluster.linking import site_of, source_site
-        from pabal.links.link import create_link
-
-        site = source_site(source._parts if isinstance(source, Cluster) else source, source_config)
-        limit = seconds(timeout, "timeout")
-        home = site_of(self._parts)
-        return create_link(
-            home, site, name, topics, groups, throttle, limit, exclude=exclude, acls=acls
-        )
-
-    def links(self, *, timeout: Duration = 30.0) -> dict[str, Link]:
-        """The links by which this cluster copies from others, by name.
-
-        Examples
-        --------
-        >>> cluster.links()
-        {}
-        """
-        from pabal.cluster.linking import site_of
-        from pabal.links.link import list_links
-
-        return list_links(site_of(self._parts), seconds(timeout, "timeout"))
+        """A `pabal.Console` with these options and buttons for faults. It ends with the cluster."""
+        return super().console(user=user, **{"cluster": self, **options})
 
     # Brokers and controllers
 
@@ -568,7 +231,7 @@ class Cluster:
         """The brokers, in the order of their ids."""
         return self._parts.brokers
 
-    def broker(self, broker_id: int) -> Broker:
+    def broker(self, broker_id: BrokerId) -> Broker:
         """The broker with this id.
 
         Raises
@@ -627,7 +290,7 @@ class Cluster:
 
     def remove_broker(
         self,
-        broker_id: int,
+        broker_id: BrokerId,
         *,
         throttle: int | None = DEFAULT_THROTTLE,
         timeout: Duration | None = None,
@@ -661,47 +324,6 @@ class Cluster:
         """
         resizing.remove_broker(self._open(), broker_id, throttle, timeout)
 
-    def balance(
-        self,
-        *,
-        replication_factors: Mapping[str, int] | None = None,
-        only: Topics | None = None,
-        exclude: Topics = (),
-        throttle: int | None = DEFAULT_THROTTLE,
-        dry_run: bool = False,
-        timeout: Duration | None = None,
-    ) -> Plan:
-        """Spread replicas, bytes and leaders evenly over brokers and racks, with few moves.
-
-        Parameters
-        ----------
-        replication_factors : mapping of str to int, optional
-            The topics that are to get more or fewer replicas. No other topic changes then.
-        only, exclude : str or iterable of str, optional
-            The only topics that may change, and those that must not.
-        dry_run : bool
-            Only return the plan, which shows the moves and has a method ``run``.
-        throttle, timeout
-            As in `pabal.balancing.Plan.run`.
-
-        Raises
-        ------
-        ValueError
-            If a topic is unknown, or there are too few brokers for it.
-
-        Examples
-        --------
-        >>> orders = cluster.create_topic("orders", partitions=2)
-        >>> _ = cluster.add_broker()
-        >>> len(cluster.balance().moves)
-        1
-        >>> [partition.leader for partition in orders.describe()]
-        [1, 0]
-        """
-        return resizing.balance(
-            self._open(), replication_factors, only, exclude, throttle, dry_run, timeout
-        )
-
     def controller(self, *, timeout: Duration = 30.0) -> Broker:
         """The broker that is the active controller.
 
@@ -717,7 +339,7 @@ class Cluster:
         ...     cluster.controller().is_running
         True
         """
-        return self._parts.quorum.wait_for_leader(self.brokers, _deadline(timeout))
+        return self._parts.quorum.wait_for_leader(self.brokers, deadline_of(timeout))
 
     def controllers(self, *, timeout: Duration = 30.0) -> tuple[Broker, ...]:
         """The voters of the metadata quorum, running or not, in the order of their ids.
@@ -728,9 +350,11 @@ class Cluster:
         ...     len(cluster.controllers())
         3
         """
-        return resizing.controllers(self._parts, _deadline(timeout))
+        return resizing.controllers(self._parts, deadline_of(timeout))
 
-    def add_controller(self, broker_id: int | None = None, *, timeout: Duration = 30.0) -> Broker:
+    def add_controller(
+        self, broker_id: BrokerId | None = None, *, timeout: Duration = 30.0
+    ) -> Broker:
         """Add a voter to the metadata quorum, and return when it is one (KIP-853).
 
         The new controller catches up as an observer first. From then on the cluster needs a
@@ -766,9 +390,9 @@ class Cluster:
         ...     cluster.controller().is_running
         True
         """
-        return resizing.add_controller(self._open(), broker_id, _deadline(timeout))
+        return resizing.add_controller(self._open(), broker_id, deadline_of(timeout))
 
-    def remove_controller(self, broker_id: int, *, timeout: Duration = 30.0) -> None:
+    def remove_controller(self, broker_id: BrokerId, *, timeout: Duration = 30.0) -> None:
         """Remove a voter from the metadata quorum. It may be down (KIP-853).
 
         The broker goes on running. If it was the active controller, another one has taken over when
@@ -790,70 +414,11 @@ class Cluster:
         ...     len(cluster.controllers())
         2
         """
-        resizing.remove_controller(self._open(), broker_id, _deadline(timeout))
+        resizing.remove_controller(self._open(), broker_id, deadline_of(timeout))
 
-    # Waiting and observing
+    # Observing
 
-    def wait_until(
-        self, condition: Callable[[], T], *, what: str = "", timeout: Duration = 30.0
-    ) -> T:
-        """Return the result of ``condition`` as soon as it is true.
-
-        The condition is called every few milliseconds. An error of ``pabal.errors`` counts as not
-        yet true: requests may fail while brokers die and leaders change.
-
-        Parameters
-        ----------
-        condition : callable
-            Called without arguments.
-        what : str
-            A name for the condition, for the message of the `TimeoutError`.
-
-        Raises
-        ------
-        TimeoutError
-            If the condition is not true in time. The message has its last result, and the brokers
-            that are down.
-
-        Examples
-        --------
-        >>> with Cluster(brokers=3) as cluster:
-        ...     orders = cluster.create_topic("orders")
-        ...     cluster.broker(0).kill()
-        ...     cluster.wait_until(lambda: orders.partition(0).leader > 0)
-        True
-        """
-        if not callable(condition):
-            raise TypeError(f"condition must be callable, got {type(condition).__name__}")
-        return wait_until(
-            condition,
-            self.brokers,
-            what=what or getattr(condition, "__name__", "the condition"),
-            checks=self._parts.wait_checks,
-            timeout=seconds(timeout, "timeout"),
-        )
-
-    def wait_until_in_sync(self, *, timeout: Duration = 30.0) -> None:
-        """Return when every partition has a leader and all its replicas are in sync.
-
-        Raises
-        ------
-        TimeoutError
-            If some are not in time. The message names them.
-
-        Examples
-        --------
-        >>> with Cluster(brokers=3) as cluster:
-        ...     orders = cluster.create_topic("orders")
-        ...     cluster.broker(0).kill()
-        ...     cluster.broker(0).restart()
-        ...     cluster.wait_until_in_sync()
-        ...     len(orders.partition(0).isr)
-        3
-        """
-        wait_until_in_sync(self._parts.admin, self.brokers, seconds(timeout, "timeout"))
-
-    def timeline(self, *topics: str, groups: Iterable[str] | None = None) -> Timeline:
+    def timeline(self, *topics: TopicName, groups: Iterable[GroupName] | None = None) -> Timeline:
         """Record what happens in a ``with`` block: to brokers, partitions, groups and producers.
 
         ``print(timeline)`` shows it as text and ``timeline.plot()`` as a picture. The times are
@@ -889,11 +454,11 @@ class Cluster:
     def requests(
         self,
         *names: str,
-        topic: str | None = None,
-        group: str | None = None,
+        topic: TopicName | None = None,
+        group: GroupName | None = None,
         transactional_id: str | None = None,
         client_id: str | None = None,
-        broker: int | None = None,
+        broker: BrokerId | None = None,
     ) -> Requests:
         """The requests of applications that the brokers have answered, in the order of arrival.
 
@@ -932,65 +497,7 @@ class Cluster:
         """
         self._parts.fault_table.file.start_log()
 
-    # Users, ACLs, quotas and certificates
-
-    def allow(
-        self, user: str, *operations: str, timeout: Duration = 30.0, **resources: Unpack[Resources]
-    ) -> list[Acl]:
-        """Add ACLs that allow operations, and return them when all brokers apply them.
-
-        Parameters
-        ----------
-        user : str
-            A user's name, or ``"*"`` for all users.
-        *operations : str
-            Kafka's operations, such as ``"read"``, ``"write"``, ``"describe"`` or ``"all"``; or
-            ``"produce"`` and ``"consume"`` for all that such a client needs.
-        **resources
-            ``topic``, ``group`` and ``transactional_id``, each a name, a list or ``"*"``, and
-            ``cluster=True``. With ``prefixed=True`` the names are prefixes; ``host`` limits the
-            ACLs to one IP address.
-
-        Examples
-        --------
-        >>> from pabal import Cluster, Security
-        >>> with Cluster(security=Security(users=["alice"])) as cluster:
-        ...     _ = cluster.allow("alice", "produce", topic="orders")
-        ...     with cluster.producer(user="alice") as producer:
-        ...         producer.send("orders", b"tea").result().offset
-        0
-        """
-        return access.add_rules(
-            self._parts, "allow", user, operations, resources, _deadline(timeout)
-        )
-
-    def deny(
-        self, user: str, *operations: str, timeout: Duration = 30.0, **resources: Unpack[Resources]
-    ) -> list[Acl]:
-        """Add ACLs that deny operations, with the arguments of `allow`. A denial always wins.
-
-        Examples
-        --------
-        >>> from pabal import Cluster, Security
-        >>> with Cluster(security=Security(users=["alice"])) as cluster:
-        ...     cluster.deny("alice", "read", topic="salaries")[0].permission
-        'deny'
-        """
-        return access.add_rules(
-            self._parts, "deny", user, operations, resources, _deadline(timeout)
-        )
-
-    def revoke(self, acls: Iterable[Acl], *, timeout: Duration = 30.0) -> None:
-        """Remove ACLs that `allow` or `deny` returned, and return when no broker applies them.
-
-        Examples
-        --------
-        >>> from pabal import Cluster, Security
-        >>> with Cluster(security=Security(users=["alice"])) as cluster:
-        ...     reading = cluster.allow("alice", "read", topic="orders")
-        ...     cluster.revoke(reading)
-        """
-        access.revoke(self._parts, acls, _deadline(timeout))
+    # Users and certificates
 
     def add_user(self, user: str, password: str | None = None, *, timeout: Duration = 30.0) -> None:
         """Add a user, change a password or undo `revoke_user`; return when the login works.
@@ -1005,7 +512,7 @@ class Cluster:
         ...     cluster.client_settings("bob")["sasl_plain_password"]
         'secret'
         """
-        access.add_user(self._parts, user, password, _deadline(timeout))
+        access.add_user(self._parts, user, password, deadline_of(timeout))
 
     def revoke_user(self, user: str, *, timeout: Duration = 30.0) -> None:
         """Shut a user out, and return when all brokers do. The user's ACLs stay.
@@ -1025,31 +532,7 @@ class Cluster:
         >>> with Cluster(security=Security(users=["alice"])) as cluster:
         ...     cluster.revoke_user("alice")
         """
-        access.revoke_user(self._parts, user, _deadline(timeout))
-
-    def set_quota(
-        self,
-        user: str | None = None,
-        *,
-        client_id: str | None = None,
-        timeout: Duration = 30.0,
-        **limits: float | None,
-    ) -> None:
-        """Limit a user, a client id or their pair, and return when all brokers apply the limits.
-
-        Parameters
-        ----------
-        user, client_id : str, optional
-            A name, or ``"*"`` for each one that has no quota of its own.
-        **limits : float or None
-            For each broker: ``producer_byte_rate``, ``consumer_byte_rate``,
-            ``request_percentage`` and ``controller_mutation_rate``. None removes a limit.
-
-        Examples
-        --------
-        >>> cluster.set_quota(client_id="import", producer_byte_rate=1_000_000)
-        """
-        access.set_quota(self._parts, user, client_id, limits, _deadline(timeout))
+        access.revoke_user(self._parts, user, deadline_of(timeout))
 
     def renew_certificate(
         self,
@@ -1076,7 +559,7 @@ class Cluster:
         >>> with Cluster(security=Security(users=["alice"], mutual_tls=True)) as cluster:
         ...     cluster.renew_certificate("alice", valid_for=3600)
         """
-        access.renew_certificate(self._parts, user, valid_for, _deadline(timeout))
+        access.renew_certificate(self._parts, user, valid_for, deadline_of(timeout))
 
     def expire_certificate(self, user: str | None = None, *, timeout: Duration = 30.0) -> None:
         """Like `renew_certificate`, with a certificate that expired yesterday.
@@ -1087,7 +570,7 @@ class Cluster:
         >>> with Cluster(security=Security()) as cluster:
         ...     cluster.expire_certificate()
         """
-        access.expire_certificate(self._parts, user, _deadline(timeout))
+        access.expire_certificate(self._parts, user, deadline_of(timeout))
 
     # Faults
 
@@ -1229,7 +712,7 @@ class Cluster:
         """
         return on_requests.after(self._open(), request, do, **selection)
 
-    def fill_disk(self, broker: int | None = None) -> Fault:
+    def fill_disk(self, broker: BrokerId | None = None) -> Fault:
         """Let one broker or all answer as with a full disk: they refuse records and commits.
 
         Reading goes on, and so does the replication between brokers.
@@ -1245,7 +728,11 @@ class Cluster:
         return on_requests.fill_disk(self._open(), broker)
 
     def disconnect(
-        self, *, client_id: str | None = None, broker: int | None = None, timeout: Duration = 30.0
+        self,
+        *,
+        client_id: str | None = None,
+        broker: BrokerId | None = None,
+        timeout: Duration = 30.0,
     ) -> int:
         """Reset the connections of clients, and return how many there were.
 
@@ -1264,7 +751,7 @@ class Cluster:
         """
         return on_network.disconnect(self._open(), client_id, broker, timeout=timeout)
 
-    def cut_clients(self, *, client_id: str | None = None, broker: int | None = None) -> Fault:
+    def cut_clients(self, *, client_id: str | None = None, broker: BrokerId | None = None) -> Fault:
         """Cut the line between clients and brokers, as behind a pulled cable.
 
         Requests and responses wait until the fault ends, and are lost if the client closes its
@@ -1282,7 +769,7 @@ class Cluster:
         return on_network.cut_clients(self._open(), client_id, broker)
 
     def delay_clients(
-        self, duration: Duration, *, client_id: str | None = None, broker: int | None = None
+        self, duration: Duration, *, client_id: str | None = None, broker: BrokerId | None = None
     ) -> Fault:
         """Delay requests and responses by ``duration`` seconds each, selected as in `disconnect`.
 
@@ -1295,7 +782,7 @@ class Cluster:
         return on_network.delay_clients(self._open(), duration, client_id, broker)
 
     def partition(
-        self, one: Collection[int], other: Collection[int], *, one_way: bool = False
+        self, one: Collection[BrokerId], other: Collection[BrokerId], *, one_way: bool = False
     ) -> Fault:
         """Cut the network between two sets of brokers, until `heal` or the end of the fault.
 
@@ -1321,8 +808,8 @@ class Cluster:
     def delay(
         self,
         duration: Duration,
-        one: Collection[int] | None = None,
-        other: Collection[int] | None = None,
+        one: Collection[BrokerId] | None = None,
+        other: Collection[BrokerId] | None = None,
         *,
         one_way: bool = False,
     ) -> Fault:
@@ -1346,7 +833,7 @@ class Cluster:
         """
         return on_network.delay(self._open(), duration, one, other, one_way)
 
-    def rebalance(self, group: str, *, timeout: Duration = 30.0) -> None:
+    def rebalance(self, group: GroupName, *, timeout: Duration = 30.0) -> None:
         """Start a rebalance: the members give up their partitions, and are assigned them again.
 
         Each member learns of it by its next heartbeat, which a classic one may send only after
@@ -1369,7 +856,9 @@ class Cluster:
         """
         on_coordinators.rebalance(self._open(), group, timeout)
 
-    def expel(self, group: str, *, client_id: str | None = None, timeout: Duration = 30.0) -> int:
+    def expel(
+        self, group: GroupName, *, client_id: str | None = None, timeout: Duration = 30.0
+    ) -> int:
         """Throw members out of a group, as if their sessions had timed out, and return how many.
 
         Their commits fail from now on. They lose their partitions, and have to join again.
@@ -1434,7 +923,7 @@ class Cluster:
 
     def move_coordinator(
         self,
-        group: str | None = None,
+        group: GroupName | None = None,
         *,
         transactional_id: str | None = None,
         timeout: Duration = 30.0,
@@ -1459,7 +948,7 @@ class Cluster:
             self._open(), group, transactional_id, timeout=timeout
         )
 
-    def move_leader(self, topic: str, partition: int = 0, *, timeout: Duration = 30.0) -> int:
+    def move_leader(self, topic: TopicName, partition: int = 0, *, timeout: Duration = 30.0) -> int:
         """Make another in-sync replica the preferred leader of a partition; return its id.
 
         Raises
@@ -1477,7 +966,9 @@ class Cluster:
         """
         return on_coordinators.move_leader(self._open(), topic, partition, timeout)
 
-    def crash_leader(self, topic: str, partition: int = 0, *, timeout: Duration = 30.0) -> Fault:
+    def crash_leader(
+        self, topic: TopicName, partition: int = 0, *, timeout: Duration = 30.0
+    ) -> Fault:
         """Let the leader of a partition fail, with records that no follower has copied.
 
         The leader is cut off from the other brokers at once, and killed after half a second or at
@@ -1515,10 +1006,6 @@ class Cluster:
         """End all `faults`, cuts and delays. Traffic that was held back arrives now."""
         self._open().fault_table.end_all()
 
-    def __enter__(self) -> Self:
-        self._parts.check_open()
-        return self
-
     def __exit__(
         self,
         kind: type[BaseException] | None,
@@ -1537,8 +1024,6 @@ class Cluster:
     def _repr_html_(self) -> str:
         return overview_html(self._parts)
 
-    __reduce__: Callable[..., Any] = Connected.__reduce__
-
     def _open(self) -> Parts:
         """The parts, for a call that a closed cluster refuses."""
         self._parts.check_open()
@@ -1548,7 +1033,3 @@ class Cluster:
 def parts_of(cluster: Cluster) -> Parts:
     """Return the inside of a cluster, for pabal's own fixtures and commands."""
     return cluster._parts
-
-
-def _deadline(timeout: Duration) -> float:
-    return monotonic() + seconds(timeout, "timeout")

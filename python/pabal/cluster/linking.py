@@ -1,4 +1,4 @@
-"""A cluster of this process as one end of a link."""
+"""A cluster as one end of a link."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from pabal.cluster.backend import Backend
 from pabal.cluster.parts import Parts
 from pabal.faults.target import OWN_CLIENT_ID
 from pabal.links.session import Site
@@ -17,8 +18,11 @@ __all__ = ["site_of", "source_site"]
 _FIRST_SOURCE_NODE = 2**30
 
 
-def site_of(parts: Parts) -> Site:
+def site_of(backend: Backend) -> Site:
     """Return how a link reaches the cluster."""
+    if not isinstance(backend, Parts):
+        return Site(partial(backend.client_arguments, {}), backend.client_settings)
+    parts = backend
 
     def settings() -> dict[str, Any]:
         parts.check_open()
@@ -28,9 +32,9 @@ def site_of(parts: Parts) -> Site:
     return Site(settings, parts.logins.client_settings, partial(_disturb_line, parts))
 
 
-def source_site(source: Parts | str | Sequence[str], config: Mapping[str, Any] | None) -> Site:
+def source_site(source: Backend | str | Sequence[str], config: Mapping[str, Any] | None) -> Site:
     """Return how a link reaches its source. The brokers log in there with ``config``."""
-    if not isinstance(source, Parts):
+    if not isinstance(source, Backend):
         return Site.of_source(source, config)
     if config is None:
         return site_of(source)

@@ -2,21 +2,16 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from pabal._base import watchdog
 from pabal._base.arguments import text
-from pabal.cluster.certificates import write_private
-from pabal.cluster.client_settings import Library, Login, java_properties_text, settings_for
+from pabal.cluster.client_settings import Library, Login, settings_for
 from pabal.cluster.environment import usual_variables
 from pabal.cluster.layout import protocol_of
 from pabal.cluster.security import OWN_USER
 
 if TYPE_CHECKING:
-    from pathlib import Path
-
     from pabal.cluster.broker import Broker
     from pabal.cluster.keyring import Keyring
 
@@ -29,7 +24,6 @@ class Logins:
     def __init__(self, brokers: Callable[[], Sequence[Broker]], keyring: Keyring | None) -> None:
         self._brokers = brokers
         self._keyring = keyring
-        self._client_files: Path | None = None  # Not in the data directory: they have passwords.
 
     @property
     def listeners(self) -> dict[str, str]:
@@ -62,11 +56,6 @@ class Logins:
             return Login(listeners[name], protocol_of(name, self._brokers()[0]._config))
         return self.secured().login(listeners[name], user, name)
 
-    def client_properties(self, user: str | None, listener: str | None) -> Path:
-        content = java_properties_text(self.client_settings(user, "java", listener=listener))
-        self._client_files = self._client_files or watchdog.make_directory()
-        return write_private(self._client_files / f"{os.urandom(8).hex()}.properties", content)
-
     def arguments(
         self, user: str | None, config: Mapping[str, object], listener: str | None = None
     ) -> dict[str, Any]:
@@ -95,8 +84,3 @@ class Logins:
                 "start it with security=pabal.Security(...)"
             )
         return self._keyring
-
-    def remove_client_files(self) -> None:
-        directory, self._client_files = self._client_files, None
-        if directory is not None:
-            watchdog.remove_directory(directory)

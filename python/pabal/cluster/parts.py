@@ -4,18 +4,18 @@ from __future__ import annotations
 
 import os
 import warnings
-from collections.abc import Callable, Container, Iterable, Mapping
-from contextlib import ExitStack
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any
 
-from pabal import _core
+from pabal import _core, _requests
 from pabal._base import ending
-from pabal._base.arguments import INT32, mapping_of
+from pabal._base.arguments import INT32, BrokerId, id_of, mapping_of
 from pabal._base.crashes import report_crashes
 from pabal._base.local_clusters import open_clusters, start_watchers
 from pabal._base.properties import broker_properties
 from pabal._base.real_time import time_until
 from pabal._requests import Client
+from pabal.cluster.backend import PLAN_SECONDS, Backend
 from pabal.cluster.broker import Broker, BrokerRun, Isolation, raise_crashes, start_brokers
 from pabal.cluster.broker_changes import Roster
 from pabal.cluster.clock import Clock
@@ -32,7 +32,7 @@ from pabal.cluster.quorum import MetadataQuorum
 from pabal.cluster.racks import rack_names
 from pabal.cluster.security import Security
 from pabal.cluster.timeline import Timeline
-from pabal.cluster.waiting import wait_for_topic
+from pabal.cluster.waiting import wait_for_brokers, wait_for_topic, wait_until
 from pabal.faults.fault import Fault
 from pabal.faults.table import FaultTable, nameless_file
 from pabal.faults.target import OWN_CLIENT_ID, known_broker
@@ -41,21 +41,16 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from pabal.admin import Admin
-    from pabal.registry import Registry
+    from pabal.balancing.plan import Plan
+    from pabal.balancing.scope import Factors, Topics
+    from pabal.cluster.client_settings import Library
 
 __all__ = ["Parts"]
 
 _START_SECONDS = 30.0
 
 
-class _Service(Protocol):
-    def close(self) -> object: ...
-
-
-S = TypeVar("S", bound=_Service)
-
-
-class Parts:
+class Parts(Backend):
     """The brokers, faults, network, clock, keys, services and admin connection of one cluster.
 
     ``owner`` is the `pabal.Cluster` that users hold; it documents the other arguments. Lower layers
@@ -77,7 +72,7 @@ class Parts:
         if isinstance(brokers, str) and ":" in brokers:
             raise TypeError(
                 "brokers must be a number, because a Cluster starts its own; for one that runs "
-                f'elsewhere, write pabal.Topic("orders", {brokers!r}) or pabal.Admin({brokers!r})'
+                f"elsewhere, write pabal.Cluster.connect({brokers!r})"
             )
         if not isinstance(brokers, int) or isinstance(brokers, bool):
             raise TypeError(f"brokers must be a number, got {type(brokers).__name__}")
@@ -101,12 +96,8 @@ class Parts:
             Keyring.check_arguments(security, properties)
         self.layout = Layout(brokers, port, properties, security)
         properties = self.layout.properties
-        self.owner = owner
-        self.services: list[Callable[[], object]] = []  # Called before the brokers stop.
-        # Each raises if waiting has become pointless, because an application has died.
-        self.wait_checks: list[Callable[[], None]] = []
+        super().__init__(owner)
         self.created_topics: set[str] = set()  # By `Cluster.create_topic`, for the plugin.
-        self.registries: list[Registry] = []
         self._pid = os.getpid()
         self.has_chosen_id = self.layout.first_id != 0
         self._isolation = isolation
@@ -133,14 +124,12 @@ class Parts:
         self.clock = Clock(self._world, lambda: self.brokers, self._check_threads)
         self._admin_client: Client | None = None
         self.timeline: Timeline | None = None  # The latest one.
-        self.is_closed = False
         left = len(self.roster.indexes(brokers))
         self.properties = default_properties(min(brokers, left), like_kafka=like_kafka) | properties
         has_dynamic_voters = self._directory.has_dynamic_voters()
         self.quorum = MetadataQuorum(self.admin, has_dynamic_voters=has_dynamic_voters)
         if has_dynamic_voters:
             brokers = max(brokers, self._directory.broker_count())
-        self.brokers: tuple[Broker, ...] = ()
         try:
             indexes = self.roster.indexes(brokers)
             self.layout.check_size(len(indexes))
@@ -218,8 +207,8 @@ class Parts:
             return self.stored_id
         raise RuntimeError("the cluster id is unknown while no broker is running")
 
-    def broker(self, broker_id: int) -> Broker:
-        wanted = known_broker(self, broker_id)
+    def broker(self, broker_id: BrokerId) -> Broker:
+        wanted = known_broker(self, id_of(broker_id))
         return next(broker for broker in self.brokers if broker.id == wanted)
 
     def admin(self) -> Client:
@@ -272,35 +261,57 @@ class Parts:
         }
         return Admin(**self.client_arguments(settings))
 
-    def client_arguments(self, config: Mapping[str, object]) -> dict[str, Any]:
-        """The arguments of a client that may do everything, unless ``config`` has a login."""
-        return self.logins.arguments(None, config)
+    def client_settings(
+        self, user: str | None = None, library: Library = "pabal", listener: str | None = None
+    ) -> dict[str, Any]:
+        return self.logins.client_settings(user, library, listener)
+
+    def client_arguments(
+        self, config: Mapping[str, object], user: str | None = None, listener: str | None = None
+    ) -> dict[str, Any]:
+        return self.logins.arguments(user, config, listener)
+
+    def await_new_topic(self, name: str, topic_id: str) -> None:
+        self.created_topics.add(name)
+        self.await_topic(name, topic_id, 1)
+
+    def await_change(self, what: str, is_applied: Callable[[Admin], bool], deadline: float) -> None:
+        def is_applied_by(broker: Broker, limit: float) -> bool:
+            with self.new_admin(limit, broker) as admin:
+                return is_applied(admin)
+
+        brokers = self.network.best_connected()
+        wait_for_brokers(brokers, is_applied_by, what, deadline, is_cut=self.network.is_cut)
+
+    def check_acls(self) -> None:
+        if not self.logins.secured().security._acls:
+            raise RuntimeError("the cluster has no ACLs: start it with Security(acls=True)")
+
+    def now(self) -> float:
+        return self.clock.timestamp() / 1000
+
+    def plan(
+        self,
+        leaving: Sequence[int],
+        factors: Factors | None = None,
+        only: Topics | None = None,
+        exclude: Topics = (),
+    ) -> Plan:
+        """Plan moves of replicas, once the controller has noticed which brokers run."""
+        self.check_open()
+        running = {one.id for one in self.brokers if one.is_running and not one.is_paused}
+        if not self.network.is_cut:
+            wait_until(
+                lambda: set(_requests.cluster.running_brokers(self.admin())) == running,
+                self.brokers,
+                what="the controller's list of running brokers",
+                timeout=PLAN_SECONDS,
+            )
+        return super().plan(leaving, factors, only, exclude)
 
     def watch_fetches(self) -> FetchCounters:
         """Counters of fetches for one wait, which closes them."""
         return FetchCounters(self.fault_table)
-
-    @property
-    def registry_url(self) -> str | None:
-        """The newest open schema registry, by which the cluster's topics decode their records."""
-        return next((one.url for one in reversed(self.registries) if not one.is_closed), None)
-
-    def start_service(
-        self, kind: Callable[..., S], user: str | None, options: Mapping[str, object]
-    ) -> S:
-        """Connect a worker, registry or console, which is closed with the cluster."""
-        self.check_open()
-        service = kind(**self.logins.arguments(user, options))
-        self.services.append(service.close)
-        return service
-
-    def close_services(self, keep: Container[object] = ()) -> None:
-        """End workers, registries and stream programs, the latest first, even if one fails."""
-        with ExitStack() as stack:
-            for service in self.services:
-                if service not in keep:
-                    stack.callback(service)
-            self.services = [service for service in self.services if service in keep]
 
     def end_faults(self, keep: Container[Fault] = ()) -> None:
         """End all other faults when nobody is left to catch the exception of an action."""
@@ -379,7 +390,7 @@ class Parts:
             if self.timeline is not None:
                 self.timeline._close()  # It reads the directory.
             self.fault_file.close()
-            self.logins.remove_client_files()
+            self.remove_client_files()
             self._directory.remove()
         raise_crashes(self.brokers)
 
@@ -396,7 +407,7 @@ class Parts:
             broker._listeners.release()
         self.end_faults()
         self.fault_file.close()
-        self.logins.remove_client_files()
+        self.remove_client_files()
         self._directory.remove()
 
 

@@ -4,18 +4,15 @@ from __future__ import annotations
 
 import shutil
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 
 from pabal import _requests
-from pabal._base.arguments import flag
+from pabal._base.arguments import BrokerId
 from pabal._base.duration import Duration
 from pabal._base.real_time import monotonic, time_until
-from pabal.balancing.plan import Plan
-from pabal.balancing.scope import Topics
 from pabal.cluster.broker import Broker
 from pabal.cluster.defaults import REPLICATION_FACTORS
 from pabal.cluster.parts import Parts
-from pabal.cluster.waiting import wait_until
 from pabal.errors import DuplicateVoterError, InvalidUpdateVersionError, VoterNotFoundError
 
 _TIMEOUT = 30.0
@@ -44,7 +41,7 @@ def controllers(parts: Parts, deadline: float) -> tuple[Broker, ...]:
     return tuple(broker for broker in parts.brokers if broker.id in voters)
 
 
-def add_controller(parts: Parts, broker_id: int | None, deadline: float) -> Broker:
+def add_controller(parts: Parts, broker_id: BrokerId | None, deadline: float) -> Broker:
     broker = None if broker_id is None else parts.broker(broker_id)
     parts.layout.check_size(len(parts.brokers) + (broker is None))
     _make_voters_dynamic(parts, deadline)
@@ -61,7 +58,7 @@ def add_controller(parts: Parts, broker_id: int | None, deadline: float) -> Brok
     return broker
 
 
-def remove_controller(parts: Parts, broker_id: int, deadline: float) -> None:
+def remove_controller(parts: Parts, broker_id: BrokerId, deadline: float) -> None:
     broker = parts.broker(broker_id)
     voters = parts.quorum.describe(deadline).voters
     if broker.id not in voters:
@@ -77,30 +74,15 @@ def _make_voters_dynamic(parts: Parts, deadline: float) -> None:
         parts.quorum.configure(parts.brokers)
 
 
-def balance(
-    parts: Parts,
-    factors: Mapping[str, int] | None,
-    only: Topics | None,
-    exclude: Topics,
-    throttle: int | None,
-    dry_run: bool,
-    timeout: Duration | None,
-) -> Plan:
-    plan = _plan(parts, (), factors, only, exclude)
-    if not flag(dry_run, "dry_run"):
-        plan.run(throttle=throttle, timeout=timeout)
-    return plan
-
-
 def remove_broker(
-    parts: Parts, broker_id: int, throttle: int | None, timeout: Duration | None
+    parts: Parts, broker_id: BrokerId, throttle: int | None, timeout: Duration | None
 ) -> None:
     broker = parts.broker(broker_id)
-    plan = _plan(parts, [broker.id], None)
+    plan = parts.plan([broker.id])
     voters = controllers(parts, monotonic() + _TIMEOUT)
     if broker in voters and not parts.quorum.has_dynamic_voters:
         _prepare_to_remove_voter(parts, broker, voters)
-        plan = _plan(parts, [broker.id], None)
+        plan = parts.plan([broker.id])
     plan.run(throttle=throttle, timeout=timeout)
     if broker in voters:
         heirs = [one for one in _running(parts) if one not in voters]
@@ -145,25 +127,6 @@ def _prepare_to_remove_voter(parts: Parts, broker: Broker, voters: Sequence[Brok
 
 def _running(parts: Parts) -> list[Broker]:
     return [one for one in parts.brokers if one.is_running and not one.is_paused]
-
-
-def _plan(
-    parts: Parts,
-    leaving: Sequence[int],
-    factors: Mapping[str, int] | None,
-    only: Topics | None = None,
-    exclude: Topics = (),
-) -> Plan:
-    """Plan once the controller knows which brokers run."""
-    running = {one.id for one in _running(parts)}
-    if not parts.network.is_cut:
-        wait_until(
-            lambda: set(_requests.cluster.running_brokers(parts.admin())) == running,
-            parts.brokers,
-            what="the controller's list of running brokers",
-            timeout=_TIMEOUT,
-        )
-    return Plan(lambda: parts.new_admin(monotonic() + _TIMEOUT), leaving, factors, only, exclude)
 
 
 def discard(parts: Parts, brokers: Sequence[Broker]) -> None:

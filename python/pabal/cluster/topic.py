@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
 from datetime import date, timedelta
 from functools import partial
-from typing import TYPE_CHECKING, Any, overload
+from typing import TYPE_CHECKING, Any, cast, overload
 
 from pabal import _requests
 from pabal._base.arguments import (
@@ -15,6 +15,7 @@ from pabal._base.arguments import (
     LOG_END,
     LOG_START,
     TopicHandle,
+    TopicName,
     flag,
     items,
     text,
@@ -27,7 +28,6 @@ from pabal._base.local_clusters import OWN_CLIENT_ID, Address
 from pabal._base.notices import warn
 from pabal._base.real_time import since_1970
 from pabal._requests import Client
-from pabal._requests.remote_cluster import RemoteCluster
 from pabal.cluster.partition import Partition, partition_of
 from pabal.descriptions import PartitionState
 from pabal.display import html_table
@@ -43,8 +43,8 @@ if TYPE_CHECKING:
     import polars
     from typing_extensions import Unpack
 
+    from pabal.cluster.backend import Backend
     from pabal.cluster.broker import Broker
-    from pabal.cluster.parts import Parts
     from pabal.partitioning.picture import Picture
     from pabal.producer import Headers
     from pabal.registry_client import RegistryClient
@@ -69,7 +69,7 @@ __all__ = ["PartitionState", "Topic"]
 class Topic(TopicHandle):
     """An existing topic of pabal or Apache Kafka, which can be used like a table.
 
-    A `pabal.Cluster` returns its topics; the constructor is for a cluster that runs elsewhere.
+    A `pabal.Cluster` returns its topics; the constructor opens a connection for one topic alone.
     Reading joins no group and commits nothing unless you pass ``group``.
 
     Parameters
@@ -105,16 +105,17 @@ class Topic(TopicHandle):
 
     def __init__(
         self,
-        name: str,
+        name: TopicName,
         bootstrap_servers: Address = "localhost:9092",
         *,
         registry: str | RegistryClient | None = None,
         **settings: Unpack[AdminSettings],
     ) -> None:
+        from pabal.cluster.connection import Connection  # Slow to import.
+
         self._name = topic_name(name)
-        self._site: Parts | RemoteCluster = RemoteCluster(bootstrap_servers, settings)
-        self._registry = registry
-        self._id = _requests.topics.describe(self._admin(), name).id
+        self._site: Backend = Connection(None, bootstrap_servers, settings, registry)
+        self._id = _requests.topics.describe(self._admin(), self._name).id
 
     def _admin(self) -> Client:
         return self._site.admin()
@@ -179,7 +180,7 @@ class Topic(TopicHandle):
         return _requests.topics.describe(admin, self._name).partitions
 
     def leader(self, partition: int = 0) -> Broker:
-        """The broker that leads a partition.
+        """The broker that leads a partition; a `RemoteBroker` if the cluster runs elsewhere.
 
         Raises
         ------
@@ -196,12 +197,7 @@ class Topic(TopicHandle):
         leader = self.partition(partition).leader
         if leader < 0:
             raise IndexError(f"{self._name}-{partition} has no leader")
-        if isinstance(self._site, RemoteCluster):
-            raise TypeError(
-                "leader() needs a topic from cluster.topic(), whose brokers Python controls: "
-                f"partition({partition}).leader is the id of the leader"
-            )
-        return self._site.broker(leader)
+        return cast("Broker", self._site.broker(leader))  # So that type checkers accept kill().
 
     def offsets(self, *, timeout: Duration = 30.0) -> tuple[tuple[int, int], ...]:
         """The log start offset and the log end offset of each partition.
@@ -332,8 +328,7 @@ class Topic(TopicHandle):
         if has_keys and partition is None and "partitioner" not in options:
             self._check_partitioner(partitions)
         time_field = None if isinstance(timestamp, date) else timestamp
-        site = self._site
-        registry = self._registry if isinstance(site, RemoteCluster) else site.registry_url
+        registry = self._site.registry
         recipe = Recipe(self._name, key, time_field, key_serializer, value_serializer, registry)
         of_file = {one: options.pop(one) for one in FileOptions.__annotations__ if one in options}
         if isinstance(data, Topic):
@@ -728,11 +723,8 @@ class Topic(TopicHandle):
 
         if isinstance(since := options.get("since"), timedelta) and since < timedelta():
             warn(f"since counts back from now, so a negative duration is {-since} in the future")
-        if isinstance(self._site, RemoteCluster):
-            options.setdefault("registry", self._registry)
-            return
-        options.setdefault("registry", self._site.registry_url)
-        ahead = timedelta(seconds=round(self._site.clock.timestamp() / 1000 - since_1970()))
+        options.setdefault("registry", self._site.registry)
+        ahead = timedelta(seconds=round(self._site.now() - since_1970()))
         for name in options.keys() & {"since", "until"} if ahead else ():
             given = options[name]
             place = position_in(given) if isinstance(given, str) else given
@@ -846,7 +838,7 @@ class Topic(TopicHandle):
 
     def delete(self, *, timeout: Duration = 30.0) -> None:
         """Delete the topic with all its records."""
-        _requests.topics.delete(self._admin().within(seconds(timeout, "timeout")), self._name)
+        self._site.delete_topic(self._name, seconds(timeout, "timeout"))
 
     def __repr__(self) -> str:
         return f"<pabal.Topic {self._name!r} id={self._id}>"
@@ -888,11 +880,11 @@ class AsyncTopic:
         self.assert_count = awaited(topic.assert_count)
 
 
-def topic_of(parts: Parts, name: str, topic_id: str) -> Topic:
-    """Return a topic of a cluster in this process, without a request."""
+def topic_of(backend: Backend, name: str, topic_id: str) -> Topic:
+    """Return a topic of a cluster, without a request."""
     topic = Topic.__new__(Topic)
-    topic._site, topic._name, topic._id, topic._registry = parts, name, topic_id, None
-    topic._owner = parts.owner
+    topic._site, topic._name, topic._id = backend, name, topic_id
+    topic._owner = backend.owner
     return topic
 
 

@@ -11,11 +11,13 @@ from pabal import _requests
 from pabal._base.real_time import attempts, monotonic, time_until
 from pabal._requests import Client
 from pabal.cluster.broker import Broker
+from pabal.cluster.remote_broker import RemoteBroker
 from pabal.waits.loop import first_failure
 
 __all__ = ["wait_for_brokers", "wait_for_topic", "wait_until", "wait_until_in_sync"]
 
 T = TypeVar("T")
+B = TypeVar("B", Broker, RemoteBroker)
 
 _LONGEST_PROPAGATION = 3.0
 _PARTITIONS_SHOWN = 5
@@ -48,9 +50,9 @@ def wait_until(
         if death is not None:
             raise death
     down = [str(broker.id) for broker in brokers if not broker.is_running]
-    running = f"brokers down: {', '.join(down)}" if down else "all brokers are running"
+    running = f"; brokers down: {', '.join(down)}" if down else "; all brokers are running"
     raise TimeoutError(
-        f"{what} did not become true within {timeout:g} s: {last}; {running}"
+        f"{what} did not become true within {timeout:g} s: {last}{running if brokers else ''}"
     ) from failure
 
 
@@ -90,8 +92,8 @@ def _out_of_sync(
 
 
 def wait_for_brokers(
-    brokers: Sequence[Broker],
-    is_applied_by: Callable[[Broker, float], bool],
+    brokers: Sequence[B],
+    is_applied_by: Callable[[B, float], bool],
     what: str,
     deadline: float,
     *,
@@ -109,7 +111,8 @@ def wait_for_brokers(
         failure: Exception | None = None
         for _ in attempts(deadline):
             try:
-                if not broker.is_running or broker.is_paused or is_applied_by(broker, deadline):
+                is_paused = isinstance(broker, Broker) and broker.is_paused
+                if not broker.is_running or is_paused or is_applied_by(broker, deadline):
                     break
             except (PabalError, OSError) as error:
                 failure = error

@@ -65,9 +65,9 @@ class ClusterCatalog:
         topic, clients = reading.topic, self._clients
         found = topic_types.describe(clients, topic, reading.registry)
         is_framed = any((record.value or b"").startswith(b"\0") for record in found.sample)
-        cluster = clients.local_cluster if is_framed and reading.registry is None else None
-        if cluster and cluster.registry_url:
-            return self.described(program_id, replace(reading, registry=cluster.registry_url))
+        cluster = clients.open_cluster if is_framed and reading.registry is None else None
+        if cluster and cluster.registry:
+            return self.described(program_id, replace(reading, registry=cluster.registry))
         reading = replace(reading, found=found)
         # What a program of format 7 has seen, and so what its state has.
         coarse = {

@@ -7,7 +7,14 @@ from contextlib import suppress
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
-from pabal._base.local_clusters import Address, LocalCluster, located, open_clusters
+from pabal._base.local_clusters import (
+    Address,
+    LocalCluster,
+    OpenCluster,
+    backend_of,
+    located,
+    open_clusters,
+)
 from pabal._client.client_config import SECURITY
 from pabal.errors import GroupIdNotFoundError
 from pabal.internal_topics import clients
@@ -31,6 +38,7 @@ class Clients(clients.Clients):
     def __init__(self, servers: Servers, given: Mapping[str, Any]) -> None:
         checked_settings(given)
         addresses, self.given = located(servers, given)
+        self._given_cluster = backend_of(servers)
         self.settings = checked_settings(self.given)
         shared = {name: self.given[name] for name in self.given.keys() & SECURITY.keys()}
         shared |= {name: self.settings[name] for name in ("client_id", "request_timeout_ms")}
@@ -50,6 +58,11 @@ class Clients(clients.Clients):
                 if cluster.cluster_id == wanted:
                     return cluster
         return None
+
+    @property
+    def open_cluster(self) -> OpenCluster | None:
+        """The cluster whose registry the program uses, and whose closing stops it."""
+        return self._given_cluster or self.local_cluster
 
     def member_count(self, program_id: str) -> int:
         """Return the number of instances in a program's group."""

@@ -126,7 +126,7 @@ class Running(Connected):
             self._resources = stack.pop_all()
         _instances[self._place] = self
         ending.register(self, ending.Stage.SERVICES, _stop_at_exit)
-        if (cluster := clients.local_cluster) is not None:
+        if (cluster := clients.open_cluster) is not None:
             cluster.services.append(lambda: self._stop(_BRIEF_SECONDS))
 
     def _start(self, stack: contextlib.ExitStack, end: End) -> None:

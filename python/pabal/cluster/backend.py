@@ -1,0 +1,164 @@
+"""What `BaseCluster` and `Topic` need of a cluster, whether this process owns it or not."""
+
+from __future__ import annotations
+
+import os
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Container, Mapping, Sequence
+from contextlib import AbstractContextManager, ExitStack
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+
+from pabal import _requests
+from pabal._base import watchdog
+from pabal._base.real_time import monotonic, since_1970
+from pabal.balancing.plan import Plan
+from pabal.cluster.certificates import write_private
+from pabal.cluster.client_settings import Library, java_properties_text
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from pabal._base.arguments import BrokerHandle, BrokerId
+    from pabal.admin import Admin
+    from pabal.balancing.scope import Factors, Topics
+    from pabal.cluster.broker import Broker
+    from pabal.registry import Registry
+    from pabal.registry_client import RegistryClient
+
+__all__ = ["PLAN_SECONDS", "Backend", "Closable"]
+
+PLAN_SECONDS = 30.0
+
+
+class Closable(AbstractContextManager[Any], Protocol):
+    """A client or a service."""
+
+    def close(self) -> object: ...
+
+
+C = TypeVar("C", bound=Closable)
+
+
+class Backend(ABC):
+    """The logins, services and admin connection of a cluster: `Parts` or a `Connection`."""
+
+    def __init__(self, owner: object, registry: str | RegistryClient | None = None) -> None:
+        self.owner = owner  # The object that users hold.
+        self.is_closed = False
+        self.brokers: tuple[Broker, ...] = ()  # Those that this process has started.
+        self.services: list[Callable[[], object]] = []  # Called when the cluster is closed.
+        self.registries: list[Registry] = []
+        # Each raises if waiting has become pointless, because an application has died.
+        self.wait_checks: list[Callable[[], None]] = []
+        self._registry = registry
+        self._client_files: Path | None = None  # Not in the data directory: they have passwords.
+
+    @property
+    @abstractmethod
+    def bootstrap_servers(self) -> str: ...
+
+    @property
+    @abstractmethod
+    def cluster_id(self) -> str: ...
+
+    @abstractmethod
+    def broker(self, broker_id: BrokerId) -> BrokerHandle:
+        """Return the broker with this id, or raise an `IndexError`."""
+
+    @abstractmethod
+    def check_open(self) -> None:
+        """Refuse to use a cluster that is closed."""
+
+    @abstractmethod
+    def admin(self) -> _requests.Client:
+        """Return the cluster's own connection."""
+
+    @abstractmethod
+    def new_admin(self, deadline: float) -> Admin:
+        """Return a new admin client with the same login."""
+
+    @abstractmethod
+    def client_settings(
+        self, user: str | None = None, library: Library = "pabal", listener: str | None = None
+    ) -> dict[str, Any]:
+        """Return the addresses and the login, as a library spells them."""
+
+    @abstractmethod
+    def client_arguments(
+        self, config: Mapping[str, object], user: str | None = None, listener: str | None = None
+    ) -> dict[str, Any]:
+        """Return all arguments of one of pabal's clients. A login in ``config`` comes first."""
+
+    @abstractmethod
+    def await_new_topic(self, name: str, topic_id: str) -> None:
+        """Wait until the brokers know a topic that `BaseCluster.create_topic` has created."""
+
+    @abstractmethod
+    def await_change(self, what: str, is_applied: Callable[[Admin], bool], deadline: float) -> None:
+        """Wait until each running broker has applied a change."""
+
+    def check_acls(self) -> None:
+        """Refuse to change ACLs, if it is known that the cluster cannot have any."""
+        self.check_open()
+
+    def now(self) -> float:
+        """Return the brokers' time, in seconds since 1970."""
+        return since_1970()
+
+    def delete_topic(self, name: str, timeout: float) -> None:
+        _requests.topics.delete(self.admin().within(timeout), name)
+
+    def plan(
+        self,
+        leaving: Sequence[int],
+        factors: Factors | None = None,
+        only: Topics | None = None,
+        exclude: Topics = (),
+    ) -> Plan:
+        """Plan moves of replicas."""
+        return Plan(
+            lambda: self.new_admin(monotonic() + PLAN_SECONDS), leaving, factors, only, exclude
+        )
+
+    @property
+    def registry_url(self) -> str | None:
+        """The newest open schema registry that the cluster has started."""
+        return next((one.url for one in reversed(self.registries) if not one.is_closed), None)
+
+    @property
+    def registry(self) -> str | RegistryClient | None:
+        """The schema registry by which the cluster's topics decode their records."""
+        return self.registry_url or self._registry
+
+    def adopt(self, client: C) -> C:
+        """Return a new client. A backend may keep it, to close it with the cluster."""
+        return client
+
+    def start_service(
+        self, kind: Callable[..., C], user: str | None, options: Mapping[str, object]
+    ) -> C:
+        """Connect a worker, registry or console, which is closed with the cluster."""
+        self.check_open()
+        service = kind(**self.client_arguments(options, user))
+        self.services.append(service.close)
+        return service
+
+    def close_services(self, keep: Container[object] = ()) -> None:
+        """End workers, registries and stream programs, the latest first, even if one fails."""
+        with ExitStack() as stack:
+            for service in self.services:
+                if service not in keep:
+                    stack.callback(service)
+            self.services = [service for service in self.services if service in keep]
+
+    def client_properties(self, user: str | None, listener: str | None) -> Path:
+        """Write a file with Java's settings, which stays until `remove_client_files`."""
+        self.check_open()
+        content = java_properties_text(self.client_settings(user, "java", listener))
+        self._client_files = self._client_files or watchdog.make_directory()
+        return write_private(self._client_files / f"{os.urandom(8).hex()}.properties", content)
+
+    def remove_client_files(self) -> None:
+        directory, self._client_files = self._client_files, None
+        if directory is not None:
+            watchdog.remove_directory(directory)
