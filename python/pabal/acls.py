@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import KW_ONLY, dataclass
 
-from pabal._base.arguments import flag, items, text
+from pabal._base.arguments import GroupName, TopicName, flag, items, text
 
 __all__ = ["Acl", "AclFilter", "rules"]
 
@@ -45,7 +45,7 @@ ROLES: dict[str, dict[str, tuple[str, ...]]] = {
     "consume": {"topic": ("read", "describe"), "group": ("read",)},
 }
 
-Names = str | Iterable[str] | None
+Names = TopicName | GroupName | Iterable[TopicName | GroupName] | None
 
 
 @dataclass(frozen=True, order=True)
@@ -244,7 +244,8 @@ def word_of(value: object, field: str, known: tuple[str, ...] | None = None) -> 
 def _texts(names: Names, what: str) -> list[str]:
     if names is None:
         return []
-    return [names] if isinstance(names, str) else items(names, what)
+    given = [names] if isinstance(names, TopicName | GroupName) else items(names, what)
+    return [text(name, what) for name in given]
 
 
 def _normalize(rule: Acl | AclFilter, fields: Iterable[str]) -> None:

@@ -23,13 +23,17 @@ from pabal._base.arguments import (
     LOG_END,
     LOG_START,
     MAX_TIMESTAMP,
+    BrokerId,
     Connected,
+    GroupName,
     TopicName,
     broker_ids,
     flag,
     host_and_port,
+    id_of,
     items,
     mapping_of,
+    named,
     offset,
     text,
     topic_count,
@@ -46,6 +50,7 @@ from pabal._base.properties import (
     ConfigOperation,
     property_texts,
     topic_properties,
+    with_retention,
 )
 from pabal._client.client_config import bootstrap_text
 from pabal._requests import Client
@@ -81,6 +86,7 @@ if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
 
     from pabal.links import Link
+    from pabal.links.creation import Patterns
     from pabal.links.session import Site
     from pabal.settings import AdminSettings
 
@@ -166,16 +172,17 @@ class Admin:
 
     def create_topic(
         self,
-        name: str,
+        name: TopicName,
         partitions: int | None = None,
         replication_factor: int | None = None,
         *,
-        replicas: Sequence[Sequence[int]] | None = None,
+        replicas: Sequence[Sequence[BrokerId]] | None = None,
         config: Mapping[str, object] | None = None,
         retention: str | timedelta | None = None,
         compact: bool = False,
         exist_ok: bool = False,
         replace: bool = False,
+        dry_run: bool = False,
         validate_only: bool = False,
         timeout: Duration | None = None,
     ) -> None:
@@ -200,7 +207,7 @@ class Admin:
             difference is a `RuntimeWarning`.
         replace : bool
             Delete a topic that exists, with all its records.
-        validate_only : bool
+        dry_run, validate_only : bool
             Only check whether the topic can be created.
 
         Raises
@@ -230,10 +237,10 @@ class Admin:
             replicas=_replicas(replicas),
             exist_ok=flag(exist_ok, "exist_ok"),
             replace=flag(replace, "replace"),
-            validate_only=flag(validate_only, "validate_only"),
+            validate_only=_is_trial(dry_run, validate_only),
         )
 
-    def delete_topic(self, name: str, *, timeout: Duration | None = None) -> None:
+    def delete_topic(self, name: TopicName, *, timeout: Duration | None = None) -> None:
         """Delete a topic and all its records.
 
         Raises
@@ -260,7 +267,7 @@ class Admin:
 
     def undelete_topic(
         self,
-        name: str,
+        name: TopicName,
         *,
         new_name: str | None = None,
         topic_id: str | None = None,
@@ -305,7 +312,7 @@ class Admin:
         logging.getLogger("pabal").warning(
             "topic %s is back, but any offsets of groups in it are lost: set them with "
             "reset_group_offsets()",
-            new_name or name,
+            named(new_name or name),
         )
         for loss in undeleted.losses:
             warnings.warn(loss, RuntimeWarning, stacklevel=2)
@@ -320,7 +327,9 @@ class Admin:
         """
         return list(self._within(timeout).topic_ids(internal=flag(internal, "internal")))
 
-    def describe_topic(self, name: str, *, timeout: Duration | None = None) -> TopicDescription:
+    def describe_topic(
+        self, name: TopicName, *, timeout: Duration | None = None
+    ) -> TopicDescription:
         """Return a topic's id, and the leaders and replicas of its partitions.
 
         Raises
@@ -338,10 +347,10 @@ class Admin:
 
     def create_partitions(
         self,
-        topic: str,
+        topic: TopicName,
         total: int,
         *,
-        replicas: Sequence[Sequence[int]] | None = None,
+        replicas: Sequence[Sequence[BrokerId]] | None = None,
         timeout: Duration | None = None,
     ) -> None:
         """Add partitions to a topic, and wait until every one has a leader.
@@ -369,7 +378,11 @@ class Admin:
         _requests.topics.add_partitions(self._within(timeout), name, count, _replicas(replicas))
 
     def describe_configs(
-        self, resource: Resource, name: TopicName | int, *, timeout: Duration | None = None
+        self,
+        resource: Resource,
+        name: TopicName | GroupName | BrokerId,
+        *,
+        timeout: Duration | None = None,
     ) -> dict[str, ConfigEntry]:
         """Return the settings of a topic, broker or group, by name.
 
@@ -392,11 +405,13 @@ class Admin:
     def alter_configs(
         self,
         resource: Resource,
-        name: TopicName | int,
+        name: TopicName | GroupName | BrokerId,
         changes: Mapping[str, object] | None = None,
         *,
+        retention: str | timedelta | None = None,
         append: Mapping[str, object] | None = None,
         subtract: Mapping[str, object] | None = None,
+        dry_run: bool = False,
         validate_only: bool = False,
         timeout: Duration | None = None,
     ) -> None:
@@ -408,9 +423,11 @@ class Admin:
             As for `describe_configs`.
         changes : mapping, optional
             New values under Kafka's names; None resets a setting to its default.
+        retention : str or timedelta, optional
+            For a topic: how long its records are kept, such as ``"7d"``.
         append, subtract : mapping, optional
             Items to add to settings that are lists, and to remove from them.
-        validate_only : bool
+        dry_run, validate_only : bool
             Only check whether the settings can be changed.
 
         Raises
@@ -426,6 +443,11 @@ class Admin:
         'delete,compact'
         """
         given = {} if changes is None else mapping_of(changes, "changes by name")
+        if retention is not None:
+            if resource != "topic":
+                raise TypeError(f"retention is a setting of a topic, not of a {resource}")
+            policy = self.describe_configs(resource, name, timeout=timeout)["cleanup.policy"].value
+            given = with_retention(given, retention, policy)
         altered: list[tuple[str, int, str | None]] = [
             (text(key, "a setting's name"), ConfigOperation.TAKE_BACK, None)
             for key, value in given.items()
@@ -445,7 +467,7 @@ class Admin:
             self._within(timeout),
             *_resource(resource, name),
             altered,
-            validate_only=flag(validate_only, "validate_only"),
+            validate_only=_is_trial(dry_run, validate_only),
         )
 
     def list_offsets(
@@ -533,7 +555,9 @@ class Admin:
         """
         return _requests.groups.list_all(self._within(timeout))
 
-    def describe_group(self, group_id: str, *, timeout: Duration | None = None) -> GroupDescription:
+    def describe_group(
+        self, group_id: GroupName, *, timeout: Duration | None = None
+    ) -> GroupDescription:
         """Return a group's state and its members.
 
         Raises
@@ -552,7 +576,7 @@ class Admin:
         """
         return _requests.groups.describe(self._within(timeout), text(group_id, "group_id"))
 
-    def group(self, group_id: str) -> Group:
+    def group(self, group_id: GroupName) -> Group:
         """Return a `pabal.Group`, with its lag and its partitions. The group need not exist yet.
 
         Examples
@@ -562,7 +586,7 @@ class Admin:
         """
         return group_of(lambda: self._client, group_id)
 
-    def delete_group(self, group_id: str, *, timeout: Duration | None = None) -> None:
+    def delete_group(self, group_id: GroupName, *, timeout: Duration | None = None) -> None:
         """Delete a group and its committed offsets.
 
         Raises
@@ -581,7 +605,7 @@ class Admin:
         _requests.groups.delete(self._within(timeout), text(group_id, "group_id"))
 
     def list_group_offsets(
-        self, group_id: str, *, timeout: Duration | None = None
+        self, group_id: GroupName, *, timeout: Duration | None = None
     ) -> dict[TopicPartition, int]:
         """Return the committed offsets of a group, or the start offsets of a share group.
 
@@ -593,7 +617,7 @@ class Admin:
         return _requests.group_offsets.read(self._within(timeout), text(group_id, "group_id"))
 
     def list_offsets_by_group(
-        self, group_ids: Iterable[str], *, timeout: Duration | None = None
+        self, group_ids: Iterable[GroupName], *, timeout: Duration | None = None
     ) -> dict[str, dict[TopicPartition, int]]:
         """Return what `list_group_offsets` returns, for many groups with few requests.
 
@@ -609,7 +633,7 @@ class Admin:
 
     def alter_group_offsets(
         self,
-        group_id: str,
+        group_id: GroupName,
         offsets: Mapping[_Partition, int],
         *,
         share: bool = False,
@@ -641,8 +665,8 @@ class Admin:
 
     def reset_group_offsets(
         self,
-        group_id: str,
-        *topics: str,
+        group_id: GroupName,
+        *topics: TopicName,
         to: Place,
         partitions: Iterable[int] | None = None,
         dry_run: bool = False,
@@ -669,7 +693,7 @@ class Admin:
 
     def delete_group_offsets(
         self,
-        group_id: str,
+        group_id: GroupName,
         partitions: Iterable[Partition],
         *,
         timeout: Duration | None = None,
@@ -701,7 +725,7 @@ class Admin:
         partitions: Iterable[tuple[str, int]] | None = None,
         *,
         unclean: bool = False,
-        replica: int | None = None,
+        replica: BrokerId | None = None,
         timeout: Duration | None = None,
     ) -> list[TopicPartition]:
         """Make the preferred replicas the leaders of their partitions (KIP-460).
@@ -739,7 +763,7 @@ class Admin:
             self._within(timeout),
             None if partitions is None else _partitions(partitions),
             unclean=flag(unclean, "unclean"),
-            replica=None if replica is None else whole(replica, "replica", 0, INT32),
+            replica=None if replica is None else whole(id_of(replica), "replica", 0, INT32),
         )
         for (topic, index), error in outcomes.items():
             if error and not isinstance(error, ElectionNotNeededError):
@@ -748,7 +772,7 @@ class Admin:
 
     def alter_partition_reassignments(
         self,
-        replicas: Mapping[_Partition, Sequence[int] | None],
+        replicas: Mapping[_Partition, Sequence[BrokerId] | None],
         *,
         timeout: Duration | None = None,
     ) -> None:
@@ -797,7 +821,7 @@ class Admin:
         return _requests.replicas.reassignments(self._within(timeout), wanted)
 
     def describe_log_dirs(
-        self, brokers: Iterable[int] | None = None, *, timeout: Duration | None = None
+        self, brokers: Iterable[BrokerId] | None = None, *, timeout: Duration | None = None
     ) -> dict[int, tuple[LogDir, ...]]:
         """Return the log directories of these brokers, or of all, and what their replicas hold.
 
@@ -918,7 +942,7 @@ class Admin:
 
     def add_raft_voter(
         self,
-        voter_id: int,
+        voter_id: BrokerId,
         directory_id: str,
         endpoints: Mapping[str, str],
         *,
@@ -963,7 +987,7 @@ class Admin:
         _requests.quorum.add_voter(self._within(timeout), *voter, listeners)
 
     def remove_raft_voter(
-        self, voter_id: int, directory_id: str, *, timeout: Duration | None = None
+        self, voter_id: BrokerId, directory_id: str, *, timeout: Duration | None = None
     ) -> None:
         """Remove a voter from the metadata quorum; the leader resigns first (KIP-853).
 
@@ -1004,6 +1028,7 @@ class Admin:
         levels: Mapping[str, int],
         *,
         downgrade: Literal["safe", "unsafe"] | None = None,
+        dry_run: bool = False,
         validate_only: bool = False,
         timeout: Duration | None = None,
     ) -> None:
@@ -1015,7 +1040,7 @@ class Admin:
             The new level of each feature; 0 disables it.
         downgrade : {"safe", "unsafe"}, optional
             Allows lower levels. An unsafe downgrade may lose metadata.
-        validate_only : bool
+        dry_run, validate_only : bool
             Only check whether the change is possible.
 
         Raises
@@ -1026,7 +1051,7 @@ class Admin:
         Examples
         --------
         >>> level = admin.describe_features().finalized["metadata.version"]
-        >>> admin.update_features({"metadata.version": level}, validate_only=True)
+        >>> admin.update_features({"metadata.version": level}, dry_run=True)
         """
         if downgrade not in _requests.cluster.UPGRADE_TYPES:
             raise ValueError(f'downgrade must be "safe", "unsafe" or None, not {downgrade!r}')
@@ -1037,7 +1062,7 @@ class Admin:
                 for name, level in mapping_of(levels, "levels by feature").items()
             },
             downgrade=downgrade,
-            validate_only=flag(validate_only, "validate_only"),
+            validate_only=_is_trial(dry_run, validate_only),
         )
 
     def list_transactions(
@@ -1219,6 +1244,7 @@ class Admin:
         entity: Mapping[str, str | None],
         limits: Mapping[str, float | None],
         *,
+        dry_run: bool = False,
         validate_only: bool = False,
         timeout: Duration | None = None,
     ) -> None:
@@ -1233,7 +1259,7 @@ class Admin:
             ``producer_byte_rate``, ``consumer_byte_rate``, ``request_percentage`` and
             ``controller_mutation_rate``, or for an address ``connection_creation_rate``. Rates are
             per second and broker. None removes a limit.
-        validate_only : bool
+        dry_run, validate_only : bool
             Only check whether the limits can be changed.
 
         Raises
@@ -1245,7 +1271,8 @@ class Admin:
         --------
         >>> admin.alter_quotas({"user": "alice"}, {"producer_byte_rate": 1_000_000})
         """
-        _requests.security.alter_quotas(self._within(timeout), entity, limits, validate_only)
+        is_trial = _is_trial(dry_run, validate_only)
+        _requests.security.alter_quotas(self._within(timeout), entity, limits, is_trial)
 
     def describe_quotas(
         self, entity: Mapping[str, str | None] | None = None, *, timeout: Duration | None = None
@@ -1338,9 +1365,9 @@ class Admin:
         name: str,
         source: Address,
         *,
-        topics: str | Iterable[str] = ".*",
-        exclude: str | Iterable[str] = (),
-        groups: str | Iterable[str] = (),
+        topics: Patterns = ".*",
+        exclude: Patterns = (),
+        groups: Patterns = (),
         source_config: Mapping[str, Any] | None = None,
         throttle: int | None = None,
         acls: bool | None = None,
@@ -1440,13 +1467,17 @@ def client_of(admin: Admin) -> Client:
     return admin._client
 
 
-def _resource(resource: str, name: TopicName | int) -> tuple[str, str]:
+def _is_trial(dry_run: bool, validate_only: bool) -> bool:
+    return flag(dry_run, "dry_run") | flag(validate_only, "validate_only")
+
+
+def _resource(resource: str, name: TopicName | GroupName | BrokerId) -> tuple[str, str]:
     if text(resource, "resource") not in CONFIG_RESOURCES:
         choices = ", ".join(map(repr, CONFIG_RESOURCES))
         raise ValueError(f"resource must be one of {choices}, not {resource!r}")
-    if isinstance(name, TopicName):
+    if isinstance(name, TopicName | GroupName):
         return resource, text(name, "name")
-    return resource, str(whole(name, "name, as a broker's id,", 0, INT32))
+    return resource, str(whole(id_of(name), "name, as a broker's id,", 0, INT32))
 
 
 def _partition(partition: tuple[TopicName, int]) -> TopicPartition:
@@ -1460,11 +1491,11 @@ def _partitions(partitions: Iterable[Partition]) -> list[TopicPartition]:
 def _replica(replica: object) -> tuple[str, int, int]:
     if not isinstance(replica, tuple) or len(replica) != 3:
         raise TypeError(f"a replica must be (topic, partition, broker), not {replica!r}")
-    return *topic_partition(replica[:2]), whole(replica[2], "a broker's id", 0, INT32)
+    return *topic_partition(replica[:2]), whole(id_of(replica[2]), "a broker's id", 0, INT32)
 
 
-def _voter(node: int, directory_id: str) -> tuple[int, str]:
-    return whole(node, "a node's id", 0, INT32), text(directory_id, "directory_id")
+def _voter(node: BrokerId, directory_id: str) -> tuple[int, str]:
+    return whole(id_of(node), "a node's id", 0, INT32), text(directory_id, "directory_id")
 
 
 def _timestamp(at: object) -> int:
@@ -1476,5 +1507,5 @@ def _timestamp(at: object) -> int:
     return timestamp_of(at, "at")
 
 
-def _replicas(replicas: Sequence[Sequence[int]] | None) -> list[list[int]]:
+def _replicas(replicas: Sequence[Sequence[BrokerId]] | None) -> list[list[int]]:
     return [] if replicas is None else [broker_ids(one) for one in items(replicas, "replicas")]

@@ -3,11 +3,22 @@
 from __future__ import annotations
 
 import html
+import logging
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
 from pabal import _requests
-from pabal._base.arguments import INT32, GroupHandle, TopicName, flag, items, text, whole
+from pabal._base.arguments import (
+    INT32,
+    GroupHandle,
+    GroupName,
+    TopicName,
+    flag,
+    is_address,
+    items,
+    text,
+    whole,
+)
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address
@@ -70,11 +81,18 @@ class Group(GroupHandle):
 
     def __init__(
         self,
-        group_id: str,
+        group_id: GroupName,
         bootstrap_servers: Address = "localhost:9092",
         **settings: Unpack[AdminSettings],
     ) -> None:
         self._id = text(group_id, "group_id")
+        has_address = bootstrap_servers != "localhost:9092" and (
+            is_address(bootstrap_servers) or not isinstance(bootstrap_servers, str)
+        )
+        if is_address(self._id) and not has_address:  # No error, since an id may have a colon.
+            logging.getLogger("pabal").warning(
+                "the group id %s looks like an address: pass that as bootstrap_servers", self._id
+            )
         self._admin: Callable[[], Client] = RemoteCluster(bootstrap_servers, settings).admin
 
     @property
@@ -420,7 +438,7 @@ def final_commits_of(group: Group, topics: list[str], timeout: float) -> Commits
         raise NotYet(f"group {group.id} did not commit all records: {reason}") from None
 
 
-def group_of(admin: Callable[[], Client], group_id: str) -> Group:
+def group_of(admin: Callable[[], Client], group_id: GroupName) -> Group:
     """Return a group that shares the connection of a cluster or an admin client."""
     group = Group.__new__(Group)
     group._admin, group._id = admin, text(group_id, "group_id")

@@ -24,6 +24,7 @@ from typing import (
     get_type_hints,
 )
 
+from pabal._base.arguments import GroupName, TopicName
 from pabal.descriptions import TopicPartition
 
 if TYPE_CHECKING:
@@ -408,8 +409,8 @@ class ConsumerSettings(ClientSettings, total=False):
         With ``"classic"``: the time between heartbeats. None for 3,000.
     """
 
-    group_id: Annotated[str | None, Setting("str", None)]
-    group: str | None
+    group_id: Annotated[GroupName | None, Setting("str", None)]
+    group: GroupName | None
     auto_offset_reset: Annotated[
         OffsetReset | timedelta, Setting("reset", "latest", choices=get_args(OffsetReset))
     ]
@@ -525,7 +526,7 @@ class QueueArguments(QueueSettings, total=False):
     tries: int | None
     retry_delay: timedelta | float | str | None
     max_retry_delay: timedelta | float | str | None
-    dead_letters: bool | str | None
+    dead_letters: bool | TopicName | None
     since: Literal["earliest", "latest"] | None
     auto_offset_reset: Literal["earliest", "latest"] | None
     isolation_level: IsolationLevel | None

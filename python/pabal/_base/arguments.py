@@ -194,6 +194,8 @@ def text(value: object, name: str) -> str:
     """
     value = named(value)
     if not isinstance(value, str):
+        if is_address(value):
+            raise TypeError(f"{name} must be a str, not a cluster: pass that as bootstrap_servers")
         raise TypeError(f"{name} must be a str, not {_described(value)}")
     if not value.isascii():
         try:

@@ -24,6 +24,7 @@ __all__ = [
     "read_properties",
     "read_text",
     "topic_properties",
+    "with_retention",
 ]
 
 _Content = TypeVar("_Content")
@@ -147,6 +148,26 @@ def topic_properties(
     if twice := properties.keys() & short.keys():
         raise TypeError(f"{min(twice)} is given twice: leave it out of config")
     return properties | short
+
+
+def with_retention(
+    changes: Mapping[str, object], retention: Duration, policy: str | None
+) -> dict[str, object]:
+    """Add a retention to the changes of a topic, whose present ``cleanup.policy`` is ``policy``.
+
+    Examples
+    --------
+    >>> with_retention({}, "1m", "delete")
+    {'retention.ms': '60000'}
+    """
+    if "retention.ms" in changes:
+        raise TypeError("retention.ms is given twice: leave it out of the changes")
+    if changes.get("cleanup.policy", policy) in ("compact", ["compact"]):
+        raise ValueError(
+            "retention has no effect on a topic that is only compacted: to delete its old keys, "
+            'also pass {"cleanup.policy": "compact,delete"}'
+        )
+    return {**changes, **topic_properties(None, retention, compact=False)}
 
 
 def broker_properties(config: Mapping[str, object]) -> dict[str, str]:

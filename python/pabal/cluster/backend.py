@@ -121,14 +121,10 @@ class Backend(ABC):
         )
 
     @property
-    def registry_url(self) -> str | None:
-        """The newest open schema registry that the cluster has started."""
-        return next((one.url for one in reversed(self.registries) if not one.is_closed), None)
-
-    @property
     def registry(self) -> str | RegistryClient | None:
-        """The schema registry by which the cluster's topics decode their records."""
-        return self.registry_url or self._registry
+        """The registry by which topics decode records: the newest open one, or the given one."""
+        urls = (one.url for one in reversed(self.registries) if not one.is_closed)
+        return next(urls, self._registry)
 
     def adopt(self, client: C) -> C:
         """Return a new client. A backend may keep it, to close it with the cluster."""

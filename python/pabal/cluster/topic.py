@@ -16,8 +16,10 @@ from pabal._base.arguments import (
     LOG_START,
     TopicHandle,
     TopicName,
+    either,
     flag,
     items,
+    named,
     text,
     topic_name,
     whole,
@@ -270,6 +272,7 @@ class Topic(TopicHandle):
         *,
         key: Key = None,
         keys: Iterable[object] | None = None,
+        time: str | None = None,
         timestamp: str | date | None = None,
         partition: int | None = None,
         headers: Headers | None = None,
@@ -289,9 +292,10 @@ class Topic(TopicHandle):
             The field or fields with the key, or a function of a row. The value keeps these fields.
         keys : iterable, optional
             Instead of ``key``, one key for each row. A pandas series has its labels as keys.
-        timestamp : str or datetime, optional
-            The field with the record's time, or the time of all records; by default now. A time
-            without a zone is local.
+        time : str, optional
+            The field with the record's time; by default now. A time without a zone is local.
+        timestamp : datetime or str, optional
+            Instead, the time of all records. A text names a field, as ``time`` does.
         partition : int, optional
             The partition of all records.
         headers : mapping or pairs, optional
@@ -321,6 +325,7 @@ class Topic(TopicHandle):
         from pabal.tables import FileOptions, Rows, frame_marks, write_checks, writing
         from pabal.tables.chunks import Recipe
 
+        timestamp = either(time=time, timestamp=timestamp)
         partitions = self.describe()  # A producer would create a deleted topic again.
         if key is None and keys is None:
             keys = writing.labels_of(data)
@@ -464,7 +469,7 @@ class Topic(TopicHandle):
         return frame
 
     def scan_polars(
-        self, *, sample: bool = True, **options: Unpack[FrameOptions]
+        self, where: Filter = None, *, sample: bool = True, **options: Unpack[FrameOptions]
     ) -> polars.LazyFrame:
         """Like `to_polars`, as a lazy frame, which reads only what a query needs.
 
@@ -480,12 +485,16 @@ class Topic(TopicHandle):
         >>> orders.filter(pl.col("cups") > 2).select("offset", "cups").collect().rows()
         [(1, 3)]
         """
+        from pabal.tables.options import is_of_polars
+
+        if is_of_polars(where):
+            return self.scan_polars(sample=sample, **options).filter(where)
         for name in ("limit", "group", "positions"):
             if options.get(name) is not None:
                 raise TypeError(f"a lazy frame takes no {name}: use to_polars({name}=...)")
         streams, reader = self._planned(options, flag(sample, "sample"))
         frame: polars.LazyFrame = streams.lazy_frame(
-            reader, lambda: self._frame_reader(None, options)[1]
+            reader, lambda: self._frame_reader(where, options)[1]
         )
         return frame
 
@@ -701,7 +710,7 @@ class Topic(TopicHandle):
         wait = Wait(self._admin, "topic.assert_count", timeout)
         if after is not None and not isinstance(after, Group):
             after = group_of(self._admin, text(after, "after, a group or its id,"))
-        if (names := topic_names(items(inputs, "inputs"))) and after is None:
+        if (names := topic_names(items(named(inputs), "inputs"))) and after is None:
             raise TypeError("inputs are the topics of a group: name that in after=")
         with closing(self._arrivals(where, options)) as arrivals:
             return arrivals.exactly(count, wait, after, names)

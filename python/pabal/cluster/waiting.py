@@ -12,7 +12,7 @@ from pabal._base.real_time import attempts, monotonic, time_until
 from pabal._requests import Client
 from pabal.cluster.broker import Broker
 from pabal.cluster.remote_broker import RemoteBroker
-from pabal.waits.loop import first_failure
+from pabal.waits.loop import WaitTimeoutError, first_failure
 
 __all__ = ["wait_for_brokers", "wait_for_topic", "wait_until", "wait_until_in_sync"]
 
@@ -51,7 +51,7 @@ def wait_until(
             raise death
     down = [str(broker.id) for broker in brokers if not broker.is_running]
     running = f"; brokers down: {', '.join(down)}" if down else "; all brokers are running"
-    raise TimeoutError(
+    raise WaitTimeoutError(
         f"{what} did not become true within {timeout:g} s: {last}{running if brokers else ''}"
     ) from failure
 

@@ -26,7 +26,9 @@ def add_verify_options(command: CommandParser) -> None:
     add("names", nargs="*", metavar="NAME", help="sources, sinks or tables; default: all")
     add("--repair", action="store_true", help="have the rows that differ sent again")
     add(
+        "--limit",
         "--max-rows",
+        dest="max_rows",
         type=whole(0, 10**9),
         default=20,
         metavar="N",

@@ -7,7 +7,7 @@ from typing import Any
 
 from pabal import _requests
 from pabal._base.plurals import counted
-from pabal._base.properties import property_texts
+from pabal._base.properties import property_texts, with_retention
 from pabal._requests import Client
 from pabal.command.configs import with_nearest_setting
 from pabal.command.connection import (
@@ -59,6 +59,7 @@ def add_options(parser: CommandParser) -> None:
         metavar="NAME=VALUE",
         help="a setting of the topic, e.g. retention.ms=-1; repeatable",
     )
+    _add_retention(create)
     create.add_argument(
         "--if-not-exists", action="store_true", help="do nothing if the topic exists"
     )
@@ -87,24 +88,32 @@ def add_options(parser: CommandParser) -> None:
         "--limit", type=int, metavar="COUNT", help="sample a larger topic; default: a million"
     )
 
-    alter = parser.add_request("alter", "add partitions, which moves keys", _alter)
+    alter: CommandParser = parser.add_request(
+        "alter", "add partitions, or change the retention", lambda options: _alter(alter, options)
+    )
     alter.add_argument("name", metavar="TOPIC")
     alter.add_argument(
         "-p",
         "--partitions",
         type=partition_count,
-        required=True,
         metavar="COUNT",
-        help="the new total",
+        help="the new total; adding partitions moves keys",
     )
+    _add_retention(alter)
 
     delete = parser.add_request("delete", "delete topics and their records", _delete)
     delete.add_argument("names", nargs="+", metavar="TOPIC")
     add_undelete_command(parser)
 
 
+def _add_retention(parser: CommandParser) -> None:
+    parser.add_argument("--retention", metavar="AGE", help="how long records are kept, e.g. 7d")
+
+
 def _create(options: Namespace) -> int:
     configs = property_texts(settings_in(options.config), "--config")
+    if options.retention is not None:
+        configs = _with_retention(configs, options.retention, None)
     with connected(options) as admin:
         try:
             _requests.topics.create(
@@ -213,12 +222,28 @@ def _keys(options: Namespace) -> int:
     return print_json(vars(found) | {"split_keys": split, "backlogs": backlogs})
 
 
-def _alter(options: Namespace) -> int:
+def _with_retention(configs: dict[str, str], retention: str, policy: str | None) -> dict[str, str]:
+    with user_errors():
+        return property_texts(with_retention(configs, retention, policy), "--config")
+
+
+def _alter(parser: CommandParser, options: Namespace) -> int:
+    given = {"partitions": options.partitions, "retention": options.retention}
+    if not (changes := {name: value for name, value in given.items() if value is not None}):
+        parser.error("one of --partitions and --retention is required")
     with connected(options) as admin, nearest_topic(admin, options.name):
-        _requests.topics.add_partitions(admin, options.name, options.partitions)
+        if "retention" in changes:
+            policy = _requests.configs.describe(admin, "topic", options.name)["cleanup.policy"]
+            configs = _with_retention({}, options.retention, policy.value)
+            _requests.configs.alter(admin, "topic", options.name, configs)
+        if "partitions" in changes:
+            _requests.topics.add_partitions(admin, options.name, options.partitions)
     if options.json:
-        return print_json({"name": options.name, "partitions": options.partitions})
-    print(f"{options.name} has {counted(options.partitions, 'partition')}")
+        return print_json({"name": options.name, **changes})
+    if "retention" in changes:
+        print(f"{options.name} keeps records for {options.retention}")
+    if "partitions" in changes:
+        print(f"{options.name} has {counted(options.partitions, 'partition')}")
     return 0
 
 

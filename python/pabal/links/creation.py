@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from pabal import _core
-from pabal._base.arguments import items, text
+from pabal._base.arguments import GroupName, TopicName, items, text
 from pabal._base.real_time import monotonic
 from pabal._client.client_config import bootstrap_text
 from pabal._client.client_security import broker_settings
@@ -28,7 +28,7 @@ __all__ = [
     "source_settings",
 ]
 
-Patterns = str | Iterable[str]
+Patterns = TopicName | GroupName | Iterable[TopicName | GroupName]
 
 _LONGEST_VALUE = 32_000
 # A part of a pattern in which a comma has another meaning, or else a comma.
@@ -66,10 +66,11 @@ def pattern_of(patterns: Patterns, name: str) -> str:
     >>> pattern_of("orders, payments-[0-9]{1,3}", "topics")
     'orders|payments-[0-9]{1,3}'
     """
-    parts = [patterns] if isinstance(patterns, str) else items(patterns, name)
+    given = [patterns] if isinstance(patterns, TopicName | GroupName) else items(patterns, name)
+    parts = [_pattern(part, f"a pattern of {name}") for part in given]
     for part in parts:
         try:
-            _core.check_topic_pattern(text(part, f"a pattern of {name}"))
+            _core.check_topic_pattern(part)
         except InvalidRegularExpressionError as error:
             reason = str(error).rpartition("expression: ")[2].rstrip(".")
             hint = "; for all, write '.*'" if part.startswith("*") else ""
@@ -82,6 +83,12 @@ def pattern_of(patterns: Patterns, name: str) -> str:
     if len(joined.encode()) > _LONGEST_VALUE:
         raise ValueError(f"the patterns of {name} have more than {_LONGEST_VALUE:,} bytes together")
     return joined
+
+
+def _pattern(given: object, what: str) -> str:
+    """A text is a pattern, but a topic or group stands only for itself."""
+    pattern = text(given, what)
+    return pattern if isinstance(given, str) else re.escape(pattern)
 
 
 def alternatives(pattern: str) -> list[str]:

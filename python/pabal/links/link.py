@@ -55,7 +55,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Link", "create_link", "list_links"]
 
-Topics = str | Iterable[str] | None
+Topics = TopicName | Iterable[TopicName] | None
 Folder = str | os.PathLike[str] | None
 
 _TIMEOUT = 30.0

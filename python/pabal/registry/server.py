@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from contextlib import ExitStack, closing
 from typing import TYPE_CHECKING, Any
 
-from pabal._base.arguments import Connected, text, topic_name
+from pabal._base.arguments import Connected, TopicName, text, topic_name
 from pabal._base.duration import Duration, seconds
 from pabal._base.local_clusters import Address, located
 from pabal.http.server import HttpServer
@@ -59,7 +59,7 @@ class Registry(Connected):
         *,
         host: str = "127.0.0.1",
         port: int = 0,
-        topic: str = "_schemas",
+        topic: TopicName = "_schemas",
         compatibility: str = "BACKWARD",
         allowed_hosts: Iterable[str] = (),
         timeout: Duration = 30.0,

@@ -79,7 +79,8 @@ class TopicStreams:
             scan = new_scan()
             scan.is_sequential, scan.limit = True, limit
             reader = planned.copy_for(scan, columns)
-            if predicate is not None and limit is None:  # The limit comes before the predicate.
+            # The limit comes before the predicate, and the scan may have a filter of its own.
+            if predicate is not None and limit is None and scan.where is None:
                 scan.where = precondition(predicate, reader.term_of)
             with closing(self._batches(reader, f"use {_THOROUGH}")) as batches:
                 for frame in map(reader.polars_frame, batches):

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, ItemsView, Iterator, Mapping, ValuesView
+from datetime import timedelta
 
 from pabal import _requests
 from pabal._base.guesses import did_you_mean, guiding
-from pabal._base.properties import property_texts
+from pabal._base.properties import property_texts, with_retention
 from pabal._base.real_time import attempts, monotonic
 from pabal._requests import Client
 from pabal.descriptions import ConfigEntry
@@ -41,8 +42,19 @@ class TopicConfig(Mapping[str, str]):
         entries = self._entries().items()
         return {name: one.value or "" for name, one in entries if one.source == "topic"}
 
-    def update(self, changes: Mapping[str, object]) -> None:
-        """Change several settings, all or none. A value of None restores the default."""
+    def update(
+        self,
+        changes: Mapping[str, object] | None = None,
+        *,
+        retention: str | timedelta | None = None,
+    ) -> None:
+        """Change several settings, all or none. A value of None restores the default.
+
+        ``retention`` is how long records are kept, such as ``"7d"``.
+        """
+        changes = {} if changes is None else changes
+        if retention is not None:
+            changes = with_retention(changes, retention, self["cleanup.policy"])
         texts = property_texts({n: v for n, v in changes.items() if v is not None}, "changes")
         wanted = {**{name: None for name in changes if changes[name] is None}, **texts}
         _requests.configs.alter(self._admin(), "topic", self._topic, wanted)
