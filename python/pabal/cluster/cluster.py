@@ -180,8 +180,7 @@ class Cluster(BaseCluster):
         >>> cluster.topic("orders").read().values
         ['tea']
         """
-        limit = seconds(timeout, "timeout")
-        return ConnectedCluster(Cluster, bootstrap_servers, login, client_id, registry, limit)
+        return ConnectedCluster(Cluster, bootstrap_servers, login, client_id, registry, timeout)
 
     @property
     def data_dir(self) -> Path:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from pabal._base import ending
 from pabal._base.arguments import BrokerId, secret
-from pabal._base.duration import Duration
+from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address, ClusterHandle, connected_clusters
 from pabal.cluster import access
@@ -44,7 +44,7 @@ class ConnectedCluster(BaseCluster):
         login: Mapping[str, object],
         client_id: str | None,
         registry: str | RegistryClient | None,
-        timeout: float,
+        timeout: Duration,
     ) -> None:
         # These are slow to import, and a cluster that starts its brokers needs none of them.
         from pabal._client.client_config import SECURITY, resolve
@@ -59,7 +59,7 @@ class ConnectedCluster(BaseCluster):
         self._owned = owned
         self._backend = self._connection = Connection(self, address, settings, registry)
         try:
-            self._connection.admin().within(timeout).metadata([])
+            self._connection.admin().within(seconds(timeout, "timeout")).metadata([])
         except BaseException:
             self.close()
             raise
