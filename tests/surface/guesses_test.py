@@ -26,7 +26,7 @@ from pabal.tables import Row
 GUESSES = {
     "pabal.KafkaProducer": "did you mean Producer?",
     "pabal.Cluster(num_brokers=3)": "did you mean brokers?",
-    "pabal.Cluster('host:9092')": 'pabal.Topic("orders", ',
+    "pabal.Cluster('host:9092')": "pabal.Cluster.connect('host:9092')",
     "pabal.Producer(servers='host:9092')": "did you mean bootstrap_servers?",
     "pabal.Consumer('orders', cluster)": 'pabal.Consumer(cluster, "orders")',
     "pabal.Streams('shop').run(bootstrap_servers=cluster)": "program.run(cluster)",
@@ -47,13 +47,13 @@ GUESSES = {
     "topic.filter": 'topic.read("amount > 100")',
     "topic.read(offset=3)": "since=3",
     "topic.search(start='1h')": "since='1h'",
-    "topic.search(partition=0)": "did you mean partitions?",
     "group.rebalance": 'cluster.rebalance("kitchen")',
     "group.reset_offsets": 'group.reset(to="earliest")',
-    "pabal.connect(cluster)": 'pabal.Topic("orders", "host:9092")',
+    "pabal.connect(cluster)": 'pabal.Cluster.connect("host:9092")',
     "cluster['orders']": 'cluster.topic("orders")',
     "'orders' in cluster": '"orders" in cluster.topics()',
     "iter(cluster)": "not iterable",
+    "admin.groups": "did you mean list_groups?",
     "cluster.get_topic": "did you mean topic?",
     "cluster.schema_registry": "cluster.registry().url",
     "group.wait_for_lag": "group.wait_until_committed()",
@@ -70,7 +70,7 @@ GUESSES = {
     "group.reset(topic='orders', to=0)": 'group.reset("orders", ',
     "group.reset(shift=-3)": "from pabal.reset import Shift",
     "cluster.consumer(idle_timeout='2s')": "consumer.read()",
-    "consumer.read(6)": "islice(consumer.read(), 6)",
+    "consumer.read(6)": "consumer.read(limit=6)",
     "topic.aio.send": "cluster.aio.producer()",
     "topic.partitions = 6": "topic.add_partitions(total=6)",
     "topic.read(last=5)": "topic.tail(5)",
@@ -81,7 +81,7 @@ GUESSES = {
     "topic.write([1], sep=';')": 'delimiter=";"',
     "topic.get": "latest=True",
     "topic.config.set": 'topic.config["retention.ms"] = ',
-    "topic.config.update(retention_ms=5)": 'topic.config["retention.ms"] = ',
+    "topic.config.update(retention_ms=5)": "it takes changes, retention",
     "row.cups": "row['cups']",
     "row.get": "row.value.get",
     "pabal.explore.spread([row], 3)": "topic.read().keys",
@@ -157,6 +157,14 @@ def names() -> Iterator[dict[str, Any]]:
 @pytest.mark.parametrize("guess", GUESSES)
 def test_the_error_shows_the_way(names: dict[str, Any], guess: str) -> None:
     with pytest.raises((AttributeError, TypeError), match=re.escape(GUESSES[guess])):
+        exec(guess, names)
+
+
+@pytest.mark.parametrize(
+    "guess", ["pabal.partition_for", "cluster.produce_many", "topic.create", "group.reassign"]
+)
+def test_a_name_that_is_only_similar_is_not_suggested(names: dict[str, Any], guess: str) -> None:
+    with pytest.raises(AttributeError, match=r"has no attribute '\w+'$"):
         exec(guess, names)
 
 
@@ -254,9 +262,9 @@ def test_the_lines_fit_the_signatures(names: dict[str, Any]) -> None:
                     continue
                 found = eval(owner, {**names, **stand_ins})
                 # The instance of a producer has a native `send`, without a signature.
-                is_module = inspect.ismodule(found)
-                function = getattr(found if is_module else type(found), name)
-                given = node.args if is_module else [found, *node.args]
+                is_static = inspect.ismodule(found) or inspect.isclass(found)
+                function = getattr(found if is_static else type(found), name)
+                given = node.args if is_static else [found, *node.args]
                 inspect.signature(function).bind(*given, **{one.arg: 0 for one in node.keywords})
 
 

@@ -25,6 +25,7 @@ __all__ = [
 C = TypeVar("C", bound=type)
 F = TypeVar("F", bound=Callable[..., Any])
 
+_MOST_TYPOS = 2
 _OPERATORS = {"__getitem__": "is not subscriptable", "__contains__": "does not support 'in'"}
 
 
@@ -56,6 +57,9 @@ def did_you_mean(name: str, known: Iterable[str], likeness: float = 0.6) -> str:
 def hint(owner: str, name: str, known: Collection[str]) -> str:
     """Return the end of the message for an attribute or keyword that ``owner`` does not have.
 
+    Besides the `habits`, it corrects only a typo or a missing word. A name that is merely similar
+    usually means something else.
+
     Examples
     --------
     >>> hint("Group", "rewind", ["reset"])
@@ -70,7 +74,18 @@ def hint(owner: str, name: str, known: Collection[str]) -> str:
             return f"; did you mean {right}?"
     if name.startswith("get_") and (plain := name.removeprefix("get_")) in known:
         return f"; did you mean {plain}?"
-    return did_you_mean(name, set(known) - {name})
+    others, words = set(known) - {name}, set(name.split("_"))
+    longer = [other for other in others if words <= set(other.split("_"))]
+    misspelled = [other for other in others if _differences(name, other) <= _MOST_TYPOS]
+    return did_you_mean(name, longer) or did_you_mean(name, misspelled)
+
+
+def _differences(one: str, other: str) -> int:
+    """The number of letters to add, remove or replace."""
+    from difflib import SequenceMatcher
+
+    edits = SequenceMatcher(None, one.lower(), other.lower()).get_opcodes()
+    return sum(max(i2 - i1, j2 - j1) for kind, i1, i2, j1, j2 in edits if kind != "equal")
 
 
 def refuse_keyword(function: str, name: str, known: Collection[str]) -> NoReturn:

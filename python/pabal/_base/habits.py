@@ -25,12 +25,10 @@ SYNONYMS = {
     "is_running": "alive is_alive is_up running",
     "key": "by partition_by key_column",
     "kill": "crash terminate",
-    "limit": "n n_rows nrows count max_records",
-    "max_records": "num_messages max_messages limit",
+    "limit": "n n_rows nrows count max_records num_messages max_messages",
     "partitions": "num_partitions n_partitions partition_count",
     "replication_factor": "replicas replication rf",
     "retry_delay": "backoff retry_backoff countdown delay",
-    "servers": "bootstrap_servers cluster",
     "since": "start start_offset offset from_offset from_ after auto_offset_reset",
     "to": "offset position since",
     "tries": "max_attempts attempts max_retries retries max_tries max_deliveries",
@@ -43,21 +41,20 @@ SYNONYMS = {
 # An option of the command line, and what Kafka's tools and kcat call it.
 OPTIONS = {
     "--bootstrap-server HOST:PORT": "--broker --brokers --broker-list --server --servers",
-    "--config retention.ms=7d": "--retention --retention-ms",
     "--since earliest": "--from-beginning --beginning --earliest",
     "--since POSITION": "--offset --start",
     "--where FILTER": "--filter --grep",
-    "-n COUNT": "--max-messages --limit --count",
+    "--limit COUNT": "--max-messages --count",
 }
 
-_ELSEWHERE = 'pabal.Topic("orders", "host:9092") or pabal.Admin("host:9092")'
+_ELSEWHERE = 'pabal.Cluster.connect("host:9092")'
 _SEND = 'producer.send("orders", b"tea", key="table-7")'
 _DELETE_BEFORE = 'admin.delete_records({("orders", 0): 5})  # Those before offset 5.'
 _CALLBACK = 'producer.send("orders", b"tea").add_done_callback(print)'
 _DELAY = 'job.release("too many requests", delay="30s")'
 _CAPTURE = 'cluster.worker().create("shop", pabal.connect.SqliteSource("shop.db"))'
 _SINK = 'flow.to("out"); worker.create("copy", pabal.connect.{}, topics=["out"])'
-_COPY_RETENTION = 'cluster.topic("orders").config["retention.ms"] = "1h"  # On the copy.'
+_COPY_RETENTION = 'cluster.topic("orders").config.update(retention="1h")  # On the copy.'
 _FLOW = {
     _SINK.format('SqliteSink("reports.db")'): "sink_database write_database to_sql",
     _SINK.format('DeltaSink("lake", mode="upsert")'): "sink_delta write_delta",
@@ -80,7 +77,7 @@ _FRAMES = "collect to_polars to_pandas to_arrow"
 LINES = {
     "pabal": {
         'cluster.create_topic("orders", partitions=3)': "NewTopic create_topic",
-        'pabal.Topic("orders", "host:9092").to_polars()': "read_topic read_kafka scan_kafka topic",
+        'cluster.topic("orders").to_polars()': "read_topic read_kafka scan_kafka topic",
         "pabal.aio.Consumer": "AIOKafkaConsumer AsyncConsumer",
         "pabal.aio.Producer": "AIOKafkaProducer AsyncProducer",
         "pabal.errors.KafkaError": "KafkaError KafkaException",
@@ -111,7 +108,7 @@ LINES = {
         'cluster.topic("orders").read()': "consume read records messages",
         'cluster.topic("orders").add_partitions(total=6)': "add_partitions create_partitions",
         "cluster.topics()": "list_topics",
-        _CAPTURE: "capture cdc connect connector connectors create_connector source sink",
+        _CAPTURE: "capture cdc connector connectors create_connector source sink",
         "cluster.link(source)": "mirror replicate create_link",
         "cluster.groups()": "list_groups consumer_groups list_consumer_groups",
         'cluster.group("kitchen").lag': "lag",
@@ -159,7 +156,7 @@ LINES = {
             "crash crashes kill deploy deploys deployment deployments"
         ),
         'pabal_application(["python", "app.py"], alone=True, restarts=2)': "alone restarts",
-        "pytest.mark.pabal(brokers=3)": "brokers",
+        "pytest.mark.pabal_cluster(brokers=3)": "brokers",
     },
     "fixtures": {
         'pabal_application(["python", "app.py"])': "pabal_app pabal_service pabal_process",
@@ -168,7 +165,7 @@ LINES = {
         "pabal_cluster.admin()": "pabal_admin",
     },
     "Cluster.__init__": {
-        'pabal.Topic("orders", "host:9092")': "bootstrap_servers servers address",
+        _ELSEWHERE: "bootstrap_servers servers address",
         'pabal.Cluster(config={"num.partitions": 3})': "partitions num_partitions",
         'cluster.create_topic("orders", partitions=3)': "topics",
         "cluster.registry().url": "registry schema_registry",
@@ -207,7 +204,7 @@ LINES = {
         "topic.tail(5)": "last show peek",
         "topic.clear()": "empty truncate purge",
         _DELETE_BEFORE: "delete_records delete_before trim",
-        'topic.config["retention.ms"] = "7d"': "alter alter_config set_config configure retention",
+        'topic.config.update(retention="7d")': "alter alter_config set_config configure retention",
         "topic.add_partitions(total=6)": "resize repartition set_partitions create_partitions",
         "topic.offsets()": "watermarks",
         "[start for start, end in topic.offsets()]": "beginning_offsets start_offsets",
@@ -241,7 +238,6 @@ LINES = {
         'topic.config["retention.ms"] = "7d"': "set alter retention_ms",
         'del topic.config["retention.ms"]': "pop reset delete",
     },
-    "TopicConfig.update": {'topic.config["retention.ms"] = "7d"': "retention_ms cleanup_policy"},
     "Topic.clear": {_DELETE_BEFORE: "before until offset partition"},
     "Topic.__setattr__": {
         'topic.config["retention.ms"] = "7d"': "config retention retention_ms",
@@ -271,7 +267,6 @@ LINES = {
     "ReadOptions": {
         "topic.read(partition=0, since=3)": "offset start",
         'cluster.consumer(topic, group="kitchen", since="earliest")': "follow",
-        'topic.read(group="kitchen")': "group_id",
         'topic.read(since="earliest")': "from_beginning",
         "topic.tail(5)": "last newest reverse descending order",
         """topic.read('key in ["ann", "bob"]')""": "keys",
@@ -328,7 +323,7 @@ LINES = {
         'producer.send_many("orders", values, keys=keys) or topic.write(frame, key="id")': "key",
     },
     "Consumer": {
-        'consumer.poll("1s", max_records=100)': "consume getmany getone fetch",
+        'consumer.poll("1s", limit=100)': "consume getmany getone fetch",
         "for record in consumer.read(): ...": (
             "consumer_timeout_ms enable_partition_eof read_all idle_timeout timeout stop_at_end"
         ),
@@ -398,7 +393,7 @@ LINES = {
     "Verification": {"assert link.verify()": "ok equal is_equal passed"},
     "Worker": {'worker.create("shop", connector)': "add start add_connector create_connector"},
     "Admin": {
-        'pabal.Topic("orders", "host:9092")': "topic",
+        'pabal.Cluster.connect("host:9092").topic("orders")': "topic",
         'admin.create_topic("orders", partitions=3)': "create_topics",
         'admin.create_partitions("orders", 6)': "add_partitions",
         "admin.list_groups()": "list_consumer_groups",
