@@ -76,6 +76,8 @@ MODULES = (
     # Last, because a class is promised under the first path that exports it.
     "pabal.descriptions",
     "pabal.streams.settings",
+    "pabal.backups",
+    "pabal.tracing",
 )
 KAFKA_TOOLS = (
     "kafka-acls",
@@ -115,7 +117,11 @@ RETURNED = (
     "pabal.Record",
     "pabal.RecordMetadata",
     "pabal.balancing.Plan",
+    "pabal.cluster.ConnectedCluster",
+    "pabal.cluster.RemoteBroker",
     "pabal.cluster.timeline.Timeline",
+    "pabal.explore.Advice",
+    "pabal.explore.Controls",
     "pabal.faults.Requests",
     "pabal.search.Found",
     "pabal.simulation.HistoryEvent",
