@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from itertools import cycle
 from typing import TYPE_CHECKING, Any
 
-from pabal._base.arguments import items, whole
+from pabal._base.arguments import TopicName, items, whole
 from pabal._base.guesses import checking_keywords, guiding
 from pabal._base.plurals import counted
 from pabal._client.partitioners import MAX_COUNT
@@ -170,7 +170,7 @@ def compare(
         "librdkafka",
     ),
     key_serializer: Serializer | Format | None = None,
-    topic: str = "topic",
+    topic: TopicName = "topic",
 ) -> Comparison:
     """Return the keys that get different partitions from different clients.
 

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 from itertools import cycle
 
-from pabal._base.arguments import whole
+from pabal._base.arguments import TopicName, whole
 from pabal._base.guesses import checking_keywords
 from pabal._base.plurals import counted
 from pabal.partitioning.key_counts import key_list, key_text
@@ -30,7 +30,7 @@ def sketch(
     consumers: int = 0,
     read: int = 0,
     key_serializer: Serializer | Format | None = None,
-    topic: str = "topic",
+    topic: TopicName = "topic",
 ) -> Picture:
     """Draw where records with these keys would lie, and which consumer would read them.
 

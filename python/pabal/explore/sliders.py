@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
+from pabal._base.arguments import TopicName
 from pabal._base.libraries import library
 from pabal.explore.controls import Controls
 from pabal.explore.sketches import partitioner_name, sketch
@@ -47,7 +48,7 @@ class Playground(Controls):
         consumers: int = 2,
         read: int = 0,
         key_serializer: Serializer | Format | None = None,
-        topic: str = "topic",
+        topic: TopicName = "topic",
     ) -> None:
         widgets = library("ipywidgets", '"pabal[notebook]"')
         self._keys = key_list(keys, key_serializer)

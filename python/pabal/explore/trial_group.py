@@ -8,7 +8,7 @@ from itertools import cycle, pairwise
 from types import TracebackType
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
-from pabal._base.arguments import Connected, text, topic_names
+from pabal._base.arguments import Connected, GroupName, TopicName, text, topic_names
 from pabal._base.duration import Duration, seconds
 from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic
@@ -116,7 +116,11 @@ class TrialGroup(Connected):
     """
 
     def __init__(
-        self, cluster: _Cluster, name: str, *topics: str, **config: Unpack[ConsumerSettings]
+        self,
+        cluster: _Cluster,
+        name: GroupName,
+        *topics: TopicName,
+        **config: Unpack[ConsumerSettings],
     ) -> None:
         self._topics = topic_names(topics)
         if not self._topics:
@@ -124,7 +128,7 @@ class TrialGroup(Connected):
         if chosen := sorted(config.keys() & {"group", "group_id", "client_id"}):
             raise TypeError(f"TrialGroup() sets {chosen[0]} itself, from the names that it gets")
         self._cluster = cluster
-        self._group = cluster.group(name)
+        self._group = cluster.group(text(name, "group_id"))
         self._partitions = self._current_partitions()
         self._config: ConsumerSettings = {
             "auto_offset_reset": "earliest",

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from pabal._base.arguments import whole
+from pabal._base.arguments import TopicName, whole
 from pabal._base.guesses import checking_keywords, guiding
 from pabal._base.plurals import counted
 from pabal._client.partitioners import MAX_COUNT
@@ -127,7 +127,7 @@ def add_partitions(
     *,
     partitioner: PartitionerName | Partitioner = "java",
     key_serializer: Serializer | Format | None = None,
-    topic: str = "topic",
+    topic: TopicName = "topic",
 ) -> Growth:
     """Return the keys that move when a topic grows from ``before`` to ``after`` partitions.
 

@@ -10,7 +10,7 @@ from numbers import Integral
 from typing import Any
 
 from pabal import _core
-from pabal._base.arguments import whole
+from pabal._base.arguments import TopicName, text, whole
 from pabal._base.frame_values import python_value, text_counts
 from pabal._client.partitioners import partitions_for
 from pabal.display import printable
@@ -50,7 +50,9 @@ class Tally:
         return partitions_for(self.serialized, count, partitioner=partitioner, topic=self.topic)
 
 
-def tally(keys: Iterable[object], key_serializer: Serializer | Format | None, topic: str) -> Tally:
+def tally(
+    keys: Iterable[object], key_serializer: Serializer | Format | None, topic: TopicName
+) -> Tally:
     """Count the records of each key.
 
     Examples
@@ -58,6 +60,7 @@ def tally(keys: Iterable[object], key_serializer: Serializer | Format | None, to
     >>> tally(["AA", None, b"AA"], None, "flights")
     Tally(keys=['AA', None], serialized=[b'AA', None], counts=[2, 1], topic='flights')
     """
+    topic = text(topic, "topic")
     if (pairs := _counted(keys)) is not None:
         data = encoded_keys([key for key, _ in pairs], key_serializer, topic)
         return _merged(pairs, data, topic)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, overload
 
+from pabal._base.arguments import TopicName, text
 from pabal._base.frame_values import column_items
 from pabal._base.notices import warn
 from pabal._client import partitioners
@@ -84,7 +85,7 @@ def partition_for(
     *,
     partitioner: PartitionerName | Partitioner = ...,
     key_serializer: Serializer | Format | None = ...,
-    topic: str = ...,
+    topic: TopicName = ...,
 ) -> int | None: ...
 def partition_for(
     key: object,
@@ -92,7 +93,7 @@ def partition_for(
     *,
     partitioner: PartitionerName | Partitioner = "java",
     key_serializer: Serializer | Format | None = None,
-    topic: str = "topic",
+    topic: TopicName = "topic",
 ) -> int | None:
     """Return the partition of a key, or None if the key does not decide it.
 
@@ -121,7 +122,7 @@ def partitions_for(
     *,
     partitioner: PartitionerName | Partitioner = ...,
     key_serializer: Serializer | Format | None = ...,
-    topic: str = ...,
+    topic: TopicName = ...,
 ) -> list[int | None]: ...
 def partitions_for(
     keys: Iterable[object],
@@ -129,7 +130,7 @@ def partitions_for(
     *,
     partitioner: PartitionerName | Partitioner = "java",
     key_serializer: Serializer | Format | None = None,
-    topic: str = "topic",
+    topic: TopicName = "topic",
 ) -> list[Any]:
     """Return the partition of each key, or None where the key does not decide it.
 
@@ -163,5 +164,6 @@ def partitions_for(
     >>> partitions_for(range(4), 6, key_serializer=long_serializer)
     [5, 0, 0, 1]
     """
+    topic = text(topic, "topic")
     data = encoded_keys(key_items(keys, key_serializer), key_serializer, topic)
     return partitioners.partitions_for(data, partitions, partitioner=partitioner, topic=topic)

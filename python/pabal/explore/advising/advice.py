@@ -6,7 +6,7 @@ import textwrap
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
-from pabal._base.arguments import flag, text, topic_name
+from pabal._base.arguments import TopicName, flag, text, topic_name
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.libraries import library
@@ -45,7 +45,7 @@ def advise(
     partitions: int | Iterable[int] | None = None,
     partitioner: PartitionerName | None = None,
     key_serializer: Serializer | Format | None = None,
-    topic: str = "events",
+    topic: TopicName = "events",
     **options: Any,
 ) -> Advice:
     """Recommend a key and a number of partitions for your data. It needs the extra ``frames``.
