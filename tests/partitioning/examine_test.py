@@ -108,3 +108,18 @@ def test_records_behind_an_open_transaction_are_unread(
         pabal_topic.write(KEYS, keys=KEYS, partitioner="java")
         (backlog,) = explore.examine(pabal_topic, 5).backlogs
     assert backlog.records == explore.add_partitions(KEYS, pabal_topic.partitions, 5).moved_records
+
+
+@pytest.mark.pabal_topic(partitions=6)
+def test_hot_keys_are_named_where_they_really_lie(
+    pabal_cluster: pabal.Cluster, pabal_topic: pabal.Topic, capsys: pytest.CaptureFixture[str]
+) -> None:
+    pabal_topic.write(KEYS, keys=KEYS, partitioner="confluent-kafka")
+    assert explore.examine(pabal_topic).hot_keys == {}
+    pabal_topic.write(KEYS, keys=["crawler"] * 60, partitioner="confluent-kafka")
+    (real,) = {row.partition for row in pabal_topic.read(key="crawler")}
+    found = explore.examine(pabal_topic)
+    assert found.hot_keys == {b"crawler": {real: 60}}
+    assert f"crawler 50% {real} (60)" in " ".join(repr(found).split())
+    main(["topic", "keys", pabal_topic.name, "-b", pabal_cluster.bootstrap_servers, "--json"])
+    assert json.loads(capsys.readouterr().out)["hot_keys"] == {"crawler": {str(real): 60}}

@@ -91,7 +91,6 @@ GUESSES = {
     "pabal.explore.spread(['ann'], num_partitions=3)": "did you mean partitions?",
     "pabal.explore.spread(['ann'], 3).hot_keys": "spread.hottest",
     "pabal.explore.add_partitions(['ann'], old=3, new=4)": "it takes keys, before, after",
-    "pabal.explore.examine(topic).hot_keys": "explore.spread(",
     "producer.transaction(consumer=consumer)": "producer.send_offsets(consumer)",
     "cluster.capture": "cluster.worker().create(",
     "cluster.connector": "cluster.worker().create(",

@@ -97,7 +97,6 @@ LINES = {
     "spread": {_SPREAD: "key by column"},
     "Spread": {"spread.hottest": "hot_keys top_keys"},
     "Examination": {
-        "pabal.explore.spread(topic.read().keys, topic.partitions)": "hot_keys hottest top_keys",
         "topic.plot()": "plot",
     },
     "Cluster": {

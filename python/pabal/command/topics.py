@@ -217,9 +217,12 @@ def _keys(options: Namespace) -> int:
     if not options.json:
         print(found)
         return 0
-    split = {key.decode(errors="backslashreplace"): at for key, at in found.split_keys.items()}
+    keys = {
+        name: {key.decode(errors="backslashreplace"): at for key, at in vars(found)[name].items()}
+        for name in ("split_keys", "hot_keys")
+    }
     backlogs = [backlog._asdict() for backlog in found.backlogs]
-    return print_json(vars(found) | {"split_keys": split, "backlogs": backlogs})
+    return print_json(vars(found) | keys | {"backlogs": backlogs})
 
 
 def _with_retention(configs: dict[str, str], retention: str, policy: str | None) -> dict[str, str]:

@@ -19,14 +19,14 @@ def examine(
     partitioner: PartitionerName | None = None,
     limit: int = LIMIT,
 ) -> Examination:
-    """Find the partitioner that wrote a topic, and the keys that lie in several partitions.
+    """Find a topic's hot keys, its partitioner, and the keys that lie in several partitions.
 
     It only reads, and works on any Kafka.
 
     Parameters
     ----------
     topic : Topic
-        Such as ``pabal.Topic("orders", "localhost:9092")``.
+        Such as ``cluster.topic("orders")``.
     partitions : int, optional
         A new total. The result then has the groups with unread records of keys that would move.
     partitioner : str, optional

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from rich.table import Table
 
-__all__ = ["Spread", "skew_of", "spread", "spread_of"]
+__all__ = ["HOT", "Spread", "is_hot_key", "skew_of", "spread", "spread_of"]
 
 _HOTTEST_SHOWN = 5
 _BAR_CHARACTERS = 30
@@ -160,6 +160,14 @@ def spread(
     count = whole(partitions, "partitions", 1, MAX_COUNT)
     tallied = tally(keys, key_serializer, topic)
     return spread_of(tallied, tallied.places(count, partitioner), count)
+
+
+def is_hot_key(records: int, total: int, partitions: int) -> bool:
+    """Return whether a key has more than a partition's even share, kept between 1% and 25%.
+
+    Without these bounds, no key would be hot in one partition, and every key in very many.
+    """
+    return records > 1 and records * min(max(partitions, 4), 100) > total
 
 
 def skew_of(counts: Sequence[int], scattered: int = 0) -> float:

@@ -6,7 +6,7 @@ import html
 import math
 from collections import Counter, defaultdict
 from contextlib import closing
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from itertools import islice
 
 from pabal._base.arguments import whole
@@ -17,7 +17,7 @@ from pabal._client.placement import Rule, explain
 from pabal._requests import Client
 from pabal.display import percent, text_table
 from pabal.partitioning.backlogs import Backlog, backlogs_of, positions_of
-from pabal.partitioning.distribution import skew_of
+from pabal.partitioning.distribution import is_hot_key, skew_of
 from pabal.partitioning.key_counts import key_text
 from pabal.partitioning.sampling import newest_share, offset_count
 from pabal.settings import PartitionerName
@@ -59,6 +59,8 @@ class Examination:
         The keys that would get another partition than they get now.
     backlogs : tuple of Backlog
         For each group that reads the topic, the unread records that newer ones could overtake.
+    hot_keys : dict of bytes to dict
+        Like `split_keys`, the keys that alone have more than a partition's even share.
     """
 
     topic: str
@@ -73,6 +75,7 @@ class Examination:
     after: tuple[PartitionerName, int] | None = None
     moving_keys: int = 0
     backlogs: tuple[Backlog, ...] = ()
+    hot_keys: dict[bytes, dict[int, int]] = field(default_factory=dict)
 
     @property
     def skew(self) -> float:
@@ -90,22 +93,37 @@ class Examination:
             f"The busiest partition has {percent(max(self.counts) / max(self.records, 1))} of them"
             f"{f', and {empty} none' if 0 in self.counts else ''}."
         )
-        return "\n".join([headline, load, self.cause, *self._order(), *self._growth()])
+        return "\n".join(
+            [headline, load, *self._heat(), self.cause, *self._order(), *self._growth()]
+        )
 
     def _repr_html_(self) -> str:
         return f'<pre style="white-space:pre-wrap">{html.escape(repr(self))}</pre>'
 
+    def _heat(self) -> list[str]:
+        if not self.hot_keys:
+            return []
+        keys = counted(len(self.hot_keys), "key is", "keys are", commas=True)
+        return [f"{keys} hot, and more partitions cannot divide a key:", self._table(self.hot_keys)]
+
+    def _table(self, keys: dict[bytes, dict[int, int]]) -> str:
+        rows = [
+            (
+                key_text(key),
+                percent(sum(counts.values()) / self.records),
+                ", ".join(f"{index} ({count:,})" for index, count in counts.items()),
+            )
+            for key, counts in islice(keys.items(), _KEYS_SHOWN)
+        ]
+        return text_table(("key", "share", "partitions (records)"), rows)
+
     def _order(self) -> list[str]:
         if not self.split_keys:
             return [f"No key{' of the sample' * self.is_sampled} lies in several partitions."]
-        rows = [
-            (key_text(key), ", ".join(f"{index} ({count:,})" for index, count in counts.items()))
-            for key, counts in islice(self.split_keys.items(), _KEYS_SHOWN)
-        ]
         keys = counted(len(self.split_keys), "key lies", "keys lie", commas=True)
         return [
             f"{keys} in several partitions, and can be read out of order. The most frequent:",
-            text_table(("key", "partitions (records)"), rows),
+            self._table(self.split_keys),
         ]
 
     def _growth(self) -> list[str]:
@@ -141,21 +159,23 @@ def examination_of(
     if total is not None and whole(total, "partitions", 1, MAX_COUNT) <= count:
         raise ValueError(f"partitions is the new total, and {scan.topic} already has {count}")
     pairs, loads, is_sampled = _sample(scan, limit)
-    keys = Counter(key for key, _ in pairs)
-    split: defaultdict[bytes, dict[int, int]] = defaultdict(dict)
-    for key, index in sorted(pair for pair in pairs if keys[pair[0]] > 1):
-        split[key][index] = pairs[key, index]
+    keys, record_count = Counter[bytes](), loads.total()
+    for (key, _), records in pairs.items():
+        keys[key] += records
+    split = {key for (key, _), records in pairs.items() if records < keys[key]}
+    hot = {key for key, records in keys.items() if is_hot_key(records, record_count, count)}
     placement = explain(list(pairs), count)
     found = Examination(
         scan.topic,
         count,
-        loads.total(),
+        record_count,
         len(keys),
         tuple(loads[index] for index in range(count)),
         is_sampled,
         placement.rules if placement.is_certain else (),
         placement.cause(count) if keys else "No record has a key.",
-        dict(sorted(split.items(), key=lambda entry: -sum(entry[1].values()))),
+        _located(split, pairs),
+        hot_keys=_located(hot, pairs),
     )
     if total is None:
         return found
@@ -164,6 +184,14 @@ def examination_of(
     moving = sum(before != after for before, after in zip(old, new, strict=True))
     backlogs, _ = backlogs_of(scan, positions_of(client, scan), Rule(name, total), limit, math.inf)
     return replace(found, after=(name, total), moving_keys=moving, backlogs=backlogs)
+
+
+def _located(keys: set[bytes], pairs: Counter[tuple[bytes, int]]) -> dict[bytes, dict[int, int]]:
+    """Return the records of these keys by partition, the most frequent key first."""
+    found: defaultdict[bytes, dict[int, int]] = defaultdict(dict)
+    for key, index in sorted(pair for pair in pairs if pair[0] in keys):
+        found[key][index] = pairs[key, index]
+    return dict(sorted(found.items(), key=lambda entry: -sum(entry[1].values())))
 
 
 def _sample(scan: Scan, limit: int) -> tuple[Counter[tuple[bytes, int]], Counter[int], bool]:

@@ -12,7 +12,7 @@ from pabal.console.pages.key_parts import Asked, census, key_link, load_chart, s
 from pabal.console.pages.topic_parts import footnote
 from pabal.console.readings.key_statistics import HASHES, Census, Rule
 from pabal.console.watch import Reading, subject
-from pabal.partitioning.distribution import Spread
+from pabal.partitioning.distribution import Spread, is_hot_key
 from pabal.partitioning.growth import Growth, add_partitions
 from pabal.settings import PartitionerName
 
@@ -120,7 +120,7 @@ def _verdict(asked: Asked, found: Census, growth: Growth) -> Child:
     if after >= before - 1e-9:
         text = "This number does not relieve the busiest partition; another one may."
         return notice("warn", text, moves)
-    limit = hottest.record_count > 1 and floor * growth.after.partitions > 1
+    limit = is_hot_key(hottest.record_count, found.total, growth.after.partitions)
     return notice(
         "info",
         f"The busiest partition would get {share_text(1 - after / before)} fewer records.",

@@ -16,10 +16,11 @@ from pabal.console.readings.key_statistics import Census, Key, census_of
 from pabal.console.watch import Reading, subject
 from pabal.descriptions import TopicDescription
 from pabal.display import size_text
+from pabal.partitioning.distribution import HOT
 from pabal.search.decoding import decoder_for
 from pabal.search.number_keys import KINDS, number_in
 
-__all__ = ["HOT", "SIZES", "Asked", "census", "key_link", "load_chart", "share_text"]
+__all__ = ["SIZES", "Asked", "census", "key_link", "load_chart", "share_text"]
 
 SIZES = {str(size): size for size in (1_000, 20_000, 100_000)}
 
@@ -27,7 +28,6 @@ _MOST_LETTERS = 40
 _LONGEST_IN_ADDRESS = 500  # Bytes.
 _MOST_BARS = 100
 _MILLION = 1e6  # Charts count in millionths, because their axes end at whole numbers.
-HOT = 1.5  # Times the mean.
 
 
 class Asked(NamedTuple):

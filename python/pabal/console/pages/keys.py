@@ -20,7 +20,6 @@ from pabal.console.pages.frame import Page
 from pabal.console.pages.key_growth import what_if
 from pabal.console.pages.key_order import order, split_keys
 from pabal.console.pages.key_parts import (
-    HOT,
     SIZES,
     Asked,
     census,
@@ -34,6 +33,7 @@ from pabal.console.readings.key_sample import MOST_BYTES
 from pabal.console.readings.key_statistics import MOST_KEYS, Census, Key
 from pabal.descriptions import TopicDescription
 from pabal.display import size_text
+from pabal.partitioning.distribution import HOT, is_hot_key
 
 __all__ = ["ROUTES"]
 
@@ -150,7 +150,7 @@ def _hot_keys(visit: Visit, asked: Asked, found: Census) -> Child:
     scale = max(top[0].record_count / found.total, 1 / asked.partition_count)
 
     def is_hot(key: Key) -> bool:
-        return key.record_count > 1 and key.record_count * asked.partition_count > found.total
+        return is_hot_key(key.record_count, found.total, asked.partition_count)
 
     def share(key: Key) -> Child:
         part = key.record_count / found.total
@@ -171,7 +171,9 @@ def _hot_keys(visit: Visit, asked: Asked, found: Census) -> Child:
         ),
         footnote(
             bool(rest) and f"{counted(len(rest), 'more key', commas=True)}: {others} in all. ",
-            is_hot(top[0]) and "An orange key alone has more than a partition's even share.",
+            "An orange key is hot: it has more than a partition's even share, or over 25%."
+            if is_hot(top[0])
+            else "No key is hot; these are the most frequent.",
         ),
     ]
 
