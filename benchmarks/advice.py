@@ -43,14 +43,16 @@ def memory(name: str) -> int:
     return 1024 * int(Path("/proc/self/status").read_text().split(f"{name}:")[1].split()[0])
 
 
-def of_frame(count: int) -> tuple[float, float]:
-    """Returns the processor seconds, and the growth of memory relative to the frame."""
+def of_frame(count: int) -> tuple[float, float, float]:
+    """Returns the processor seconds without and with all options, and the growth of memory."""
     frame = orders(count)
     explore.advise(frame[:1000], KEYS)  # Loads the libraries.
     Path("/proc/self/clear_refs").write_text("5")  # Resets the peak.
     before, began = memory("VmRSS"), time.process_time()
-    explore.advise(frame, KEYS)
-    return time.process_time() - began, (memory("VmHWM") - before) / frame.estimated_size()
+    advice = explore.advise(frame, KEYS)
+    seconds = time.process_time() - began
+    _ = advice.options  # Computes those that the recommendation did not need.
+    return seconds, time.process_time() - began, (memory("VmHWM") - before) / frame.estimated_size()
 
 
 def of_topic(function: Callable[[pabal.Topic], object], address: str) -> float:
@@ -70,8 +72,9 @@ def run(options: Options) -> None:
     count = options.records or (SHORT_RECORDS if options.short else RECORDS)
     report = Report(f"Advice on {count:,} rows, five keys and twenty numbers of partitions")
     for _ in range(options.runs):
-        seconds, growth = apart(of_frame, count)
+        seconds, with_options, growth = apart(of_frame, count)
         report.add("a frame: processor s", "pabal", seconds, "≤ 15")
+        report.add("a frame, with all options: processor s", "pabal", with_options, "≤ 15")
         report.add("a frame: growth of peak memory / its size", "pabal", growth, "≤ 2")
     with closing(Pabal()) as server:
         with pabal.Admin(address := f"127.0.0.1:{server.port}") as admin:

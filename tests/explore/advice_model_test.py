@@ -29,9 +29,9 @@ def traffic(chance: random.Random) -> list[dict[str, Any]]:
     return rows
 
 
-def ticked(arrivals: list[tuple[int, Any]], work: int) -> tuple[int, list[int]]:
-    """Run queues millisecond by millisecond. Return the longest wait, and each tick's lag."""
-    coming, longest, lags = deque(arrivals), 0, list[int]()
+def ticked(arrivals: list[tuple[int, Any]], work: int) -> tuple[list[int], list[int]]:
+    """Run queues millisecond by millisecond. Return the waits, and each tick's lag."""
+    coming, waits, lags = deque(arrivals), list[int](), list[int]()
     queues: dict[Any, deque[list[int]]] = {}
     while coming or queues:
         now = len(lags)
@@ -41,10 +41,10 @@ def ticked(arrivals: list[tuple[int, Any]], work: int) -> tuple[int, list[int]]:
         for partition, queue in list(queues.items()):
             queue[0][1] -= 1
             if not queue[0][1]:
-                longest = max(longest, now + 1 - queue.popleft()[0])
+                waits.append(now + 1 - queue.popleft()[0])
             if not queue:
                 del queues[partition]
-    return longest, lags
+    return waits, lags
 
 
 def windows(arrivals: list[tuple[int, Any]], length: int) -> list[Counter[int]]:
@@ -82,21 +82,19 @@ def test_options_equal_a_plain_queue(seed: int) -> None:
         keys = pl.DataFrame(rows).select(option.key)
         chosen = explore.partitions_for(keys, option.partitions, partitioner=partitioner)
         arrivals = list(zip(times, chosen, strict=True))
-        grown, _ = ticked(sorted(arrivals * growth), work)
+        grown, _ = ticked(arrivals, work * growth)
         assert option.counts == tuple(map(chosen.count, range(option.partitions)))
-        assert option.longest_wait == ticked(arrivals, work)[0] / 1000
-        assert option.grown_wait == grown / 1000
+        assert option.longest_wait == max(ticked(arrivals, work)[0]) / 1000
+        assert option.grown_wait == max(ticked(sorted(arrivals * growth), work)[0]) / 1000
         loads = windows(arrivals, window)
         busiest = [max(load.values()) for load in loads]
         assert option.busy == len(rows) / sum(busiest)
         assert option.busy_at_peak == max(load.total() for load in loads) / max(busiest)
         assert option.busy_on_backlog == len(rows) / max(option.counts)
-        keeps_up = max(option.counts) * work * growth <= duration
-        assert option.is_enough == (keeps_up and grown <= goal)
-    if enough := [option for option in advice.options if option.is_enough]:
-        assert advice.partitions == min(one.partitions for one in enough if one.key == advice.key)
-        assert advice.partitions <= 2 * min(option.partitions for option in enough)
-    else:
+        assert option.load == pytest.approx(max(option.counts) * work * growth / duration)
+        assert option.on_time == sum(wait <= goal for wait in grown) / len(rows)
+        assert option.is_enough == (option.load <= 0.8 and option.on_time >= 0.99)
+    if not advice.option().is_enough:
         assert advice.partitions is None or "MISSES" in advice.recommendation
 
 
@@ -111,8 +109,8 @@ def test_the_peak_and_the_chart_equal_a_plain_queue(
     work, count = chance.randint(2, 20), chance.choice(COUNTS)
     model = Model(times, hashes, Goal(work, 100, 1))
     arrivals = list(zip(times.tolist(), (hashes % count).tolist(), strict=True))
-    longest, lags = ticked(arrivals, work)
-    assert ticked(arrivals[model.peak(hashes, count, work)[0]], work)[0] == longest
+    waits, lags = ticked(arrivals, work)
+    assert max(ticked(arrivals[model.peak(hashes, count, work)[0]], work)[0]) == max(waits)
     edges = np.arange(300, len(lags), 25)
     loads, drawn = timeline(model, hashes, count, model.waits(hashes, count, work), edges)
     assert drawn.tolist() == [max(lags[edge : edge + 25]) for edge in edges[:-1]]

@@ -129,7 +129,7 @@ def test_rows_without_a_time_are_left_out_and_counted() -> None:
     [
         (ORDERS[:1], {}, "chance decides"),
         (ORDERS.drop("at"), {}, "does not tell how fast"),
-        (ORDERS, {"rate": 1e6}, "bring more rows"),
+        (ORDERS[:300], {}, "bring more rows"),
         (ORDERS.with_columns(at=pl.from_epoch(ID // 100, "d")), {}, "dates do not tell"),
         (ORDERS.with_columns(at=pl.from_epoch(ID // 1000 * 60)), {}, "loaded in bulk"),
         (ORDERS, {"work": "50ms", "partitions": 2}, "up to 2 partitions"),
@@ -162,6 +162,13 @@ def test_weak_data_gets_no_answer(data: object, options: Any, reason: str) -> No
         (ORDERS.clear(), {}, "no rows"),
         ([], {}, "no rows"),
         ("orders", {}, "no file 'orders'; for a topic"),
+        (ORDERS, {"on_time": 99}, "on_time, a share of the records, must be between 0.5 and 1"),
+        (ORDERS, {"headroom": 1}, "headroom.*between 0 and 0.9"),
+        (ORDERS, {"bandwidth": 10}, "bandwidth, in bytes per second"),
+        (ORDERS, {"growth": 1.5, "new_keys": True}, "whole number"),
+        (ORDERS, {"growth": 50_000, "new_keys": True}, "would copy these 2,000 records"),
+        (ORDERS, {"time": ["at", "id"]}, "must have times of day"),
+        (ORDERS, {"time": ["at", "id", "shop"]}, "a date and a time of day"),
     ],
 )
 def test_mistakes_are_named(data: object, options: Any, message: str) -> None:
@@ -250,9 +257,48 @@ def test_a_consumer_at_its_limit_is_not_enough() -> None:
     assert not explore.advise(stray, "id", work="5.1ms").option("id", 1).is_enough
 
 
-def test_an_id_beats_a_column_that_is_as_good() -> None:
-    rows = ORDERS.select(AT, price=pl.format("${}", ID % 900), guest_id="guest")
-    assert explore.advise(rows, work="20ms").key == "guest_id"
+def test_the_order_is_the_users_decision() -> None:
+    advice = explore.advise(ORDERS, work="20ms")
+    assert advice.recommendation.startswith("Which records must stay in order is your decision")
+    assert "\n(no key) " in repr(advice) and advice.code not in repr(advice)
+    assert explore.advise(ORDERS.rename({"turn": "turn_id"}), work="20ms").key == advice.key
+    assert "your decision" not in repr(explore.advise(ORDERS, order="guest"))
+
+
+def test_a_topic_is_advised_on_its_own_key(pabal_topic: pabal.Topic) -> None:
+    pabal_topic.write(ORDERS, key="shop")
+    advice = explore.advise(pabal_topic, time="at", work="20ms")
+    assert advice.key == "key" and advice.hot_key and advice.hot_key.key == b"<big>"
+
+
+def test_bytes_need_partitions_too() -> None:
+    rows = [{"id": n, "image": "x" * 50_000} for n in range(100)]
+    advice = explore.advise(rows, "id", rate=5000, work="0.01ms", growth=1)
+    assert advice.partitions in range(30, 49) and "concurrency" not in advice.recommendation
+    assert "MiB a second as plain JSON" in " ".join(advice.assumptions)
+    assert explore.advise(rows, "id", rate=5000, work="0.01ms", bandwidth=1e9).partitions == 1
+
+
+@pytest.mark.parametrize(
+    ("day", "clock"),
+    [
+        (AT.dt.date(), AT.dt.time()),
+        (AT.dt.truncate("1d"), AT - AT.dt.truncate("1d")),
+        (AT.dt.strftime("%F"), AT.dt.strftime("%T%.3f")),
+        (AT.dt.strftime("%Y.%m.%d"), AT.dt.strftime("%-H:%M:%S,%3f")),
+    ],
+)
+def test_a_date_and_a_time_may_be_two_columns(day: pl.Expr, clock: pl.Expr) -> None:
+    at_midnight = ORDERS.with_columns(AT - timedelta(seconds=7))
+    rows = at_midnight.select("guest", day=day, clock=pl.when(ID >= 5).then(clock))
+    assert waits(rows, time=["day", "clock"]) == waits(ORDERS[5:])
+
+
+def test_a_slider_changes_the_work() -> None:
+    playground = explore.advise(ORDERS, "guest", work="5ms").playground()
+    playground.sliders["work"].label, playground.sliders["partitions"].value = "20 ms", 3
+    slower = explore.advise(ORDERS, "guest", work="20ms")
+    assert playground._drawing.value == slower.plot(partitions=3).svg
 
 
 @pytest.mark.pabal_topic(partitions=12)

@@ -6,13 +6,13 @@ import textwrap
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
-from pabal._base.arguments import TopicName, flag, text, topic_name
+from pabal._base.arguments import TopicName, flag, topic_name
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.libraries import library
 from pabal._client.partitioners import key_partitioner
 from pabal.display import html_table, text_table
-from pabal.explore.advising.results import Chart, HotKey, Option, Replay, key_name
+from pabal.explore.advising.results import Chart, HotKey, Option, Replay, key_name, wait_text
 from pabal.explore.controls import Controls
 from pabal.partitioning.svg import escaped, in_page
 from pabal.serializers import Format, Serializer
@@ -25,22 +25,22 @@ if TYPE_CHECKING:
 __all__ = ["Advice", "advise"]
 
 _PERIODS = ("30d", "7d", "1d", "6h", "1h", "10m", "1m", "10s", "1s")
-_LEGEND = (
-    "Busy, at peak and backlog count the consumers that work side by side: overall, in the busiest "
-    "time, and on old records. Wait is the longest; grown is the same after the growth, with ✗ if "
-    "no number of partitions meets the goal."
-)
+_WORK_FACTORS = (0.1, 0.25, 0.5, 0.75, 1, 1.5, 2, 4, 10)
 
 
 def advise(
     data: object,
     keys: str | Iterable[str | Sequence[str]] | None = None,
     *,
-    time: str | None = None,
+    time: str | Sequence[str] | None = None,
     rate: float | None = None,
     work: Duration = "10ms",
     max_wait: Duration | None = None,
+    on_time: float = 0.99,
+    headroom: float = 0.2,
+    bandwidth: float = 10 * 2**20,
     growth: float = 2,
+    new_keys: bool = False,
     order: str | Sequence[str] | None = None,
     partitions: int | Iterable[int] | None = None,
     partitioner: PartitionerName | None = None,
@@ -57,22 +57,29 @@ def advise(
     keys : list, optional
         The columns to compare; a list among them is one key of several columns. By default, the
         plausible columns. The present key of a topic is always tried.
-    time : str, optional
-        The column that tells when each record arrives. By default, the only column of times,
-        or the timestamps of a topic.
+    time : str or list of str, optional
+        The column that tells when each record arrives, or those of a date and a time of day. By
+        default, the only column of times, or the timestamps of a topic.
     rate : float, optional
-        Instead of ``time``: the records per second, at random moments in the order of the rows.
+        Instead of ``time``: the records per second, which are drawn from the rows at random.
     work : str, timedelta or float
         How long a consumer takes for one record.
     max_wait : str, timedelta or float, optional
         The goal for the time from a record's arrival to the end of its work. By default one
         second, or 50 times ``work`` if that is longer.
+    on_time, headroom : float
+        The share of the records that must be done within ``max_wait``, and the share of its
+        capacity that the busiest partition keeps free.
+    bandwidth : float
+        The bytes per second that one partition can carry.
     growth : float
         The factor by which the traffic may grow while the goal still holds.
+    new_keys : bool
+        Whether the growth brings more keys. By default, each key gets busier.
     order : str or list of str, optional
         Records that are equal in these columns must stay in order. They are also tried as a key.
     partitions : int or iterable of int, optional
-        The numbers to try; by default twenty from 1 to 240.
+        The numbers to try; by default twenty from 1 to 240, and up to 960 for heavy traffic.
     partitioner : str, optional
         The producers' client or partitioner; by default that of the topic, or else ``"java"``.
     key_serializer : str or callable, optional
@@ -91,66 +98,74 @@ def advise(
     Examples
     --------
     >>> orders = [{"shop": f"s{n % 3}", "guest": f"g{n % 500}"} for n in range(5000)]
-    >>> advice = advise(orders, rate=200, work="20ms")
+    >>> advice = advise(orders, order="guest", rate=200, work="20ms")
     >>> advice.key, advice.partitions
-    ('guest', 10)
+    ('guest', 16)
     >>> advice.option("shop", 12).is_enough
     False
     """
-    from pabal.explore.advising import arrivals, hashing, inquiry, wording
+    from pabal.explore.advising import arrivals, hashing, inquiry, key_columns, wording
 
     if callable(partitioner):
         raise TypeError("advise() takes the name of a partitioner; try a function with spread()")
     key_partitioner(partitioner or "java")
-    goal, counts = inquiry.goal_of(work, max_wait, growth), inquiry.counts_of(partitions)
-    time = None if time is None else text(time, "time, the name of a column,")
-    rate = None if rate is None else inquiry.positive(rate, "rate, in records per second,")
+    goal = inquiry.goal_of(work, max_wait, growth, flag(new_keys, "new_keys"))._replace(
+        on_time=inquiry.bounded(on_time, "on_time, a share of the records,", 0.5, 1),
+        headroom=inquiry.bounded(headroom, "headroom, a share of the capacity,", 0, 0.9),
+        bandwidth=inquiry.bounded(bandwidth, "bandwidth, in bytes per second,", 1000, 10**12),
+    )
+    counts = inquiry.counts_of(partitions)
+    rate = None if rate is None else inquiry.bounded(rate, "rate, in records per second,")
     rows = inquiry.data_of(data, options)
+    time = None if time is None else key_columns.columns_of(time, rows, "the time")
     partitioner = partitioner or (rows.live.partitioner if rows.live else "java")
     writer = hashing.Writer(
         rows, arrivals.arrivals_of(rows, time, rate), topic_name(topic), partitioner, key_serializer
     )
     found = inquiry.inquire(writer, goal, keys, order, counts)
-    return Advice(found, wording.report_of(found))
+    return Advice(found, wording.report_of(found), wording.code_of(found))
 
 
 @guiding()
 class Advice:
     """The result of `advise`. It prints as a report, to which a notebook adds the chart.
 
-    The methods take any key and number of partitions, and by default those of the first row.
+    The methods take any key and number of partitions, and by default `key` and `partitions`.
 
     Attributes
     ----------
     key : str, list of str or None
         The recommended key, as `pabal.Topic.write` takes it; None if the data supports no answer.
+        Without ``order`` or ``keys``, it is a topic's present key, or else just the cheapest.
     partitions : int or None
-        The recommended number. With a `hot_key` it may miss the goal: see ``option().is_enough``.
-    limit : int or None
-        The tried number beyond which the longest wait falls by less than a tenth.
+        The recommended number. If keys are too busy it misses the goal: see ``option().is_enough``.
     hot_key : HotKey or None
-        The key that sets this limit, if there is one.
+        The most frequent key, if it is hot with so many partitions.
     recommendation, code : str
-        The same in two sentences, and the line that creates or enlarges the topic.
+        The same in words, and the line that creates or enlarges the topic.
     assumptions : tuple of str
         What the figures rest on, and what was left out.
-    options : tuple of Option
-        Each key with each number; ``pandas.DataFrame(advice.options)`` makes a frame of them.
     """
 
-    def __init__(self, inquiry: Inquiry, report: Report) -> None:
+    def __init__(self, inquiry: Inquiry, report: Report, code: str) -> None:
         self._inquiry, self._report = inquiry, report
         best = None if inquiry.obstacle else inquiry.candidates[0]
         self.key: str | list[str] | None = best.pick.key if best else None
         self.partitions: int | None = best.pick.partitions if best else None
-        self.limit: int | None = best.limit.partitions if best else None
         self.hot_key: HotKey | None = inquiry.hot_key if best else None
         self.recommendation: str = report.recommendation
-        self.code: str = report.code
+        self.code: str = code if best else ""
         self.assumptions: tuple[str, ...] = report.assumptions
-        self.options: tuple[Option, ...] = tuple(
-            option for candidate in inquiry.candidates for option in candidate.options
-        )
+
+    @property
+    def options(self) -> tuple[Option, ...]:
+        """Each key with each number; ``pandas.DataFrame(advice.options)`` makes a frame of them."""
+        return tuple(option for one in self._inquiry.candidates for option in one.options)
+
+    @property
+    def limit(self) -> int | None:
+        """The tried number beyond which the longest wait falls by less than a tenth."""
+        return None if self.key is None else self._inquiry.candidates[0].limit
 
     def option(
         self, key: str | Sequence[str] | None = None, partitions: int | None = None
@@ -162,7 +177,8 @@ class Advice:
         >>> advise([{"guest": "ann"}] * 3, "guest", work="1s").option("guest", 6).longest_wait
         3.0
         """
-        return self._inquiry.model.option(*self._inquiry.chosen(key, partitions))
+        candidate, count = self._inquiry.chosen(key, partitions)
+        return candidate.option(count)
 
     def plot(
         self,
@@ -170,10 +186,12 @@ class Advice:
         partitions: int | None = None,
         *,
         period: Duration | None = None,
+        work: Duration | None = None,
     ) -> Chart:
-        """Draw busy consumers and waits for all keys, and the load and lag of one choice.
+        """Draw the load and the late records for all keys, and one choice over time.
 
         ``period``, such as ``"1d"``, shows only that much time around the longest wait.
+        ``work`` tries faster or slower consumers, with the same goal.
 
         Examples
         --------
@@ -183,10 +201,11 @@ class Advice:
         from pabal.explore.advising.chart import chart_of
 
         length = None if period is None else seconds(period, "period")
-        return chart_of(self._inquiry, *self._inquiry.chosen(key, partitions), length)
+        found = self._inquiry if work is None else self._inquiry.with_work(work)
+        return chart_of(found, *found.chosen(key, partitions), length)
 
     def playground(self) -> Controls:
-        """Return `plot` with sliders for the key, the partitions and the period, for a notebook.
+        """Return `plot` with sliders for the key, partitions, work and period, for a notebook.
 
         Examples
         --------
@@ -199,15 +218,18 @@ class Advice:
 
         slider = library("ipywidgets", '"pabal[notebook]"').SelectionSlider
         candidates, span = self._inquiry.candidates, self._inquiry.model.span / SECOND
+        work = self._inquiry.model.goal.work / SECOND
         choices: dict[str, list[Any]] = {
             "key": [(key_name(one.pick.key), one.pick.key) for one in candidates],
-            "partitions": [option.partitions for option in candidates[0].options],
+            "partitions": list(candidates[0].counts),
+            "work": [(wait_text(work * factor), work * factor) for factor in _WORK_FACTORS],
             "period": [("all", 0), *((one, one) for one in _PERIODS if seconds(one, "") < span)],
         }
         sliders = {
             name: slider(options=own, continuous_update=False) for name, own in choices.items()
         }
         sliders["partitions"].value = candidates[0].pick.partitions
+        sliders["work"].value = work
         return Controls(sliders, self.plot)
 
     def replay(
@@ -230,12 +252,15 @@ class Advice:
         >>> replay.measured.counts == replay.predicted.counts
         True
         """
-        from pabal.explore.advising.inquiry import positive
+        from pabal.explore.advising.inquiry import bounded
         from pabal.explore.advising.replay import replay_of
 
-        found, length = self._inquiry, positive(seconds(duration, "duration"), "duration")
+        found, length = self._inquiry, bounded(seconds(duration, "duration"), "duration")
         model = found.model.grown() if flag(grown, "grown") else found.model
-        return replay_of(found.writer, model, *found.chosen(key, partitions), length)
+        if grown and found.model.goal.key_growth > 1:
+            raise ValueError("a replay has only today's keys: leave out grown, or new_keys")
+        candidate, count = found.chosen(key, partitions)
+        return replay_of(found.writer, model, candidate.keyed, count, length)
 
     def __repr__(self) -> str:
         recommendation, code, hot_key, table, assumptions = self._report
@@ -245,7 +270,6 @@ class Advice:
             textwrap.indent(code, "    "),
             textwrap.fill(hot_key, 100),
             text_table(*table),
-            textwrap.fill(_LEGEND, 100),
             "\n".join(["Assumptions:", *listed]),
         )
         return "\n\n".join(filter(None, parts))
@@ -258,7 +282,12 @@ class Advice:
             code and f"<pre>{escaped(code)}</pre>",
             hot_key and f"<p>{escaped(hot_key)}</p>",
             html_table("", *table).replace("<td>", '<td style="white-space:nowrap">'),
-            f"<p><small>{_LEGEND}</small></p>{self.plot().svg}",
             f"<p><b>Assumptions</b></p><ul>{listed}</ul>",
         )
         return in_page(f'<div style="max-width:1000px">{"".join(parts)}</div>')
+
+    def _ipython_display_(self) -> None:
+        # The chart is an output of its own, because code hosts remove SVG from stored HTML.
+        display = library("IPython.display", '"pabal[notebook]"').display
+        display({"text/plain": repr(self), "text/html": self._repr_html_()}, raw=True)
+        display(self.plot())

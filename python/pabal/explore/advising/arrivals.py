@@ -1,4 +1,4 @@
-"""When the rows arrive: by a column of times, at a rate, or all at once."""
+"""When the rows arrive: by columns of times, at a rate, or all at once."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pabal._base.plurals import counted
 from pabal._base.positions import parse_time
 from pabal.explore.advising.dataset import Dataset, decoded, is_text
 from pabal.explore.advising.model import SECOND, np
-from pabal.explore.advising.results import wait_text
+from pabal.explore.advising.results import Columns, key_name, wait_text
 from pabal.rows.arrow_types import pa, pc
 
 _MISSING = 2**63 - 1  # Sorts last.
@@ -29,10 +29,11 @@ class Arrivals:
 
     times: Any
     notes: tuple[str, ...]
-    column: str | None = None
+    columns: Columns = ()
     rows: Any = None  # The row of each record; None if the rows are in order.
     start: datetime | None = None  # In UTC if the column has a zone.
     is_guessed: bool = False
+    rate: float | None = None  # If the rows are a sample to draw from.
 
     def ordered(self, by_row: Any) -> Any:
         """Return an array with an item for each row in the order of arrival."""
@@ -49,25 +50,30 @@ class Arrivals:
         return f"{self.start + timedelta(microseconds=float(time)):%Y-%m-%d %H:%M:%S %Z}".strip()
 
 
-def arrivals_of(data: Dataset, time: str | None, rate: float | None) -> Arrivals:
+def arrivals_of(data: Dataset, time: Columns | None, rate: float | None) -> Arrivals:
     """Return the arrivals for these arguments of `advise`."""
     if rate is not None:
         if time is not None:
             raise TypeError("give either time or rate; growth= multiplies the traffic of the times")
-        note = f"The rows arrive in their order, at random moments, {rate:,g} in a second."
-        moments = np.random.RandomState(0).exponential(size=len(data)).cumsum()
-        moments = (moments - moments[0]) * (len(data) * SECOND / rate / moments[-1])
-        return Arrivals(moments.astype(np.int64), (note,))
-    name = _likeliest(data) if time is None else time
-    if name is None:
+        note = (
+            f"Records are drawn from the rows, {rate:,g} in a second, at random moments and "
+            "without peaks. A key that only one row has is a new key each time."
+        )
+        shuffled = np.random.RandomState(0).permutation(len(data))
+        return Arrivals(random_times(len(data), rate), (note,), rows=shuffled, rate=rate)
+    if not (names := time or _likeliest(data)):
         note = "No column has times, so the waits are those of one backlog with all records."
         return Arrivals(np.zeros(len(data), np.int64), (note,))
-    data.check(name, "the time")
-    times = np.empty(len(data), np.int64)
+    if names[2:]:
+        raise ValueError(f"time takes one column, or a date and a time of day, not {list(names)}")
+    name, times = key_name(names), np.empty(len(data), np.int64)
     try:
-        unit = _unit(data.sample[name])
-        for at, batch in data.batches([name]):
-            times[at] = _microseconds(decoded(batch[0]), unit).fill_null(_MISSING).to_numpy()
+        unit = _unit(data.sample[names[0]])
+        for at, batch in data.batches(names):
+            moments = _microseconds(decoded(batch[0]), unit)
+            if names[1:]:
+                moments = pc.add(moments, _time_of_day(decoded(batch[1])))
+            times[at] = moments.fill_null(_MISSING).to_numpy()
     except (TypeError, ValueError) as error:
         raise ValueError(f"cannot read column {name!r} as times: {error}") from None
     reading = f", as {unit} since 1970" if unit else ""
@@ -89,15 +95,21 @@ def arrivals_of(data: Dataset, time: str | None, rate: float | None) -> Arrivals
             f"the times in {name!r} lie over {_MOST_YEARS} years apart: "
             "replace placeholders such as 9999-12-31 with nulls"
         )
-    start = _start(int(times[0]), decoded(data.sample[name]))
+    start = _start(int(times[0]), decoded(data.sample[names[0]]))
     times -= int(times[0])
-    return Arrivals(times, tuple(notes), name, rows, start, time is None and not data.live)
+    return Arrivals(times, tuple(notes), names, rows, start, time is None and not data.live)
 
 
-def _likeliest(data: Dataset) -> str | None:
+def random_times(count: int, rate: float) -> Any:
+    """Return the times of independent arrivals, which are the same in each run."""
+    moments = np.random.RandomState(0).exponential(size=count).cumsum()
+    return ((moments - moments[0]) * (count * SECOND / rate / moments[-1])).astype(np.int64)
+
+
+def _likeliest(data: Dataset) -> Columns:
     """Return the only column of times, if there is one."""
     if data.live:
-        return data.live.timestamp
+        return (data.live.timestamp,)
     names = [name for name in data.sample.column_names if has_times(data.sample[name])]
     for name in filter(_LIKE_A_TIME.search, data.sample.column_names):
         with suppress(ValueError):
@@ -107,7 +119,7 @@ def _likeliest(data: Dataset) -> str | None:
         raise ValueError(
             f"several columns have times ({', '.join(names)}): name that of the arrival as time="
         )
-    return names[0] if names else None
+    return tuple(names)
 
 
 def has_times(column: Any) -> bool:
@@ -148,13 +160,24 @@ def _microseconds(column: Any, unit: str | None) -> Any:
     if not is_text(kind):
         raise TypeError(f"it has the type {kind}; convert it to datetimes or durations")
     coded = column.dictionary_encode()
+    texts = pc.replace_substring_regex(coded.dictionary, r"^(\d{4})[./](\d\d)[./]", r"\1-\2-")
     for target in (_UTC, pa.timestamp("us")):
         with suppress(ValueError):
-            return coded.dictionary.cast(target).cast(pa.int64()).take(coded.indices)
-    times = [
-        parse_time(text, timezone.utc) if text else None for text in coded.dictionary.to_pylist()
-    ]
+            return texts.cast(target).cast(pa.int64()).take(coded.indices)
+    times = [parse_time(text, timezone.utc) if text else None for text in texts.to_pylist()]
     return pa.array(times, _UTC).cast(pa.int64()).take(coded.indices)
+
+
+def _time_of_day(column: Any) -> Any:
+    if pa.types.is_duration(column.type):
+        return _microseconds(column, None)
+    if pa.types.is_time(column.type):
+        return column.cast(pa.time64("us"), safe=False).cast(pa.int64())
+    if not is_text(column.type):
+        raise TypeError(f"the second column must have times of day, not {column.type}")
+    for pattern, replacement in ((",", "."), (r"^\d:", r"0\0"), ("^.+", r"1970-01-01T\0")):
+        column = pc.replace_substring_regex(column, pattern, replacement)
+    return _microseconds(column, None)
 
 
 def _start(time: int, sample: Any) -> datetime | None:

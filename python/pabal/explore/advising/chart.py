@@ -3,49 +3,48 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from itertools import cycle
 from typing import Any
 
 from pabal._base.plurals import counted
 from pabal.display import WARNING_COLOR, text_width
+from pabal.explore.advising.choice import Candidate
 from pabal.explore.advising.inquiry import Inquiry
-from pabal.explore.advising.model import SECOND, Keyed, Model, np
+from pabal.explore.advising.model import SECOND, Model, np
 from pabal.explore.advising.results import Chart, Option, key_name, wait_text
 from pabal.partitioning.labels import distinct_labels, shortened
 from pabal.partitioning.svg import BLUE, INK, KEY_COLORS, box, caption, document, label, line, moved
 
 # Lengths are in pixels.
-_WIDTH, _LEFT, _RIGHT = 780, 60, 765
+_WIDTH, _LEFT, _MIDDLE, _RIGHT = 780, 60, 450, 765
 _CURVES_WIDTH, _CURVES_HEIGHT = 315, 150
 _LOAD_HEIGHT, _LAG_HEIGHT = 120, 70
 _STEPS, _MOST_ROWS, _SHADES = 120, 40, 12
-_WAIT_TICKS = (
-    *(step * 10.0**power for power in range(-5, 2) for step in (1, 3)),
-    *(60 * minutes for minutes in (1, 3, 10, 30, 60, 180, 600, 1440, 14_400, 144_000)),
-)
-_BUSY_TICKS = (1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 10_000)
+_TICKS = (1, 0.1, 0.01, 0.001, 10, 100, 0.3, 0.03, 3)  # Earlier ones win if there is no room.
+_LOWEST = 0.0001  # A logarithmic axis has no zero.
 
 
-def chart_of(inquiry: Inquiry, keyed: Keyed, partitions: int, period: float | None) -> Chart:
+def chart_of(inquiry: Inquiry, shown: Candidate, partitions: int, period: float | None) -> Chart:
     """Return the chart. ``period`` is the seconds around the longest wait; by default all."""
-    model = inquiry.model
-    chosen = model.option(keyed, partitions)
+    model, keyed, chosen = inquiry.model, shown.keyed, shown.option(partitions)
     title = f"{shortened(key_name(chosen.key), 36)} in {counted(partitions, 'partition')}"
-    summary = (
-        f"{chosen.busy_at_peak:.1f} busy at the peak, longest wait {wait_text(chosen.longest_wait)}"
-    )
+    verdict = "meets" if chosen.is_enough else "misses"
+    summary = f"{verdict} the goal; the advice is {counted(shown.pick.partitions, 'partition')}"
     curves = [candidate.options for candidate in inquiry.candidates]
     legend, y = _legend([key_name(options[0].key) for options in curves])
     waits = model.waits(keyed.hashes, partitions, model.goal.work)
     edges = _edges(model, waits, period)
     loads, lags = timeline(model, keyed.hashes, partitions, waits, edges)
     moments = [inquiry.writer.arrivals.moment(edge) for edge in edges[:: _STEPS // 2]]
+    load = _Curves(_LEFT, lambda one: one.load, curves, chosen, 1 - model.goal.headroom)
+    late = _Curves(_MIDDLE, lambda one: 1 - one.on_time, curves, chosen, 1 - model.goal.on_time)
     parts = [
         label(12, 22, title, 15, font_weight=600),
         label(_RIGHT, 22, summary, 13, text_anchor="end"),
         *legend,
-        moved(y + 40, *_busy(curves, chosen), *_waits(model, curves, chosen)),
+        moved(y + 40, *load.draw("Load of the busiest partition, after the growth")),
+        moved(y + 40, *late.draw("Late records, after the growth")),
         moved(y + 255, *_load(loads, (edges[1] - edges[0]) / SECOND)),
         moved(y + 410, *_lag(lags, moments)),
     ]
@@ -87,32 +86,34 @@ class _Curves:
     def __init__(
         self,
         left: int,
-        figure: str,
+        figure: Callable[[Option], float],
         curves: Sequence[Sequence[Option]],
         chosen: Option,
-        mark: float,
+        goal: float,
     ) -> None:
-        self._left = left
+        self._left, self._goal = left, max(goal, _LOWEST)
         *self._curves, (self._chosen,) = (
-            [(option.partitions, getattr(option, figure)) for option in options]
+            [(option.partitions, max(figure(option), _LOWEST)) for option in options]
             for options in [*curves, [chosen]]
         )
         counts, values = zip(
             self._chosen, *(point for curve in self._curves for point in curve), strict=True
         )
         self._counts = sorted(set(counts))
-        self._low, self._high = min(mark, *values) / 1.15, max(mark, *values) * 1.15
+        self._low, self._high = min(self._goal, *values) / 1.15, max(self._goal, *values) * 1.15
 
-    def draw(self, title: str, ticks: dict[float, str]) -> Iterator[str]:
+    def draw(self, title: str) -> Iterator[str]:
         yield label(self._left, -10, title, 12, font_weight=600)
         yield box(self._left, 0, _CURVES_WIDTH, _CURVES_HEIGHT, INK, 0.045)
         taken: list[float] = []
-        for value, text in ticks.items():
+        yield self._level(self._goal, stroke_dasharray=4)
+        ticks = [(tick, f"{100 * tick:,g}%") for tick in _TICKS]
+        for value, text in [(self._goal, "goal"), (_LOWEST, f"≤{_LOWEST:.2%}"), *ticks]:
             if self._low <= value <= self._high and all(
                 abs(self._y(value) - y) > 16 for y in taken
             ):
                 taken.append(self._y(value))
-                yield self.level(value, opacity=0.12)
+                yield self._level(value, opacity=0.12)
                 yield caption(self._left - 6, self._y(value) + 3, text, text_anchor="end")
         free = 0.0
         for count in self._counts:
@@ -130,7 +131,7 @@ class _Curves:
         x, y = self._x(self._chosen[0]), self._y(self._chosen[1])
         yield box(x - 5, y - 5, 10, 10, INK, 0, rx=5, stroke=INK, stroke_width=2)
 
-    def level(self, value: float, **style: object) -> str:
+    def _level(self, value: float, **style: object) -> str:
         y = self._y(value)
         return line([(self._left, y), (self._left + _CURVES_WIDTH, y)], INK, **style)
 
@@ -142,29 +143,13 @@ class _Curves:
         return round(_CURVES_HEIGHT * math.log(self._high / value, self._high / self._low), 1)
 
 
-def _busy(curves: Sequence[Sequence[Option]], chosen: Option) -> Iterator[str]:
-    panel = _Curves(_LEFT, "busy_at_peak", curves, chosen, 1)
-    return panel.draw("Busy consumers at the peak", {tick: f"{tick:,}" for tick in _BUSY_TICKS})
-
-
-def _waits(model: Model, curves: Sequence[Sequence[Option]], chosen: Option) -> Iterator[str]:
-    goal = model.goal.max_wait / SECOND
-    panel = _Curves(_RIGHT - _CURVES_WIDTH, "grown_wait", curves, chosen, goal)
-    ticks = {tick: wait_text(tick) for tick in _WAIT_TICKS if tick != goal}
-    title = "Longest wait" + f" with {model.goal.growth:g} times the traffic" * (
-        model.goal.growth > 1
-    )
-    yield from panel.draw(title, {goal: f"goal {wait_text(goal)}"} | ticks)
-    yield panel.level(goal, stroke_dasharray=4)
-
-
 def _load(loads: Any, step_seconds: float) -> Iterator[str]:
     partitions, most = loads.shape[1], max(1, loads.max())
     sharing = -(-partitions // _MOST_ROWS)
     rows = np.maximum.reduceat(loads, np.arange(0, partitions, sharing), axis=1)
     width, height = (_RIGHT - _LEFT) / _STEPS, _LOAD_HEIGHT / rows.shape[1]
     scale = f"full color is {counted(most, 'record', commas=True)} in {wait_text(step_seconds)}"
-    yield label(_LEFT, -10, "Load of each partition", 12, font_weight=600)
+    yield label(_LEFT, -10, "Records of each partition, today", 12, font_weight=600)
     yield caption(
         _RIGHT,
         -10,

@@ -1,137 +1,156 @@
-"""Chooses a number of partitions for each key, and then the key."""
+"""Chooses the number of partitions for a key.
+
+A number meets the goal if the busiest partition keeps its headroom, and enough records are on time.
+The choice is the smallest number that meets it however the keys are hashed. It has a ceiling,
+beyond which records mostly wait for their own key.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
-from dataclasses import dataclass, replace
-from typing import Any, NamedTuple
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+from typing import Any
 
-from pabal.explore.advising.model import SECOND, Keyed, Model, np
-from pabal.explore.advising.results import Columns, Option
+from pabal.explore.advising.forecast import Forecast, rehashed
+from pabal.explore.advising.model import APART, SECOND, Keyed, np, sampled
+from pabal.explore.advising.results import Option
+from pabal.partitioning.distribution import is_hot_key
 
-_NO_GAIN = 1.1  # A wait within this factor of the shortest is as good.
-_DOMINANT = 0.8  # A key is the limit if it alone causes this part of the shortest wait.
-_FEWEST_HOT = 10  # Records in one queue; fewer may meet by chance.
+_FEWEST_TRIALS, _MOST_TRIALS = 4, 20
+_TRIED_RECORDS = 30_000_000  # In all trials of a number together.
+_PARTITIONS_PER_BUSY_KEY = 4
 _MOST_NULLS = 0.05
-# The partitions of a key count so many times if it keeps no order, or has a hot key.
-_WITHOUT_ORDER, _WITH_HEAT = 2, 1.5
-_AS_ID = 0.6  # A lucky hash must not put another column before an id that repeats.
+_NO_GAIN = 1.1  # A figure within this factor of the best is as good.
 
 
-class Heat(NamedTuple):
-    """The key that limits a candidate."""
-
-    record: int  # The index of one of its records.
-    share: float
-    wait: float  # Seconds after the growth, in a partition of its own.
-
-
-@dataclass(frozen=True)
+@dataclass(frozen=True, eq=False)
 class Candidate:
-    """A key with each number of partitions."""
+    """A key with rising numbers of partitions. Each figure is computed when it is first needed."""
 
+    forecast: Forecast
     keyed: Keyed
-    options: tuple[Option, ...]
-    limit: Option  # More partitions hardly shorten its wait.
-    pick: Option  # The first that is enough, or else the limit.
-    heat: Heat | None
+    counts: Sequence[int]
+    fewest: int = 1  # A topic cannot lose partitions.
+    _options: dict[int, Option] = field(default_factory=dict, init=False)
 
+    @cached_property
+    def hashes(self) -> Any:
+        """The hash of each record after the growth."""
+        return self.forecast.hashes(self.keyed)
 
-def candidate_of(model: Model, keyed: Keyed, counts: Sequence[int], fewest: int = 1) -> Candidate:
-    """Try rising numbers of partitions, and pick one of ``fewest`` or more."""
-    options = tuple(model.option(keyed, count) for count in counts)
-    allowed = [option for option in options if option.partitions >= fewest]
-    pick = _pick(allowed)
-    limit = _limit([option for option in allowed if option.partitions >= pick.partitions])
-    return Candidate(keyed, options, limit, pick, _heat(model, keyed, _quickest(options)))
+    @property
+    def options(self) -> list[Option]:
+        """The figures of each number."""
+        return list(map(self.option, self.counts))
 
+    def option(self, partitions: int) -> Option:
+        """Return the figures of any number."""
+        if partitions not in self._options:
+            self._options[partitions] = self._simulate(partitions)
+        return self._options[partitions]
 
-def ranked(
-    candidates: Sequence[Candidate],
-    ids: Collection[Columns],
-    doubtful: Collection[Columns],
-    present: Columns | None,
-) -> list[Candidate]:
-    """Return the best first. ``doubtful`` keys may be measurements, and a topic has ``present``."""
+    @cached_property
+    def pick(self) -> Option:
+        """The recommended option."""
+        return self.option(self._safe_count or self._allowed[-1])
 
-    def tier(candidate: Candidate) -> tuple[bool, ...]:
-        keyed, is_enough = candidate.keyed, candidate.pick.is_enough
-        is_sparse = keyed.null_count > _MOST_NULLS * len(keyed.hashes)
-        stays = is_enough and keyed.columns == present
-        return keyed.breaks_order, not stays, not is_enough, keyed.columns in doubtful, is_sparse
+    @cached_property
+    def is_robust(self) -> bool:
+        """Whether the pick also meets the goal with other hashes and larger numbers."""
+        work = self.forecast.future.goal.grown_work
+        return bool(self._safe_count) or self._holds(self.pick.partitions, work)
 
-    def cost(candidate: Candidate) -> tuple[float, float]:
-        pick, factor = candidate.pick, _WITH_HEAT if candidate.heat else 1
-        if not candidate.keyed.repeats:
-            factor = _WITHOUT_ORDER
-        elif candidate.keyed.columns in ids:
-            factor *= _AS_ID
-        price = pick.partitions if pick.is_enough else pick.grown_wait
-        room = max(option.busy for option in candidate.options)
-        return factor * price, -room * candidate.keyed.repeats
+    @cached_property
+    def is_attainable(self) -> bool:
+        """Whether the goal is met if each key, and each record without one, has a consumer."""
+        if self.pick.is_enough or not self.keyed.repeats:
+            return True
+        future, keyed, hashes = self.forecast.future, self.keyed, self.keyed.hashes.copy()
+        hashes[keyed.scattered] = keyed.scattered
+        hashes = self.forecast.hashes(Keyed(keyed.columns, hashes, np.arange(0)))
+        return future.judge(hashes, APART, future.goal.grown_work).is_enough
 
-    return sorted(candidates, key=lambda candidate: (tier(candidate), cost(candidate)))
+    @cached_property
+    def ceiling(self) -> int:
+        """The most partitions that are worth having. A harder goal never lowers it."""
+        return 1 + round(_PARTITIONS_PER_BUSY_KEY * self.forecast.future.busy_keys(self.hashes))
 
+    @property
+    def limit(self) -> int:
+        """The number beyond which the longest wait hardly falls."""
+        options = [one for one in self.options if one.partitions >= self.pick.partitions]
+        good = _NO_GAIN * min(one.grown_wait for one in options)
+        return next(one.partitions for one in options if one.grown_wait <= good)
 
-def split_parts(model: Model, candidate: Candidate, heat: Heat) -> int:
-    """Return into how many keys to split a hot key, so that each leaves room for others."""
-    own = model.only(_records_like(candidate.keyed, heat.record))
-    parts, most = 2, candidate.options[-1].partitions
-    while parts < most and _strain(model, own.only(np.s_[::parts])) > 1 / 2:
-        parts *= 2
-    return parts
+    @property
+    def flaws(self) -> tuple[bool, ...]:
+        """Whether the key misses the goal, needs luck, or leaves many records without an order."""
+        is_sparse = self.keyed.null_count > _MOST_NULLS * len(self.keyed.hashes)
+        return not self.pick.is_enough, not self.is_robust, is_sparse or not self.keyed.repeats
 
+    @property
+    def cost(self) -> tuple[float, ...]:
+        """The partitions, or else the late records; then the records of the most frequent key."""
+        price = self.pick.partitions if self.pick.is_enough else 1 - self.pick.on_time
+        return price, len(self.keyed.commonest)
 
-def split(model: Model, candidate: Candidate, heat: Heat, new_hashes: Any) -> Option:
-    """Return the option to choose if the records of the hot key take these hashes in turn."""
-    keyed = candidate.keyed
-    hashes, is_own = keyed.hashes.copy(), _records_like(keyed, heat.record)
-    hashes[is_own] = np.tile(new_hashes, is_own.sum() // len(new_hashes) + 1)[: is_own.sum()]
-    keyed = replace(keyed, hashes=hashes, scattered=keyed.scattered[~is_own[keyed.scattered]])
-    options = [model.option(keyed, option.partitions) for option in candidate.options]
-    return _limit(options) if candidate.pick.is_enough else _pick(options)
+    def hot_records(self) -> Any:
+        """Return the indexes of the hottest key's records, or none if no key is hot."""
+        own, goal = self.keyed.commonest, self.forecast.future.goal
+        if self.forecast.writer.is_sticky and not self.pick.is_enough:
+            own = max(own, self.keyed.scattered, key=len)
+        total = len(self.keyed.hashes) * goal.key_growth
+        return own if is_hot_key(len(own), total, self.pick.partitions) else own[:0]
 
+    @cached_property
+    def _allowed(self) -> list[int]:
+        """The numbers up to the ceiling, or up to one that gives each key its own partition."""
+        sample = self.hashes[sampled(len(self.hashes))]
+        keys, weights = np.unique(sample, return_counts=True)
+        counts, lowest = [count for count in self.counts if count >= self.fewest], len(sample)
+        for index, count in enumerate(counts):
+            loads = np.bincount(keys % count, weights)
+            lowest = min(lowest, loads.max())
+            is_unlucky = loads.max() > _NO_GAIN * lowest
+            if (count >= self.ceiling and not is_unlucky) or np.count_nonzero(loads) == len(keys):
+                return counts[: index + 1]
+        return counts
 
-def _strain(model: Model, part: Model) -> float:
-    """Return how much of a consumer some records take: with more than 1, they miss the goal."""
-    load = len(part.times) * model.goal.grown_work / max(model.duration, 1)
-    return max(load, part.together.grown_wait / model.goal.max_wait)
+    @cached_property
+    def _safe_count(self) -> int | None:
+        future = self.forecast.future
+        counts = (count for count in self._allowed if count >= future.consumers)
+        return next((count for count in counts if self._holds(count, future.padded_work)), None)
 
-
-def _quickest(options: Sequence[Option]) -> Option:
-    return min(options, key=lambda option: option.grown_wait)
-
-
-def _limit(options: Sequence[Option]) -> Option:
-    good = _NO_GAIN * _quickest(options).grown_wait
-    return next(option for option in options if option.grown_wait <= good)
-
-
-def _pick(options: Sequence[Option]) -> Option:
-    return next((option for option in options if option.is_enough), _limit(options))
-
-
-def _heat(model: Model, keyed: Keyed, best: Option) -> Heat | None:
-    peak, partition = model.peak(keyed.hashes, best.partitions, model.goal.grown_work)
-    hashes = keyed.hashes[peak]
-    queued, counts = np.unique(hashes[hashes % best.partitions == partition], return_counts=True)
-    record = peak.start + int((hashes == queued[counts.argmax()]).argmax())
-    own = model.only(np.flatnonzero(keyed.hashes == keyed.hashes[record]))
-    wait = own.together.grown_wait
-    is_dominant = wait >= max(
-        _DOMINANT * best.grown_wait * SECOND, _FEWEST_HOT * model.goal.grown_work
-    )
-    if is_dominant or (model.span and _strain(model, own) > 1 and counts.max() > counts.sum() / 2):
-        return Heat(
-            record,
-            int(np.count_nonzero(_records_like(keyed, record))) / len(model.times),
-            wait / SECOND,
+    def _holds(self, count: int, work: int) -> bool:
+        # A multiple only divides each queue, so it cannot be worse.
+        larger = [other for other in self.counts if other > count and other % count]
+        trials = min(_MOST_TRIALS, max(_FEWEST_TRIALS, _TRIED_RECORDS // len(self.hashes)))
+        return all(self.option(other).is_enough for other in [count, *larger]) and all(
+            self.forecast.future.judge(rehashed(self.hashes, seed), count, work).is_enough
+            for seed in range(trials)
         )
-    return None
 
-
-def _records_like(keyed: Keyed, record: int) -> Any:
-    """Return which records have the same key."""
-    is_like = keyed.hashes == keyed.hashes[record]
-    is_like[keyed.scattered] = record in keyed.scattered
-    return is_like
+    def _simulate(self, partitions: int) -> Option:
+        today, future, keyed = self.forecast.today, self.forecast.future, self.keyed
+        grown = future.judge(self.hashes, partitions, future.goal.grown_work)
+        found = grown.queues if future is today else today.run(keyed.hashes, partitions)
+        counts = np.array(found.record_counts)
+        scattered = np.bincount(keyed.hashes[keyed.scattered] % partitions, minlength=partitions)
+        return Option(
+            key=keyed.columns[0] if len(keyed.columns) == 1 else list(keyed.columns),
+            partitions=partitions,
+            busy=len(today.times) / found.serial_count,
+            busy_at_peak=today.together.peak_count / found.peak_count,
+            busy_on_backlog=len(today.times) / max(found.record_counts),
+            longest_wait=(found if today.goal.key_growth > 1 else grown.queues).wait / SECOND,
+            grown_wait=grown.queues.grown_wait / SECOND,
+            is_enough=grown.is_enough,
+            largest_bytes=round((counts * keyed.key_bytes + found.size_bytes).max()),
+            null_keys=keyed.null_count,
+            order=keyed.order,
+            counts=tuple((counts - scattered).tolist()),
+            load=grown.load,
+            on_time=grown.on_time,
+        )

@@ -111,7 +111,7 @@ def dataset_of(data: Any, options: Mapping[str, Any]) -> Dataset:
     if is_file := isinstance(data, str | os.PathLike):
         if not (data := Path(data).expanduser()).is_file():
             raise FileNotFoundError(
-                f"there is no file {str(data)!r}; for a topic, pass pabal.Topic(name, servers)"
+                f"there is no file {str(data)!r}; for a topic, pass cluster.topic(name)"
             )
     elif isinstance(data, Mapping):
         data = pa.table(dict(data))

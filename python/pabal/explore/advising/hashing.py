@@ -39,6 +39,11 @@ class Writer:
         own: Any = table_of(ProducerSettings)["batch_size"].default
         return _JAVA_BATCH_BYTES if self.partitioner == "java" else int(own)
 
+    @property
+    def is_sticky(self) -> bool:
+        """Whether the producer sends several records without keys in a row to one partition."""
+        return self.partitioner not in (*CHOOSING_EACH, "round_robin")
+
     def recipe(self, columns: Columns) -> Recipe:
         """Return how rows become records with this key."""
         is_encoded = self.data.live and columns == (self.data.live.key,)
@@ -90,20 +95,20 @@ class Writer:
             kept = f"breaks {key_name(order)}" if broken else f"per {key_name(order)}"
         ordered = self.arrivals.ordered
         hashes, scattered = ordered(hashes), np.flatnonzero(ordered(is_scattered))
-        hashes[scattered] = self._own_choices(model.only(scattered))
+        hashes[scattered] = self.own_choices(model.only(scattered))
         null_count = int(ordered(kinds == 0).sum()) if not kinds.all() else 0
         return Keyed(
             columns, hashes, scattered, null_count, size_bytes / len(sample), repeats, kept, broken
         )
 
-    def _own_choices(self, records: Model) -> Any:
+    def own_choices(self, records: Model) -> Any:
         """Return hashes for records whose key does not decide, equal while the producer stays."""
         turns = np.arange(len(records.times))
         if self.partitioner == "round_robin" or not len(turns):
             return turns
         if self.partitioner in FILLING_BATCHES:
             turns = records.sizes.cumsum() // self.batch_bytes
-        elif self.partitioner not in CHOOSING_EACH:
+        elif self.is_sticky:
             turns = records.times // round(STICKY_SECONDS * SECOND)
         turns = (np.diff(turns, prepend=turns[0]) > 0).cumsum()
         return np.random.RandomState(0).randint(2**32, size=turns[-1] + 1, dtype=np.uint32)[turns]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from numbers import Real
 from typing import Any
@@ -13,23 +13,19 @@ from pabal._base.duration import Duration, seconds
 from pabal._base.plurals import counted
 from pabal.cluster.topic import Topic, scan_of
 from pabal.display import progress_line
-from pabal.explore.advising.choice import Candidate, candidate_of, ranked, split, split_parts
-from pabal.explore.advising.dataset import Dataset, dataset_of
+from pabal.explore.advising.choice import Candidate
+from pabal.explore.advising.dataset import Dataset, dataset_of, decoded, is_text
+from pabal.explore.advising.forecast import forecast_of
 from pabal.explore.advising.hashing import Writer
-from pabal.explore.advising.key_columns import (
-    LIKE_AN_ID,
-    Tried,
-    columns_of,
-    plausible,
-    spelling_notes,
-)
-from pabal.explore.advising.model import SECOND, Goal, Keyed, Model
+from pabal.explore.advising.key_columns import columns_of, plausible, spelling_notes
+from pabal.explore.advising.model import APART, SECOND, Goal, Keyed, Model, np
 from pabal.explore.advising.results import Columns, HotKey, key_name, wait_text
 from pabal.explore.advising.topic_sample import sample_of
 from pabal.rows.arrow_types import pa
 
 # Numbers with many divisors, so that groups of several sizes can share them evenly.
 _COUNTS = (1, 2, 3, 4, 6, 8, 10, 12, 16, 20, 24, 30, 36, 48, 60, 72, 96, 120, 180, 240)
+_LARGE_COUNTS = (360, 480, 720, 960)  # Tried if the traffic needs a quarter of the largest above.
 _MOST_PARTITIONS = 100_000
 _FEWEST_RECORDS = 100
 _FEWEST_PERIODS = 5
@@ -55,10 +51,21 @@ class Inquiry:
     order: Columns | None
     candidates: list[Candidate]
     notes: list[str]
+    keyless: Candidate | None  # For comparison, while the user has not said what stays in order.
 
     @property
     def obstacle(self) -> str:
-        """Why the data supports no recommendation; empty if it does."""
+        """Why there is no recommendation; empty if there is one."""
+        best = self.candidates[0]
+        needs_more = not best.pick.is_enough and best.ceiling > best.counts[-1]
+        if self.doubt or not needs_more or self.hot_key or not best.is_attainable:
+            return self.doubt
+        most = counted(best.counts[-1], "partition", commas=True)
+        return f"no key meets the goal with up to {most}; pass larger numbers as partitions="
+
+    @property
+    def doubt(self) -> str:
+        """Why the data cannot support a recommendation; empty if it can."""
         best, model = self.candidates[0], self.model
         if len(model.times) < _FEWEST_RECORDS:
             return (
@@ -70,107 +77,107 @@ class Inquiry:
                 f"the partitioner {self.writer.partitioner} scatters records that must stay in "
                 "order"
             )
-        if weakness := self._weakness_of_times():
-            return weakness
+        if self.weakness_of_times:
+            return self.weakness_of_times
         if (live := self.writer.data.live) and live.misplacement and best.pick.key == live.key:
             return (
                 f"{live.misplacement}; see explore.examine(topic). The table shows what would "
                 f"happen if all producers hashed like {self.writer.partitioner}"
             )
-        if not best.pick.is_enough and not best.heat:
-            most = counted(best.options[-1].partitions, "partition", commas=True)
-            way = (
-                "pass larger numbers as partitions="
-                if best.limit is best.options[-1]
-                else "try other keys"
-            )
-            if self.writer.arrivals.column is None:
-                way += ", or shuffle the rows if they are sorted by a key"
-            return f"no key meets the goal with up to {most}; {way}"
         return ""
 
-    def _weakness_of_times(self) -> str:
+    @property
+    def weakness_of_times(self) -> str:
+        """Why the times do not tell the load; empty if they do."""
         model = self.model
-        way = "name a column of exact times as time=, or pass rate= in records per second"
+        way = "name exact times as time= (a column, or [date, time]), or pass rate= per second"
+        if self.writer.arrivals.rate:
+            return ""
         if not model.span:
             return f"the data does not tell how fast records arrive; {way}"
         if model.step >= _SHORTEST_DAY and model.step > model.goal.max_wait:
             return f"dates do not tell how a day's records are spread; {way}"
         if model.has_periods(_FEWEST_PERIODS):
             return ""
-        other_way = (
-            f". If the data was loaded in bulk, {way}" if self.writer.arrivals.column else ""
-        )
         return (
             f"records arrive for less than {_FEWEST_PERIODS} times the max_wait of "
             f"{wait_text(model.goal.max_wait / SECOND)}; bring more rows, or shorten "
-            f"max_wait{other_way}"
+            f"max_wait. If the data was loaded in bulk, {way}"
         )
 
     @cached_property
     def hot_key(self) -> HotKey | None:
-        """The key that limits the best candidate, and the effect of splitting it."""
+        """The hottest key of the best candidate if it is hot, and the effect of splitting it."""
         best = self.candidates[0]
-        if (heat := best.heat) is None:
+        if not len(own := best.hot_records()):
             return None
-        key = self.writer.key_at(best.keyed.columns, heat.record)
-        parts = split_parts(self.model, best, heat)
+        keyed, share = best.keyed, len(own) / len(self.model.times)
+        key = self.writer.key_at(keyed.columns, own[0])
+        # Parts of a quarter of a partition's load can meet in one partition without harm.
+        filled = min(share * max(best.pick.partitions, self.model.consumers), _COUNTS[-1])
+        parts = 1 << int(4 * filled).bit_length()
         keys = pa.array([b"%s#%d" % (key or b"", part) for part in range(parts)], pa.large_binary())
-        return HotKey(
-            key,
-            heat.share,
-            heat.wait,
-            parts,
-            split(self.model, best, heat, self.writer.hashes(keys)),
-        )
+        hashes = keyed.hashes.copy()
+        hashes[own] = self.writer.hashes(keys)[np.arange(len(own)) % parts]
+        split = replace(keyed, hashes=hashes, scattered=np.setdiff1d(keyed.scattered, own, True))
+        wait = self.model.only(own).run(keyed.hashes[own], APART).grown_wait / SECOND
+        return HotKey(key, share, wait, parts, replace(best, keyed=split).pick)
 
-    def chosen(self, key: object, partitions: int | None) -> tuple[Keyed, int]:
+    def chosen(self, key: object, partitions: int | None) -> tuple[Candidate, int]:
         """Return any key and number, by default the best key and the number that suits the key."""
-        found = best = self.candidates[0]
+        found = self.candidates[0]
         if key is not None:
             columns = columns_of(key, self.writer.data, "a key")
-            found = next(
-                (one for one in self.candidates if one.keyed.columns == columns), None
-            ) or candidate_of(
-                self.model,
-                self.writer.keyed(self.model, columns, self.order),
-                [option.partitions for option in best.options],
+            known = {one.keyed.columns: one for one in self.candidates}
+            found = known.get(columns) or Candidate(
+                found.forecast, self.writer.keyed(self.model, columns, self.order), found.counts
             )
-        return found.keyed, found.pick.partitions if partitions is None else _count(partitions)
+        return found, found.pick.partitions if partitions is None else _count(partitions)
+
+    def with_work(self, work: Duration) -> Inquiry:
+        """Return the same keys, in the same order, for consumers of another speed."""
+        model = replace(self.model, goal=self.model.goal._replace(work=_time(work, "work")))
+        if model.goal == self.model.goal:
+            return self
+        forecast = forecast_of(self.writer, model)
+        candidates = [replace(one, forecast=forecast) for one in self.candidates]
+        return replace(self, model=model, candidates=candidates, keyless=None)
 
 
 def inquire(writer: Writer, goal: Goal, keys: Any, order: object, counts: list[int]) -> Inquiry:
-    """Try the keys, with each number of partitions."""
+    """Try the keys with these numbers of partitions, or with the usual ones."""
     data, live = writer.data, writer.data.live
     model = Model(writer.arrivals.times, writer.arrivals.ordered(data.sizes()), goal)
     ordered = None if order is None else columns_of(order, data, "the order")
     present = (live.key,) if live else None
     if keys is None:
-        tried = plausible(data, writer.arrivals.column)
+        tried, notes = plausible(data, writer.arrivals.columns)
     else:
         named = [keys] if isinstance(keys, str) else items(keys, "keys")
-        tried = Tried([columns_of(key, data, "a key") for key in named], [], [])
-    listed = list(dict.fromkeys(filter(None, [present, ordered, *tried.keys])))
-    if not listed:
-        raise ValueError(" ".join(["there is no key to try: name columns as keys=.", *tried.notes]))
+        tried, notes = [columns_of(key, data, "a key") for key in named], []
+    if not (listed := list(dict.fromkeys(filter(None, [present, ordered, *tried])))):
+        raise ValueError(" ".join(["there is no key to try: name columns as keys=.", *notes]))
+    forecast = forecast_of(writer, model)
+    is_large = model.span and 4 * forecast.future.consumers > _COUNTS[-1]
+    counts = counts or [*_COUNTS, *(_LARGE_COUNTS if is_large else ())]
     counts = sorted({*counts, live.partitions}) if live else counts
-    candidates = []
+    is_open, ranks, keyless = keys is None and order is None, {}, None
     with progress_line() as show:
         for done, columns in enumerate(listed):
             show(done / len(listed), f"trying {key_name(columns)}")
-            fewest = live.partitions if live and columns == present else 1  # None can be removed.
-            candidates.append(
-                candidate_of(model, writer.keyed(model, columns, ordered), counts, fewest)
-            )
-    ids = [columns for columns in listed if keys is None and LIKE_AN_ID.search(columns[0])]
-    doubtful = [columns for columns in tried.doubtful if columns != ordered]
-    return Inquiry(
-        writer,
-        model,
-        ordered,
-        ranked(candidates, ids, doubtful, present),
-        tried.notes + spelling_notes(data, listed),
-    )
+            keyed = writer.keyed(model, columns, ordered)
+            fewest = live.partitions if live and columns == present else 1
+            candidate = Candidate(forecast, keyed, counts, fewest)
+            stays = columns == present and (is_open or candidate.pick.is_enough)
+            is_unasked = keys is None and columns != ordered
+            may_be_measured = is_unasked and not is_text(decoded(data.sample[columns[0]]).type)
+            wishes = keyed.breaks_order, not stays, is_unasked
+            ranks[candidate] = wishes, candidate.flaws, may_be_measured, candidate.cost
+    if is_open:
+        hashes = np.random.RandomState(0).randint(2**32, size=len(model.times), dtype=np.uint32)
+        keyless = Candidate(forecast, Keyed((), hashes, np.arange(0), repeats=False), counts)
+    ranked = sorted(ranks, key=ranks.__getitem__)
+    return Inquiry(writer, model, ordered, ranked, notes + spelling_notes(data, listed), keyless)
 
 
 def data_of(given: object, options: Any) -> Dataset:
@@ -188,15 +195,18 @@ def data_of(given: object, options: Any) -> Dataset:
     return data
 
 
-def goal_of(work: Duration, max_wait: Duration | None, growth: float) -> Goal:
+def goal_of(work: Duration, max_wait: Duration | None, growth: float, new_keys: bool) -> Goal:
     """Return the goal for these arguments."""
-    each = round(positive(seconds(work, "work"), "work, in seconds,") * SECOND)
-    goal = Goal(each, max(SECOND, _QUEUED_RECORDS * each), positive(growth, "growth"))
+    each = _time(work, "work")
+    goal = Goal(each, max(SECOND, _QUEUED_RECORDS * each), bounded(growth, "growth"))
     if growth < 1:
         raise ValueError(f"growth is a factor of 1 or more, not {growth}: 1.5 adds 50%")
+    if new_keys:
+        if growth % 1 or growth > _MOST_PARTITIONS:
+            raise ValueError(f"with new_keys, growth is a whole number to 100,000, not {growth}")
+        goal = goal._replace(growth=1, key_growth=int(growth))
     if max_wait is not None:
-        longest = positive(seconds(max_wait, "max_wait"), "max_wait, in seconds,")
-        goal = goal._replace(max_wait=round(longest * SECOND))
+        goal = goal._replace(max_wait=_time(max_wait, "max_wait"))
     if goal.max_wait < goal.grown_work:
         raise ValueError(
             "max_wait includes a record's own work, so it must be at least work times growth, "
@@ -206,25 +216,26 @@ def goal_of(work: Duration, max_wait: Duration | None, growth: float) -> Goal:
 
 
 def counts_of(partitions: int | Iterable[int] | None) -> list[int]:
-    """Return the numbers of partitions to try, in order."""
+    """Return the numbers of partitions that the user wants tried, in order."""
     if partitions is None:
-        return list(_COUNTS)
-    if not (
-        counts := sorted(
-            set(map(_count, partitions if isinstance(partitions, Iterable) else [partitions]))
-        )
-    ):
+        return []
+    given = partitions if isinstance(partitions, Iterable) else [partitions]
+    if not (counts := sorted(set(map(_count, given)))):
         raise ValueError("partitions is empty: pass numbers such as [6, 12, 24]")
     return counts
 
 
-def positive(number: object, name: str) -> float:
+def bounded(number: object, name: str, least: float = 1e-6, most: float = 10**8) -> float:
     """Return a number that the model can compute with."""
     if not isinstance(number, Real) or isinstance(number, bool):
         raise TypeError(f"{name} must be a number, not {number!r}")
-    if not 1e-6 <= float(number) <= 1e8:
-        raise ValueError(f"{name} must be between 0.000001 and 100,000,000, not {number}")
+    if not least <= float(number) <= most:
+        raise ValueError(f"{name} must be between {least:g} and {most:,}, not {number}")
     return float(number)
+
+
+def _time(duration: Duration, name: str) -> int:
+    return round(bounded(seconds(duration, name), f"{name}, in seconds,") * SECOND)
 
 
 def _count(partitions: object) -> int:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import re
 from collections import defaultdict
-from typing import Any, NamedTuple
+from itertools import chain, zip_longest
+from typing import Any
 
 from pabal.explore.advising.arrivals import has_times
 from pabal.explore.advising.dataset import Dataset, decoded, is_text
@@ -13,21 +13,10 @@ from pabal.rows.arrow_types import pa, pc
 
 _MOST_TRIED = 8
 _LONGEST_KEY = 100  # Mean bytes. Longer texts are content.
-LIKE_AN_ID = re.compile(
-    r"(?i:(^|[^a-z])(id|key|no|nr)($|[^a-z])|(num|number|code|[ur]id)$)|[a-z]I[dD]$"
-)
-
-
-class Tried(NamedTuple):
-    """The keys, those of them that may be measurements, and what was left out."""
-
-    keys: list[Columns]
-    doubtful: list[Columns]
-    notes: list[str]
 
 
 def columns_of(key: object, data: Dataset, use: str) -> Columns:
-    """Return the columns that an argument names, if each can be a part of a key."""
+    """Return the columns that an argument names, if each has single values."""
     names = tuple(key) if isinstance(key, list | tuple) else (key,)
     if not names or not all(isinstance(name, str) for name in names):
         raise TypeError(f"{use} must be the name of a column or a list of names, not {key!r:.60}")
@@ -41,29 +30,22 @@ def columns_of(key: object, data: Dataset, use: str) -> Columns:
     return tuple(dict.fromkeys(names))
 
 
-def plausible(data: Dataset, time: str | None) -> Tried:
-    """Return the columns of texts and whole numbers that have the most different values."""
-    sample, omitted = data.sample, defaultdict(list)
-    ranks = {}
-    for name in sample.column_names:
-        if name == time or (data.live and name in (data.live.key, data.live.timestamp)):
+def plausible(data: Dataset, time: Columns) -> tuple[list[Columns], list[str]]:
+    """Return the texts and the whole numbers with the most values, and notes on other columns."""
+    omitted, texts, numbers = defaultdict(list), list[tuple[int, str]](), list[tuple[int, str]]()
+    for name in data.sample.column_names:
+        if name in time or (data.live and name in (data.live.key, data.live.timestamp)):
             continue
-        if reason := _objection(column := decoded(sample[name])):
+        if reason := _objection(column := decoded(data.sample[name])):
             omitted[reason].append(name)
         else:
-            is_doubtful = not is_text(column.type) and not LIKE_AN_ID.search(name)
-            ranks[name] = is_doubtful, -len(column.unique())
-    names = sorted(ranks, key=ranks.__getitem__)
+            (texts if is_text(column.type) else numbers).append((-len(column.unique()), name))
+    names = [name for _, name in filter(None, chain(*zip_longest(sorted(texts), sorted(numbers))))]
     if names[_MOST_TRIED:]:
         omitted[f"beyond the {_MOST_TRIED} likeliest"] = names[_MOST_TRIED:]
     listed = "; ".join(f"{', '.join(some)} ({reason})" for reason, some in omitted.items())
     notes = [f"Not tried as keys: {listed}."] if omitted else []
-    if doubtful := [name for name in names[:_MOST_TRIED] if ranks[name][0]]:
-        notes.append(
-            "Numbers that may be measurements rank lower, unless keys= names them: "
-            f"{', '.join(doubtful)}."
-        )
-    return Tried([(name,) for name in names[:_MOST_TRIED]], [(name,) for name in doubtful], notes)
+    return [(name,) for name in names[:_MOST_TRIED]], notes
 
 
 def spelling_notes(data: Dataset, keys: list[Columns]) -> list[str]:

@@ -1,7 +1,7 @@
 """A consumer group as a queue for each partition. Times are whole microseconds.
 
-Each partition has one consumer, which takes the same time for each record. Growth multiplies the
-records of each key, which is the same as multiplying the work.
+Each partition has one consumer, which takes the same time for each record. Multiplying the records
+of each key is the same as multiplying the work.
 """
 
 from __future__ import annotations
@@ -12,12 +12,15 @@ from typing import Any, NamedTuple
 
 from pabal import _core
 from pabal._base.libraries import library
-from pabal.explore.advising.results import Columns, Option
+from pabal.explore.advising.results import Columns
 
 np = library("numpy", '"pabal[frames]"')
 
 SECOND = 1_000_000
+APART = 99_991  # With so many partitions, hardly any busy keys share one.
 _SEARCHED_AT_ONCE = 4096
+_SAMPLED = 100_000
+_STRETCHES, _SAMPLED_PER_STRETCH = 300, 512
 _FEWEST_AT_PEAK = 50  # With fewer records in a window, no key could keep several consumers busy.
 
 
@@ -26,7 +29,11 @@ class Goal(NamedTuple):
 
     work: int
     max_wait: int
-    growth: float
+    growth: float  # Multiplies the records of each key.
+    key_growth: int = 1  # Multiplies the keys.
+    on_time: float = 1
+    headroom: float = 0
+    bandwidth: float = float("inf")  # Bytes per second of a partition.
 
     @property
     def grown_work(self) -> int:
@@ -47,16 +54,32 @@ class Keyed:
     order: str = ""
     breaks_order: bool = False
 
+    @cached_property
+    def commonest(self) -> Any:
+        """The indexes of the records with the most frequent key."""
+        placed = self.hashes[np.setdiff1d(sampled(len(self.hashes)), self.scattered)]
+        keys, counts = np.unique(placed, return_counts=True)
+        return np.flatnonzero(self.hashes == keys[counts.argmax()]) if len(keys) else keys
+
 
 class _Outcome(NamedTuple):
     """The core's ``QueueOutcome``."""
 
     record_counts: list[int]
     size_bytes: list[int]
-    longest_wait: int
-    grown_wait: int
+    grown_wait: int  # The longest, with the work that is tried.
+    wait: int  # The longest, with today's work.
     peak_count: int
     serial_count: int
+
+
+class Judgement(NamedTuple):
+    """How one placement of the keys compares with the goal. `Option` describes the fields."""
+
+    queues: _Outcome
+    load: float
+    on_time: float
+    is_enough: bool
 
 
 @dataclass(frozen=True, eq=False)
@@ -66,6 +89,7 @@ class Model:
     times: Any
     sizes: Any
     goal: Goal
+    given_rate: float | None = None
 
     @property
     def span(self) -> int:
@@ -75,8 +99,31 @@ class Model:
     @property
     def duration(self) -> float:
         """The span at the pace of the middle 98% of the records, which ignores stray times."""
+        if self.given_rate:
+            return len(self.times) * SECOND / self.given_rate
         cut = len(self.times) // 100
-        return min(self.span, int(self.times[-1 - cut] - self.times[cut]) / 0.98)
+        return max(1, min(self.span, int(self.times[-1 - cut] - self.times[cut]) / 0.98))
+
+    @property
+    def rate(self) -> float:
+        """The mean records per second, with busier keys."""
+        return len(self.times) * self.goal.growth * SECOND / self.duration
+
+    @cached_property
+    def transfer(self) -> float:
+        """The mean time that a partition needs for a record's bytes."""
+        return float(self.sizes.mean()) * SECOND / self.goal.bandwidth
+
+    @property
+    def padded_work(self) -> int:
+        """The time for a record's work or else its bytes, with the growth and the headroom."""
+        goal = self.goal
+        return round(max(goal.work, self.transfer) * goal.growth / (1 - goal.headroom))
+
+    @property
+    def consumers(self) -> float:
+        """The consumers that perfectly even traffic would need."""
+        return len(self.times) * self.padded_work / self.duration
 
     @cached_property
     def step(self) -> int:
@@ -103,7 +150,7 @@ class Model:
     @cached_property
     def together(self) -> _Outcome:
         """What happens if all records go to one partition."""
-        return self._run(np.zeros(len(self.times), np.uint32), 1, self.goal.work)
+        return self.run(np.zeros(len(self.times), np.uint32), 1)
 
     def grown(self) -> Model:
         """Return the model after the growth."""
@@ -114,34 +161,37 @@ class Model:
         times, sizes = (np.ascontiguousarray(array[chosen]) for array in (self.times, self.sizes))
         return Model(times, sizes, self.goal)
 
-    def option(self, keyed: Keyed, partitions: int) -> Option:
-        """Return the figures of a choice."""
-        found = (
-            self._run(keyed.hashes, partitions, self.goal.work) if partitions > 1 else self.together
-        )
-        counts, largest = np.array(found.record_counts), max(found.record_counts)
-        scattered = np.bincount(keyed.hashes[keyed.scattered] % partitions, minlength=partitions)
-        # Short data can end before a consumer that is too slow has fallen far behind.
-        keeps_up = largest * self.goal.grown_work <= self.duration
-        return Option(
-            key=list(keyed.columns) if keyed.columns[1:] else keyed.columns[0],
-            partitions=partitions,
-            busy=len(self.times) / found.serial_count,
-            busy_at_peak=self.together.peak_count / found.peak_count,
-            busy_on_backlog=len(self.times) / largest,
-            longest_wait=found.longest_wait / SECOND,
-            grown_wait=found.grown_wait / SECOND,
-            is_enough=keeps_up and found.grown_wait <= self.goal.max_wait,
-            largest_bytes=round((counts * keyed.key_bytes + found.size_bytes).max()),
-            null_keys=keyed.null_count,
-            order=keyed.order,
-            counts=tuple((counts - scattered).tolist()),
-        )
+    def judge(self, hashes: Any, partitions: int, work: int) -> Judgement:
+        """Compare the load after the growth, and the waits with this work, with the goal."""
+        goal, waits, on_time = self.goal, self._scratch, 1.0
+        queues = self.run(hashes, partitions, work, waits)
+        if queues.grown_wait > goal.max_wait:
+            on_time = int(np.count_nonzero(waits <= goal.max_wait)) / len(waits)
+        transfer = max(queues.size_bytes) * goal.growth * SECOND / goal.bandwidth
+        load = max(max(queues.record_counts) * goal.grown_work, transfer) / self.duration
+        is_enough = load <= 1 - goal.headroom and on_time >= goal.on_time
+        return Judgement(queues, load, on_time, is_enough)
+
+    def busy_keys(self, hashes: Any) -> float:
+        """Return how many consumers the keys could use at a peak, apart from the busiest key.
+
+        A stretch of records has its own time and ``max_wait`` to be done, and a key can use only
+        one consumer. The peak is the hardest stretch of any length that has to be on time.
+        """
+        peaks = []
+        for length, records, time in self._stretches:
+            keys = np.sort(hashes[records]).astype(np.int64)
+            firsts = np.flatnonzero(np.diff(keys, prepend=-1))
+            shares = np.zeros(keys.shape)
+            shares.flat[firsts] = np.diff(firsts, append=keys.size) / keys.shape[1]
+            loads = np.minimum(1, shares * length * self.padded_work / time)
+            peaks.append(np.quantile(loads.sum(axis=1) - loads.max(axis=1), self.goal.on_time))
+        return float(max(peaks))
 
     def waits(self, hashes: Any, partitions: int, work: int) -> Any:
         """Return for each record the time from its arrival to the end of its work."""
         waits = np.empty_like(self.times)
-        self._run(hashes, partitions, work, waits)
+        self.run(hashes, partitions, work, waits)
         return waits
 
     def peak(self, hashes: Any, partitions: int, work: int) -> tuple[slice, int]:
@@ -158,7 +208,29 @@ class Model:
         start, stop = self.times.searchsorted([self.times[first], self.times[last] + 1]).tolist()
         return slice(start, stop), partition
 
-    def _run(self, hashes: Any, partitions: int, work: int, waits: Any = None) -> _Outcome:
+    def run(self, hashes: Any, partitions: int, work: int = 0, waits: Any = None) -> _Outcome:
+        """Run the queues with today's work, and with ``work``, by default the grown one."""
         waits = np.empty(0, np.int64) if waits is None else waits
-        pace = work, self.goal.grown_work, self.window
+        pace = work or self.goal.grown_work, self.goal.work, self.window
         return _Outcome(*_core.run_queues(self.times, hashes, self.sizes, partitions, *pace, waits))
+
+    @cached_property
+    def _scratch(self) -> Any:
+        return np.empty_like(self.times)
+
+    @cached_property
+    def _stretches(self) -> list[tuple[int, Any, Any]]:
+        """For each length: sampled records of some stretches, with the densest, and their times."""
+        count = len(self.times)
+        found = [(count, sampled(count)[None], self.duration)]
+        for length in (4**power for power in range(1, (count.bit_length() + 1) // 2)):
+            spans = self.times[length - 1 :] - self.times[: 1 - length]
+            starts = np.r_[spans.argmin(), np.linspace(0, count - length, _STRETCHES, dtype=int)]
+            records = starts[:, None] + sampled(length, _SAMPLED_PER_STRETCH)
+            found.append((length, records, spans[starts, None] + self.goal.max_wait))
+        return found
+
+
+def sampled(count: int, most: int = _SAMPLED) -> Any:
+    """Return all indexes of a short array, or else random ones, which are the same in each run."""
+    return np.arange(count) if count <= most else np.random.RandomState(0).randint(count, size=most)

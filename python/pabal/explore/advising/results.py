@@ -32,7 +32,7 @@ class Option:
     longest_wait, grown_wait : float
         The most seconds from a record's arrival to the end of its work, now and after the growth.
     is_enough : bool
-        Whether the consumers keep up after the growth, within ``max_wait``.
+        Whether `load` and `on_time` meet the goal, with these keys and this partitioner.
     largest_bytes : int
         The keys and values of the largest partition, without compression.
     null_keys : int
@@ -41,6 +41,9 @@ class Option:
         Which records stay in order.
     counts : tuple of int
         The records that each partition gets because of their keys.
+    load, on_time : float
+        After the growth: the share of its consumer's time, or else of its bandwidth, that the
+        busiest partition uses on average, and the share of records done within ``max_wait``.
     """
 
     key: str | list[str]
@@ -55,10 +58,12 @@ class Option:
     null_keys: int
     order: str
     counts: tuple[int, ...] = field(repr=False)
+    load: float = 0
+    on_time: float = 1
 
 
 class HotKey(NamedTuple):
-    """A key whose own records cause the longest wait, however many partitions there are.
+    """A key that alone has more than a partition's even share of the records.
 
     Attributes
     ----------
@@ -201,7 +206,7 @@ class Replay:
 
 def key_name(key: str | list[str] | Columns) -> str:
     """Return the label of a key's columns."""
-    return key if isinstance(key, str) else " + ".join(key)
+    return key if isinstance(key, str) else " + ".join(key) or "(no key)"
 
 
 def wait_text(seconds: float) -> str:

@@ -9,10 +9,15 @@ from typing import NamedTuple
 from pabal._base.plurals import counted
 from pabal.display import percent, size_text
 from pabal.explore.advising.choice import Candidate
+from pabal.explore.advising.hashing import Writer
 from pabal.explore.advising.inquiry import Inquiry
-from pabal.explore.advising.model import SECOND, Model
-from pabal.explore.advising.results import Columns, Option, key_name, wait_text
+from pabal.explore.advising.model import SECOND, Goal, np
+from pabal.explore.advising.results import Columns, key_name, wait_text
 from pabal.partitioning.key_counts import key_text
+
+_HEADINGS = ("key", "partitions", "highest load", "on time", "longest wait", "remarks")
+# What one consumer in Python handles with ease.
+_CALLS_AT_ONCE, _CALLS_PER_SECOND = 16, 2000
 
 
 class Report(NamedTuple):
@@ -27,48 +32,49 @@ class Report(NamedTuple):
 
 def report_of(inquiry: Inquiry) -> Report:
     """Return all that an `Advice` says."""
-    headings = (
-        "key",
-        "partitions",
-        "busy",
-        "at peak",
-        "backlog",
-        "wait",
-        "grown",
-        "largest",
-        "nulls",
-        "order",
-        "hot key",
-    )
-    table = headings, [_row(inquiry, candidate) for candidate in inquiry.candidates]
-    assumptions = tuple(_assumptions(inquiry))
+    rows = [_row(inquiry, one) for one in [inquiry.keyless, *inquiry.candidates] if one]
+    table, assumptions = (_HEADINGS, rows), tuple(_assumptions(inquiry))
+    best = inquiry.candidates[0]
     if inquiry.obstacle:
-        return Report(f"No recommendation: {inquiry.obstacle}.", "", "", table, assumptions)
-    recommendation = f"{_decision(inquiry)} {_limit(inquiry)}"
-    return Report(recommendation, _code(inquiry), _hot_key(inquiry), table, assumptions)
+        refusal = f"No recommendation: {inquiry.obstacle}. {'' if inquiry.doubt else _cure(best)}"
+        return Report(refusal.strip(), "", "", table, assumptions)
+    if inquiry.keyless and not inquiry.writer.data.live:
+        question = (
+            "Which records must stay in order is your decision: name their column as order=. "
+            f"The table shows what each order costs. {_decision(inquiry, inquiry.keyless)}"
+        )
+        return Report(question, "", "", table, assumptions)
+    recommendation = f"{_decision(inquiry, best)} {_cure(best)}".strip()
+    return Report(recommendation, code_of(inquiry), _hot_key(inquiry), table, assumptions)
+
+
+def _share(share: float) -> str:
+    """Return a percentage that is rounded down, so that a miss does not look like the goal."""
+    return f"{math.floor(round(share * 1000, 9)) / 10:g}%"
 
 
 def _time(microseconds: float) -> str:
     return wait_text(microseconds / SECOND)
 
 
-def _decision(inquiry: Inquiry) -> str:
-    pick, live = inquiry.candidates[0].pick, inquiry.writer.data.live
-    key = (
-        "Keep the present key"
-        if live and pick.key == live.key
-        else f"Use the key {key_name(pick.key)}"
-    )
+def _decision(inquiry: Inquiry, best: Candidate) -> str:
+    pick, live = best.pick, inquiry.writer.data.live
+    caveats = "; ".join(_caveats(inquiry, pick.partitions))
     if pick.null_keys == len(inquiry.model.times):
-        key = "Send records without keys,"
-    caveats = "; ".join(_caveats(inquiry))
+        choice = "Send records without keys, with"
+    elif live and pick.key == live.key:
+        choice = "Keep the present key with"
+    elif best is inquiry.keyless:
+        choice = "If no order matters, use no key and"
+    else:
+        choice = f"Use the key {key_name(pick.key)} with"
     return (
-        f"{key} with {counted(pick.partitions, 'partition')}{caveats and f' ({caveats})'}: "
-        f"at {_time(inquiry.model.goal.work)} of work each, {_outcome(inquiry.model, pick)}."
+        f"{choice} {counted(pick.partitions, 'partition')}{caveats and f' ({caveats})'}. "
+        f"{_outcome(inquiry.model.goal, best)}"
     )
 
 
-def _caveats(inquiry: Inquiry) -> Iterator[str]:
+def _caveats(inquiry: Inquiry, partitions: int) -> Iterator[str]:
     """Yield what a reader of only the first sentence must know."""
     model, live, arrivals = inquiry.model, inquiry.writer.data.live, inquiry.writer.arrivals
     if live:
@@ -76,48 +82,61 @@ def _caveats(inquiry: Inquiry) -> Iterator[str]:
     if live and live.is_sampled:
         yield f"judging by a sample of the newest {_time(model.span)}"
     if arrivals.is_guessed:
-        yield f"if {arrivals.column!r} is the time of arrival"
+        yield f"if {arrivals.columns[0]!r} is the time of arrival"
     if model.step:
-        needed = math.ceil(
-            model.together.peak_count * model.goal.grown_work / max(model.step, model.window)
-        )
-        if 2 * needed < inquiry.candidates[0].pick.partitions:
+        peak_work = model.together.peak_count * model.padded_work * model.goal.key_growth
+        needed = math.ceil(peak_work / max(model.step, model.window))
+        if 2 * needed < partitions:
             yield f"{needed:,} may do if the times are only rounded to {_time(model.step)}"
 
 
-def _outcome(model: Model, pick: Option) -> str:
-    goal = model.goal
-    grown = f" with {goal.growth:g} times the traffic" * (goal.growth > 1)
-    load = len(model.times) / pick.busy_on_backlog * goal.grown_work / max(model.duration, 1)
-    if load > 1 and not pick.is_enough:
+def _outcome(goal: Goal, best: Candidate) -> str:
+    pick, growth = best.pick, f" and {goal.growth:g} times the records per key" * (goal.growth > 1)
+    growth += f" and {goal.key_growth:,} times the keys" * (goal.key_growth > 1)
+    capacity = "bandwidth" if best.forecast.future.transfer > goal.work else "capacity"
+    figures = (
+        f"With {_time(goal.work)} of work{growth}, {_share(pick.on_time)} of the records are "
+        f"done within {_time(goal.max_wait)}, and the busiest partition runs at "
+        f"{percent(pick.load)} of its {capacity}{' and never catches up' * (pick.load > 1)}."
+    )
+    if not pick.is_enough:
+        larger = (best.option(count) for count in best.counts if count > pick.partitions)
+        if lavish := next((one.partitions for one in larger if one.is_enough), None):
+            return f"{figures} That MISSES the goal, which takes {lavish:,} mostly idle consumers."
+        if pick.load > 1 - goal.headroom:
+            return f"{figures} That MISSES the goal of {percent(goal.headroom)} headroom."
+        waits = best.forecast.future.waits(best.hashes, pick.partitions, goal.grown_work)
+        needed = _time(np.quantile(waits, goal.on_time, method="higher"))
+        return f"{figures} That MISSES the goal: {100 * goal.on_time:g}% take up to {needed}."
+    if not best.is_robust:
+        return f"{figures} That takes luck: another hash or number can put busy keys together."
+    return figures
+
+
+def _cure(best: Candidate) -> str:
+    """Return what helps more than partitions do."""
+    future, pick = best.forecast.future, best.pick
+    if not best.is_attainable:
         return (
-            f"that MISSES the goal, since{grown} one consumer gets {load:.0%} of what it can do, "
-            "and never catches up"
+            "No number of partitions meets the goal, because records wait for those of their own "
+            "key. Make each record cheaper, relax the goal, or keep a finer order."
         )
+    calls = pick.partitions if best.is_robust else best.ceiling
+    # Half of the bandwidth is left for uneven keys.
+    records = min(_CALLS_PER_SECOND, SECOND / 2 / max(1, future.transfer))
+    fewer = math.ceil(max(best.fewest, calls / _CALLS_AT_ONCE, future.rate / records))
+    if 2 * fewer > calls or (pick.is_enough and fewer >= pick.partitions):
+        return ""
     return (
-        f"records wait at most {wait_text(pick.longest_wait)}"
-        f"{grown and f', or {wait_text(pick.grown_wait)}{grown}'}, "
-        f"{'within' if pick.is_enough else 'which MISSES'} the goal of {_time(goal.max_wait)}"
+        "If the work is mostly waiting, as for a database, "
+        f"{counted(fewer, 'partition', commas=True)} will do with "
+        f"consumer.run(handle, concurrency={math.ceil(2 * calls / fewer)}), "
+        "which does not reorder a key's records."
     )
 
 
-def _limit(inquiry: Inquiry) -> str:
-    best = inquiry.candidates[0]
-    count = best.limit.partitions
-    if hot := inquiry.hot_key:
-        cause = (
-            "the records without a key" if hot.key is None else f"the hot key {key_text(hot.key)}"
-        )
-        return f"More partitions stop helping at {count:,}, because of {cause}."
-    if best.limit is best.options[-1]:
-        return f"No limit showed up to {counted(count, 'partition')}, the most that were tried."
-    return (
-        f"More partitions stop helping at {count:,}, with a grown wait of "
-        f"{wait_text(best.limit.grown_wait)}."
-    )
-
-
-def _code(inquiry: Inquiry) -> str:
+def code_of(inquiry: Inquiry) -> str:
+    """Return the line that creates or enlarges the topic."""
     pick, writer = inquiry.candidates[0].pick, inquiry.writer
     if (live := writer.data.live) and pick.key == live.key:
         count = pick.partitions
@@ -130,47 +149,53 @@ def _hot_key(inquiry: Inquiry) -> str:
     if (hot := inquiry.hot_key) is None:
         return ""
     name, after = key_text(hot.key), hot.split
-    before = inquiry.candidates[0].limit.grown_wait
-    gain = "would not shorten the longest wait, because other keys are as hot"
-    if after.grown_wait < before:
-        gain = (
-            f"would cut the grown wait from {wait_text(before)} to {wait_text(after.grown_wait)}, "
-            f"with {counted(after.partitions, 'partition')}"
-        )
+    found = f"The key {name} is hot: it has {percent(hot.share)} of the records."
+    if inquiry.candidates[0].pick.is_enough:
+        return f"{found} Its consumer keeps up, but more partitions cannot divide a key."
+    gain = "would not be enough"
+    if after.is_enough:
+        gain = f"would meet the goal with {counted(after.partitions, 'partition')}"
     if hot.key is None:
         return (
-            f"{percent(hot.share)} of the records have no key, and the producer sends many "
-            "in a row "
-            f"to one partition. Giving them {hot.parts} keys in turn {gain}. They have no "
-            "order to lose."
+            f"{percent(hot.share)} of the records have no key, and the producer sends many in a "
+            f"row to one partition. Giving them {hot.parts} keys in turn {gain}."
         )
     return (
-        f"The key {name} has {percent(hot.share)} of the records. Splitting it into {name}#0 to "
-        f"{name}#{hot.parts - 1} {gain}. Its records would lose their order, and totals, joins and "
-        f"compaction would see {hot.parts} keys."
+        f"{found} Splitting it into {name}#0 to {name}#{hot.parts - 1} {gain}. Its records would "
+        f"lose their order, and totals, joins and compaction would see {hot.parts} keys."
     )
 
 
 def _row(inquiry: Inquiry, candidate: Candidate) -> Columns:
-    pick, heat = candidate.pick, candidate.heat
+    pick = candidate.pick
     return (
         key_name(pick.key),
         f"{pick.partitions:,}",
-        *(f"{busy:.1f}" for busy in (pick.busy, pick.busy_at_peak, pick.busy_on_backlog)),
-        wait_text(pick.longest_wait),
-        wait_text(pick.grown_wait) + " ✗" * (not pick.is_enough),
-        size_text(pick.largest_bytes),
-        percent(pick.null_keys / len(inquiry.model.times)),
-        pick.order,
-        key_text(inquiry.writer.key_at(candidate.keyed.columns, heat.record)) if heat else "",
+        "unknown" if inquiry.weakness_of_times else percent(pick.load),
+        _share(pick.on_time),
+        wait_text(pick.grown_wait),
+        "; ".join(_remarks(inquiry.writer, candidate)),
     )
 
 
+def _remarks(writer: Writer, candidate: Candidate) -> Iterator[str]:
+    keyed, count = candidate.keyed, len(candidate.keyed.hashes)
+    if keyed.breaks_order or not keyed.repeats:
+        yield "breaks the order" if keyed.breaks_order else "keeps no order"
+    if not candidate.is_robust:
+        yield "needs a lucky hash" if candidate.pick.is_enough else "misses the goal"
+    if len(own := candidate.hot_records()):
+        name = key_text(writer.key_at(keyed.columns, own[0]))
+        yield f"{name} is hot ({percent(len(own) / count)})"
+    if keyed.null_count:
+        yield f"{percent(keyed.null_count / count)} without a key"
+
+
 def _assumptions(inquiry: Inquiry) -> Iterator[str]:
-    model, writer = inquiry.model, inquiry.writer
+    model, writer, goal = inquiry.model, inquiry.writer, inquiry.model.goal
     yield from writer.data.notes
     yield from writer.arrivals.notes
-    if model.span:
+    if model.span and not writer.arrivals.rate:
         yield (
             f"The data has {len(model.times):,} records in {_time(model.span)}, and at its peak "
             f"{model.together.peak_count:,} within {_time(model.window)}."
@@ -178,17 +203,27 @@ def _assumptions(inquiry: Inquiry) -> Iterator[str]:
     if model.step:
         yield f"The times have steps of {_time(model.step)}, whose records arrive at once."
     yield (
-        f"Each partition has its own consumer, which takes {_time(model.goal.work)} for each "
-        "record (work=). Growth multiplies the records of each key (growth=)."
+        f"The goal is {100 * goal.on_time:g}% of the records (on_time=) within "
+        f"{_time(goal.max_wait)} (max_wait=), with {percent(goal.headroom)} to spare (headroom=)."
     )
+    kind = "busier keys and larger bursts, not more keys"
+    if goal.key_growth > 1:
+        kind = "more keys, each as busy as today's"
+    yield f"The table is for the time after the growth (growth=), which means {kind} (new_keys=)."
+    yield (
+        f"Each partition has its own consumer, which takes {_time(goal.work)} for each record "
+        f"(work=), and carries up to {size_text(round(goal.bandwidth))} a second (bandwidth=)."
+    )
+    if not inquiry.weakness_of_times:
+        flow = size_text(round(model.rate / goal.growth * model.sizes.mean()))
+        yield f"Today's traffic is {flow} a second{' as plain JSON' * (not writer.data.live)}."
     keys = "by key_serializer" if writer.key_serializer else "as text (key_serializer=)"
     yield f"Producers hash like {writer.partitioner} (partitioner=), and encode columns {keys}."
-    if not writer.data.live:
-        yield "Sizes are estimates for JSON without compression."
     if any(len(candidate.keyed.scattered) for candidate in inquiry.candidates):
         yield "Records without a key come from one producer, which chooses their partitions."
-    if inquiry.order is None:
+    if inquiry.keyless:
         yield (
-            "No order is required. If some records must stay in order, name their column (order=)."
+            'The row (no key) needs a producer that spreads single records, such as "round_robin". '
+            "By default, most send whole batches to one partition."
         )
     yield from inquiry.notes
