@@ -12,7 +12,15 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from pabal import errors
-from pabal._base.arguments import Connected, offset, topic_partition, whole
+from pabal._base.arguments import (
+    Connected,
+    TopicName,
+    either,
+    named,
+    offset,
+    topic_partition,
+    whole,
+)
 from pabal._base.duration import Duration, seconds
 from pabal._base.local_clusters import Address, located
 from pabal._base.real_time import attempts, monotonic, since_1970
@@ -80,7 +88,7 @@ class Connectors(Connected):
         group: str | None = None,
         secret_folders: Iterable[str | os.PathLike[str]] = (),
         secret_variables: str | None = None,
-        offsets_topic: str | None = None,
+        offsets_topic: TopicName | None = None,
         timeout: Duration = 30.0,
         **settings: Any,
     ) -> None:
@@ -97,6 +105,7 @@ class Connectors(Connected):
         settings = self._new_secrets().resolve(settings)
         check_settings(settings)
         self._clients = Clients(*located(bootstrap_servers, settings), self._timeout)
+        offsets_topic = named(offsets_topic)
         self._storage = Storage(self._clients, group or STANDALONE, offsets_topic, self._timeout)
 
     def statuses(self) -> dict[str, ConnectorStatus]:
@@ -349,6 +358,7 @@ class Connectors(Connected):
         *names: str,
         repair: bool = False,
         configs: Mapping[str, Mapping[str, Any]] | None = None,
+        limit: int | None = None,
         max_rows: int = 20,
         timeout: Duration = 600.0,
         progress: Callable[[str], None] | None = None,
@@ -363,7 +373,7 @@ class Connectors(Connected):
             Have the rows that differ sent again, and compare once more.
         configs : mapping, optional
             The configurations of connectors by name, if the stored ones lack a secret.
-        max_rows : int
+        limit, max_rows : int
             How many rows the result names for each table.
         timeout : timedelta or float
             How long a connector may take to catch up, in seconds.
@@ -372,7 +382,8 @@ class Connectors(Connected):
         """
         from pabal.connect.verify.verifier import Verifier
 
-        limits = whole(max_rows, "max_rows"), seconds(timeout, "timeout")
+        most = either(20, limit=limit, max_rows=max_rows)
+        limits = whole(most, "limit or max_rows"), seconds(timeout, "timeout")
         entries = self._entries()
         defined = {name: partial(self._define, name, entry) for name, entry in entries.items()}
         for name, config in (configs or {}).items():

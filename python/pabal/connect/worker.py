@@ -15,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any
 
 from pabal import errors
+from pabal._base.arguments import TopicName
 from pabal._base.duration import Duration
 from pabal._base.ending import Stage, interrupted_by_sigterm, register, unregister
 from pabal._base.guesses import guiding
@@ -85,7 +86,7 @@ class Worker(Connectors):
         plugin_modules: Iterable[str] = (),
         secret_folders: Iterable[str | os.PathLike[str]] = (),
         secret_variables: str | None = None,
-        offsets_topic: str | None = None,
+        offsets_topic: TopicName | None = None,
         timeout: Duration = 30.0,
         **settings: Any,
     ) -> None:

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 
-from pabal._base.arguments import topic_name
+from pabal._base.arguments import TopicName, named, topic_name
 from pabal.streams.expressions.expr import Expr
 from pabal.streams.steps import Step
 
 
-def listed_topics(choice: Expr, topics: Iterable[str] | None) -> list[str]:
+def listed_topics(choice: Expr, topics: Iterable[TopicName] | None) -> list[str]:
     """Return the topics that ``choice`` may name, or none if only the cluster can tell."""
-    if isinstance(topics, str):
-        raise TypeError(f"topics must be a list of names, not the str {topics!r}")
+    if isinstance(topics, TopicName):
+        raise TypeError(f"topics must be a list of names, not the str {named(topics)!r}")
     names = _constants(choice) if topics is None else list(topics)
     if topics is not None and not names:
         raise ValueError("topics must name at least one topic")

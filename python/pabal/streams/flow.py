@@ -7,7 +7,7 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar
 
-from pabal._base.arguments import either, mapping_of, text, topic_name
+from pabal._base.arguments import TopicName, either, mapping_of, text, topic_name
 from pabal._base.duration import Duration
 from pabal._base.guesses import guiding
 from pabal.rows.column_types import Type, hidden
@@ -161,9 +161,9 @@ class Flow(Generic[T]):
 
     def to(
         self,
-        topic: str | Expr,
+        topic: TopicName | Expr,
         *,
-        topics: Iterable[str] | None = None,
+        topics: Iterable[TopicName] | None = None,
         value_serializer: Serializer | Format | None = None,
         serializer: Serializer | Format | None = None,
         key_serializer: Serializer | Format | None = None,
@@ -238,14 +238,16 @@ class Flow(Generic[T]):
         # The others fail there.
         self.filter(~chosen.is_in(names).fill_null(False)).to(choice, topics=names)
 
-    def head(self, n: int = 5, *, servers: Servers | None = None) -> preview.Preview:
+    def head(
+        self, n: int = 5, *, limit: int | None = None, servers: Servers | None = None
+    ) -> preview.Preview:
         """Compute the first rows of this step now. Nothing is written or committed.
 
         It reads at most the first 100,000 records of each source, and then closes all windows.
 
         Parameters
         ----------
-        n : int
+        n, limit : int
             The number of rows.
         servers : str or Cluster, optional
             By default those on which the program was last started, or those given to `Streams`.
@@ -258,7 +260,7 @@ class Flow(Generic[T]):
         >>> Streams("text", servers=cluster).stream("words", str).head()
         ['tea']
         """
-        return preview.head(self._node, n, servers)
+        return preview.head(self._node, either(5, limit=limit, n=n), servers)
 
     def _select(self, exprs: Iterable[Exprs], named: Mapping[str, IntoExpr]) -> Node:
         node, columns = with_other_rows(self._node, named_expressions(*exprs, **named))

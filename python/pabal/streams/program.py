@@ -8,7 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Literal, TypeVar
 
 from pabal import _core
-from pabal._base.arguments import either, flag, topic_name
+from pabal._base.arguments import TopicName, either, flag, topic_name
 from pabal._base.duration import Duration
 from pabal._base.guesses import guiding
 from pabal._base.plurals import counted
@@ -101,7 +101,7 @@ class Streams:
         self,
         id: str,
         *,
-        dead_letters: str | None = None,
+        dead_letters: TopicName | None = None,
         on_error: OnError | None = None,
         on_drop: OnError | None = None,
         bootstrap_servers: Servers | None = None,
@@ -124,7 +124,7 @@ class Streams:
 
     def stream(
         self,
-        topic: str,
+        topic: TopicName,
         kind: type[T] | UnionType | None = None,
         *,
         time: Expr | str | None = None,
@@ -185,7 +185,7 @@ class Streams:
 
     def table(
         self,
-        topic: str,
+        topic: TopicName,
         kind: type[T] | UnionType | None = None,
         *,
         everywhere: bool = False,
@@ -323,6 +323,7 @@ class Streams:
         /,
         *,
         key: Mapping[str, str | Sequence[str]] | None = None,
+        time: Mapping[str, str] | None = None,
         at: Mapping[str, str] | None = None,
         **more: Any,
     ) -> dict[str, Any]:
@@ -335,7 +336,7 @@ class Streams:
             in their order, so sort them by time: one whose window has closed gives a warning.
         key : mapping, optional
             For a source, the column that holds its records' keys. A table needs one.
-        at : mapping, optional
+        time, at : mapping, optional
             For a source without ``time=``, the column that holds its records' timestamps. By
             default the rows of a stream are from now, and those of a table have always been there.
 
@@ -355,7 +356,10 @@ class Streams:
         >>> text.apply(words=polars.DataFrame({"value": ["tea", "tea"]}))["counts"].rows()
         [('tea', 2)]
         """
-        return applying.apply(self, {**(inputs or {}), **more}, key or {}, at or {})
+        data = {**(inputs or {}), **more}
+        if time is not None and "time" in self._source_types.keys() - data.keys():
+            data["time"], time = time, None  # The rows of a topic with this name.
+        return applying.apply(self, data, key or {}, either(time=time, at=at) or {})
 
     def plan(self) -> _core.Plan:
         """Return the program as the engine runs it. Raises a ValueError if it cannot run."""

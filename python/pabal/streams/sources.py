@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from pabal._base.arguments import topic_name
+from pabal._base.arguments import TopicName, topic_name
 from pabal._base.guesses import did_you_mean
 from pabal.rows.class_fields import class_fields
 from pabal.rows.column_types import NULL, VARIANT, Field, Schema, Type, structure_of
@@ -68,7 +68,7 @@ class Reading:
     @classmethod
     def of(
         cls,
-        topic: str,
+        topic: TopicName,
         kind: object,
         key: Key | None,
         of_values: Deserializer | str | None,

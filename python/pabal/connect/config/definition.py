@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any, cast
 
+from pabal._base.arguments import TopicHandle
 from pabal._base.properties import property_text
 from pabal.connect.api import ConfigError, Connector, Context, Sink, Source
 from pabal.connect.config import catalog, fields
@@ -161,7 +162,7 @@ def _from_object(
     resolved = {
         setting: fields.converted(kind, setting, secrets.resolve(value))
         for setting, value in settings.items()
-        if has_reference(value)
+        if has_reference(value) or isinstance(value, TopicHandle)
     }
     checked = _options(secrets.resolve(options))
     connector = _with_schemas(_copy(connector, **resolved), checked)

@@ -17,6 +17,7 @@ from datetime import timedelta
 from pathlib import Path
 from typing import Any, Literal, TypeVar, Union, get_args, get_origin, get_type_hints
 
+from pabal._base.arguments import named
 from pabal._base.duration import duration_in
 from pabal.connect.api import ConfigError
 from pabal.connect.config.kafka_config import comma_separated, suggestion
@@ -101,6 +102,7 @@ def converted(kind: type, name: str, value: object) -> Any:
 
 
 def _convert(value: Any, hint: Any) -> Any:
+    value = named(value)
     origin, arguments = get_origin(hint) or hint, get_args(hint)
     if origin in (Union, types.UnionType):
         return _convert_to_any_of(value, arguments)
@@ -184,6 +186,7 @@ def imported(name: str) -> Any:
 
 def as_json(value: Any, opaque: list[str]) -> Any:
     """Return a setting as JSON holds it. Adds to ``opaque`` what `build` cannot make of that."""
+    value = named(value)
     if isinstance(value, enum.Enum):
         return as_json(value.value, opaque)
     if value is None or isinstance(value, str | int | float):

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Literal, TypedDict
 
-from pabal._base.arguments import topic_name, whole
+from pabal._base.arguments import TopicName, topic_name, whole
 from pabal.connect.api import ConfigError, require, secret
 from pabal.connect.config.kafka_config import KafkaConnectConfig
 from pabal.connect.transforms import Transform
@@ -48,7 +48,7 @@ class ConnectorOptions(TypedDict, total=False):
         Of the topics that a source creates; by default as the brokers say.
     """
 
-    topics: Sequence[str]
+    topics: Sequence[TopicName]
     topics_pattern: str
     tasks: int
     transforms: Sequence[Transform | Mapping[str, object]]
@@ -63,7 +63,7 @@ class ConnectorOptions(TypedDict, total=False):
     registry_key_file: str
     registry_key_password: str
     registry_min_tls_version: str
-    dead_letters: bool | str
+    dead_letters: bool | TopicName
     topic_partitions: int
     topic_replicas: int
     topic_settings: Mapping[str, object]

@@ -10,7 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from pabal import _core
-from pabal._base.arguments import INT32, flag, whole
+from pabal._base.arguments import INT32, TopicName, either, flag, text, whole
 from pabal._base.duration import Duration
 from pabal._base.real_time import since_1970
 from pabal.streams.changes import StateChange, continuation, require_compatible
@@ -135,7 +135,7 @@ class TestDriver:
 
     def send(
         self,
-        topic: str,
+        topic: TopicName,
         *values: object,
         key: object = None,
         at: Moment | None = None,
@@ -159,6 +159,7 @@ class TestDriver:
         headers : mapping, optional
             Values by name.
         """
+        topic = text(topic, "topic")
         if not values:
             raise TypeError("send() needs a value; None is a record without one")
         rest = (
@@ -171,27 +172,29 @@ class TestDriver:
 
     def send_many(
         self,
-        topic: str,
+        topic: TopicName,
         rows: Any,
         *,
         key: str | Sequence[str] | None = None,
+        time: str | None = None,
         at: str | None = None,
         process: bool = True,
     ) -> None:
-        """Send a list of rows or a frame, like `send`. Here ``key`` and ``at`` name columns.
+        """Send a list of rows or a frame, like `send`. ``key`` and ``time`` (``at``) name columns.
 
         With ``process=False`` they are only appended. At the start of a test, that makes a replay:
         the program finds all records in its topics.
         """
+        topic, time = text(topic, "topic"), either(time=time, at=at)
         kind = self._version.source_type(topic)
-        records = in_memory.records_of(rows, kind, key, at, self._driver.now())
+        records = in_memory.records_of(rows, kind, key, time, self._driver.now())
         if flag(process, "process"):
             self._append(topic, records)
         else:
             self._look_at_keys(topic, records)
             self._driver.append(topic, records)
 
-    def read(self, topic: str) -> list[Any]:
+    def read(self, topic: TopicName) -> list[Any]:
         """Commit, and return the values that were written to a topic since the last read of it.
 
         A value is a dict of its columns, a bare text or number, or None for a deletion. Dead
@@ -199,9 +202,9 @@ class TestDriver:
         """
         return [record.value for record in self.read_records(topic)]
 
-    def read_records(self, topic: str) -> list[OutputRecord]:
+    def read_records(self, topic: TopicName) -> list[OutputRecord]:
         """Read like `read`, but with keys, headers and timestamps."""
-        outputs = self._version.outputs
+        topic, outputs = text(topic, "topic"), self._version.outputs
         if topic not in outputs:
             raise ValueError(in_memory.unknown("output", topic, outputs))
         self._settle()
