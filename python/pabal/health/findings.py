@@ -180,7 +180,10 @@ def _of_disks(layout: Layout, disks: Disks) -> Iterator[Finding]:
         for one in directories:
             if one.error:
                 text = f"Log directory {one.path} of broker {broker} has failed."
-                advice = "Free or replace the disk, then restart the broker."
+                advice = (
+                    "Repair or replace the disk, then restart the broker. Keep its files while a "
+                    "partition has no leader: they may be the only copy."
+                )
                 failed.append(
                     Finding("problem", "disk-failed", text, advice, "broker", str(broker))
                 )
