@@ -245,7 +245,9 @@ class Group(GroupHandle):
         wait = Wait(self._admin, "group.wait_until_committed", timeout)
         names = topic_names(topics)
         wait.until(
-            lambda client: final_commits(client, self._id, names, wait.cluster),
+            lambda client: final_commits(
+                client, self._id, names, wait.cluster, is_last=wait.is_last
+            ),
             f"group {self._id} did not commit all records",
         ).warn_of_omission()
 
@@ -429,11 +431,11 @@ def share_text(partition: SharePartition) -> str:
     return ", ".join(f"{name} {cell}" for name, cell in figures if cell != _UNKNOWN)
 
 
-def final_commits_of(group: Group, topics: list[str], timeout: float) -> Commits:
+def final_commits_of(group: Group, topics: list[str], timeout: float, *, is_last: bool) -> Commits:
     """Look once for the wait of a topic, which may belong to another cluster."""
     client = group._admin().within(timeout)
     try:
-        return final_commits(client, group.id, topics, local_cluster(client))
+        return final_commits(client, group.id, topics, local_cluster(client), is_last=is_last)
     except NotYet as reason:
         raise NotYet(f"group {group.id} did not commit all records: {reason}") from None
 

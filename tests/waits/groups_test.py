@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import threading
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import closing, contextmanager, nullcontext
 from functools import partial
 
@@ -223,11 +223,30 @@ def test_a_subscription_counts_in_any_state(
 ) -> None:
     pabal_cluster.create_topic("refunds").write(["tea"])
     with subscriber(pabal_cluster, topics, protocol) as consumer:
-        for change in (bool, partial(pabal_cluster.rebalance, "kitchen"), consumer.close):
+        for change in (bool, partial(pabal_cluster.rebalance, "kitchen")):
             change()
             with pytest.raises(TimeoutError, match=r"refunds-0 has no commit.*inputs="):
                 pabal_topic.assert_count(0, after="kitchen", timeout=0)
             pabal_topic.assert_count(0, after="kitchen", inputs=["orders"])
+        consumer.close()
+    for timeout in (0, 0.1):
+        with pytest.warns(RuntimeWarning, match="ended without a commit in refunds.*inputs="):
+            pabal_topic.assert_count(0, after="kitchen", timeout=timeout)
+        with pytest.warns(RuntimeWarning, match="ended without a commit in refunds"):
+            pabal_cluster.group("kitchen").wait_until_committed(timeout=timeout)
+    with pytest.raises(TimeoutError, match="refunds-0 has no commit"):
+        pabal_cluster.group("kitchen").wait_until_committed("orders", "refunds", timeout=0)
+
+
+def test_a_wait_outlasts_a_restart_before_the_first_commit(pabal_cluster: Cluster) -> None:
+    pabal_cluster.create_topic("refunds").write(["tea"])
+    with subscriber(pabal_cluster, ["orders", "refunds"]):
+        kitchen = pabal_cluster.group("kitchen")
+    with ThreadPoolExecutor() as pool, pabal_cluster.admin() as admin:
+        waiting = pool.submit(kitchen.wait_until_committed)
+        assert wait([waiting], timeout=0.3).not_done
+        admin.alter_group_offsets("kitchen", {("refunds", 0): 1})
+        waiting.result()
 
 
 @pytest.mark.parametrize(
@@ -247,7 +266,7 @@ def test_skipped_input_does_not_pass_in_silence(pabal_cluster: Cluster, pabal_to
     with pabal_cluster.consumer(orders, **settings) as consumer:
         pabal_cluster.wait_until(lambda: consumer.poll(0.01) or pabal_cluster.requests("Fetch"))
         consumer.commit({("orders", 0): 1})
-        with pytest.raises(TimeoutError, match=r"fetched no record.*orders-0 at offset 1"):
+        with pytest.warns(RuntimeWarning, match=r"has skipped input.*orders-0 at offset 1"):
             pabal_topic.assert_count(0, after="late", timeout=0)
         orders.write(["mate"])
         consumer.commit({("orders", 0): 2})

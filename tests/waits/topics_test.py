@@ -247,11 +247,12 @@ def test_output_after_the_commit_is_reported(
         (b"\0\0\0\0\1\x0cfailed", "status == 'failed'"),
         ({"status": "failed"}, "status is not None and status == failed"),
         ({"order": {"id": 1}}, "order.total < 0 or refund > 0"),
+        ({"total": 3}, "error == 'declined'"),
         ({"amount": "many"}, "amount > 100"),
     ],
 )
-def test_a_blind_filter_proves_nothing(pabal_topic: Topic, value: object, where: str) -> None:
+def test_a_blind_filter_is_a_warning(pabal_topic: Topic, value: object, where: str) -> None:
     pabal_topic.assert_count(0, where)
     pabal_topic.write([value])
-    with pytest.raises(ValueError, match="could judge no record"):
+    with pytest.warns(RuntimeWarning, match="has the field|Skipped 1 record"):
         pabal_topic.assert_count(0, where)

@@ -694,7 +694,7 @@ class Topic(TopicHandle):
         TimeoutError
             If there are too few in time, or the group does not commit.
         ValueError
-            If ``count`` is 0 and the filter could judge no record, or names a field that none has.
+            If ``count`` is 0 and the filter seems to misspell a field.
 
         Examples
         --------

@@ -104,7 +104,8 @@ class Arrivals:
             before = self._catch_up(client)
             commits, busy = None, None
             try:
-                commits = None if after is None else final_commits_of(after, inputs, client.left)
+                if after is not None:
+                    commits = final_commits_of(after, inputs, client.left, is_last=wait.is_last)
             except NotYet as reason:
                 busy = reason
             self._note_open_transactions(client)
@@ -120,11 +121,6 @@ class Arrivals:
                 raise ValueError(
                     f"the filter for {self._topic} seems misspelled. {doubts[0]} "
                     "If the name is right, pass a function of a row as where="
-                )
-            if not count and (cause := self._sieve.blindness(self._other_count)):
-                raise ValueError(
-                    f"the filter could judge no record of {self._topic}. {cause} "
-                    "If that is expected, pass a function of a row as where="
                 )
             if commits:
                 commits.warn_of_omission()

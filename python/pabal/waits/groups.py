@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import ExitStack, closing
 from typing import NamedTuple, Protocol
 
@@ -104,9 +104,17 @@ def _assigned(
 
 
 def final_commits(
-    client: Client, group_id: str, topics: Sequence[str], cluster: LocalCluster | None
+    client: Client,
+    group_id: str,
+    topics: Sequence[str],
+    cluster: LocalCluster | None,
+    *,
+    is_last: bool = False,
 ) -> Commits:
-    """Return the committed offsets; raise `NotYet` if there are none, or records follow them."""
+    """Return the committed offsets; raise `NotYet` if there are none, or records follow them.
+
+    If the group may have left input out on purpose, a wait goes on until its last look.
+    """
     group, known = _described(client, group_id), cluster.clients if cluster else None
     state = f"it is {group.state} with {counted(len(group.members), 'member')}"
     subscribed = set(topics)
@@ -119,14 +127,17 @@ def final_commits(
     partitions = tuple(one for one in partitions if not topics or one.topic in topics)
     begun = {one.topic for one in partitions if one.committed is not None}
     untouched = {one.topic for one in partitions if not _is_at_end(one)} - begun - set(topics)
-    own = inputs.changelogs(client, group_id, untouched, known)
-    if wrong := [one for one in partitions if not _is_at_end(one) and one.topic not in own]:
-        hint = ""
-        if begun and untouched - own:
-            hint = (
-                f"; if {min(untouched - own)} is no input, name those that are: "
-                "wait_until_committed(TOPIC), or assert_count(inputs=[TOPIC])"
-            )
+    ignored = inputs.changelogs(client, group_id, untouched, known)
+    hint, omissions = "", []
+    if begun and (doubtful := _listed(sorted(untouched - ignored))):
+        hint = (
+            f"; if {doubtful} is no input, name those that are: "
+            "wait_until_committed(TOPIC), or assert_count(inputs=[TOPIC])"
+        )
+        if is_last and not group.members:
+            omissions.append(f"group {group_id} has ended without a commit in {doubtful}{hint}")
+            ignored = untouched
+    if wrong := [one for one in partitions if not _is_at_end(one) and one.topic not in ignored]:
         raise NotYet(f"{state}; {_listed(map(_position, wrong))}{hint}")
     commits = {
         TopicPartition(one.topic, one.partition): one.committed
@@ -138,16 +149,21 @@ def final_commits(
     if not read or not read.issuperset(topics):
         unread = ", ".join(name for name in topics if name not in read) or "any topic"
         raise NotYet(f"{state}, and has committed no record of {unread}")
-    if not known or not (skipped := inputs.skipped(client, group_id, commits, known)):
-        return Commits(commits)
+    if known and (skipped := inputs.skipped(client, group_id, commits, known)):
+        has_fetched = any(at not in skipped or skipped[at].offset < commits[at] for at in commits)
+        if not has_fetched and not is_last:
+            raise NotYet(f"it has fetched no record; {_skip_text(group_id, skipped)}")
+        if not has_fetched or not all(gap.is_expected for gap in skipped.values()):
+            omissions.append(_skip_text(group_id, skipped))
+    return Commits(commits, "\n".join(omissions))
+
+
+def _skip_text(group_id: str, skipped: Mapping[TopicPartition, inputs.Skip]) -> str:
     starts = (f"{topic}-{index} at offset {gap.offset}" for (topic, index), gap in skipped.items())
-    omission = (
+    return (
         f"group {group_id} has skipped input: it began to read {_listed(starts)}. Call "
         "wait_until_listening() before you write, or set auto.offset.reset=earliest"
     )
-    if all(at in skipped and skipped[at].offset >= offset for at, offset in commits.items()):
-        raise NotYet(f"it has fetched no record; {omission}")
-    return Commits(commits, "" if all(gap.is_expected for gap in skipped.values()) else omission)
 
 
 def is_behind(client: Client, group_id: str) -> bool:

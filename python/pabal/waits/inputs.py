@@ -12,7 +12,7 @@ from pabal._base.local_clusters import KnownClients
 from pabal._requests import Client
 from pabal.descriptions import TopicPartition
 
-__all__ = ["changelogs", "skipped"]
+__all__ = ["Skip", "changelogs", "skipped"]
 
 
 class Skip(NamedTuple):

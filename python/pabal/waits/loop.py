@@ -7,6 +7,7 @@ import threading
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from contextvars import ContextVar
+from itertools import chain
 from typing import TypeVar
 
 from pabal import _requests, errors
@@ -47,6 +48,8 @@ class Wait:
     ----------
     cluster : LocalCluster or None
         During a look, the cluster if this process has started it.
+    is_last : bool
+        During a look, whether the time is up. A mere doubt must not hold the wait back then.
     """
 
     def __init__(self, admin: Callable[[], Client], call: str, timeout: Duration) -> None:
@@ -56,6 +59,7 @@ class Wait:
         self._deadline = monotonic() + self._timeout
         self._is_located = False
         self.cluster: LocalCluster | None = None
+        self.is_last = False
         self._hint = ""
         if _is_in_task():
             advice = f"{call}() blocks the event loop: write await {call.replace('.', '.aio.')}()"
@@ -73,9 +77,11 @@ class Wait:
         __tracebackhide__ = True
         seen: Exception | None = None
         outage: Exception | None = None
-        for _ in attempts(self._deadline, longest=pause):
+        # The deadline may pass during a look, which then did not know that it was the last.
+        for _ in chain(attempts(self._deadline, longest=pause), [None]):
             if (cancelled := cancellation.get()) and cancelled.is_set():
                 break
+            self.is_last = not self.left
             death = first_failure(self.cluster.wait_checks if self.cluster else ())
             try:
                 return look(self._client())
@@ -85,6 +91,8 @@ class Wait:
                 outage = error
             if death is not None:
                 raise death from NotYet(f"{failure}: {outage or seen}")
+            if self.is_last or (outage and not self.left):
+                break
         reason = f"{outage}\nBefore that, {seen}" if outage and seen else outage or seen
         raise WaitTimeoutError(f"{failure} within {self._timeout:g} s: {reason}{self._hint}")
 
