@@ -289,3 +289,13 @@ def test_a_hanging_transaction_is_not_taken_for_the_next_one_of_its_producer(
         read = read_transactions(admin, layout_of(admin), WAIT)
     (found,) = findings_of(layout_of(admin), transactions=read)
     assert found.severity == "problem" and "hangs" in found.advice
+
+
+def test_the_kept_files_of_a_deleted_topic_fail_no_strict_check(capsys, monkeypatch):
+    monkeypatch.setattr("pabal.health.findings._if_full", lambda *_: [])  # This machine's disk.
+    with pabal.Cluster(config={"pabal.deleted.topics.retention.ms": 3_600_000}) as cluster:
+        orders = cluster.create_topic("orders")
+        orders.write(["tea"])
+        orders.delete()
+        words = ["cluster", "check", "--strict", "-b", cluster.bootstrap_servers]
+        cluster.wait_until(lambda: not main(words) and "deleted topics" in capsys.readouterr().out)

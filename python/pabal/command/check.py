@@ -11,7 +11,7 @@ from pabal.display import printable
 
 __all__ = ["add_check_command"]
 
-_COLOURS = {"problem": "red", "warning": "yellow", "unchecked": "dim"}
+_COLOURS = {"problem": "red", "warning": "yellow", "unchecked": "dim", "note": "dim"}
 _LONGEST_WAIT_SECONDS = 5.0  # For one answer; a silent broker is waited for several times.
 
 
@@ -30,12 +30,13 @@ def _check(options: Namespace) -> int:
 
     with administrator(options) as admin:
         findings = check_cluster(admin, min(options.timeout / 2, _LONGEST_WAIT_SECONDS))
+    severities = {finding.severity for finding in findings} - {"note"}
     if options.json:
         print_json([one._asdict() for one in findings])
-    elif not findings:
-        print("Nothing needs attention.")
     else:
         for one in findings:
             label = coloured(f"{one.severity:<9}", _COLOURS[one.severity])
             print(f"{label}  {printable(one.text)}\n{'':<9}  {printable(one.advice)}")
-    return int(any(options.strict or one.severity == "problem" for one in findings))
+        if not severities:
+            print("Nothing needs attention.")
+    return int(bool(severities) if options.strict else "problem" in severities)

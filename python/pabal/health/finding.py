@@ -12,20 +12,20 @@ from pabal.health.internal_names import internal_among
 
 __all__ = ["SEVERITIES", "Finding", "Severity", "named", "partitions_text", "summed", "unchecked"]
 
-Severity = Literal["problem", "warning", "unchecked"]
+Severity = Literal["problem", "warning", "unchecked", "note"]
 Kind = Literal["broker", "topic", "group", "transaction", "link", "quorum", "cluster"]
 
-SEVERITIES: tuple[Severity, ...] = ("problem", "warning", "unchecked")
+SEVERITIES: tuple[Severity, ...] = ("problem", "warning", "unchecked", "note")
 _NAMED = 3
 
 
 class Finding(NamedTuple):
-    """Something that needs attention, or that could not be checked.
+    """Something that needs attention, could not be checked, or is worth knowing.
 
     Attributes
     ----------
-    severity : {"problem", "warning", "unchecked"}
-        A problem affects clients now; a warning may become one.
+    severity : {"problem", "warning", "unchecked", "note"}
+        A problem affects clients now; a warning may become one; a note needs no action.
     check : str
         What was checked, for programs: ``"broker-down"``, ``"no-leader"``...
     text, advice : str

@@ -29,7 +29,7 @@ def of_leftovers(disks: Disks) -> Iterator[Finding]:
             path: size for directory in directories for path, size in directory.strays.items()
         }:
             yield Finding(
-                "warning",
+                "note",
                 "stray",
                 f"Broker {broker} keeps {size_text(sum(strays.values()))} of partitions that the "
                 f"cluster no longer assigns to it, in {named(strays)}.",
@@ -49,7 +49,7 @@ def of_leftovers(disks: Disks) -> Iterator[Finding]:
         names = named(sorted({topic.name for topic in deleted}))
         size = size_text(sum(topic.size_bytes for topic in deleted))
         yield Finding(
-            "warning",
+            "note",
             "deleted-topic",
             f"The brokers keep {size} of deleted topics: {names}.",
             "pabal topic undelete brings one back. The files go after "

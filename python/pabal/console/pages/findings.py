@@ -20,6 +20,7 @@ _LABELS: dict[str, tuple[Tone, str]] = {
     "problem": ("bad", "Problem"),
     "warning": ("warn", "Warning"),
     "unchecked": ("plain", "Unchecked"),
+    "note": ("plain", "Note"),
 }
 OLD_SECONDS = 30.0  # A large cluster is read less often.
 
@@ -48,7 +49,8 @@ def _findings(visit: Visit) -> Child:
     pending = ", ".join(name for name, one in seen.items() if one.is_pending or one.is_overdue)
     now = real_time.monotonic()
     age = max(now - (one.read_at or now) for one in seen.values())
-    needed = [one for one in found if one.severity != "unchecked"]
+    needed = [one for one in found if one.severity in ("problem", "warning")]
+    notes = [one for one in found if one.severity == "note"]
     skipped = [one for one in found if one.severity == "unchecked"]
     if needed:
         head = [tag("h2", "Needs attention"), finding_list(needed)]
@@ -59,6 +61,7 @@ def _findings(visit: Visit) -> Child:
     summary = f"{len(skipped)} {'check is' if len(skipped) == 1 else 'checks are'} incomplete"
     return [
         head,
+        bool(notes) and finding_list(notes),
         pending and muted(f"Still checking {pending}…"),
         age > OLD_SECONDS and muted(f" The oldest check was {duration_text(age)} ago."),
         bool(skipped) and tag("details", tag("summary", summary), finding_list(skipped)),
