@@ -98,3 +98,27 @@ def test_two_tables_in_one_topic_are_a_warning(target, caplog):
 def test_a_chosen_key_that_an_update_may_change_is_a_warning(target, caplog, key):
     target.task(key=[key]).write(record({"id": 1, "code": "c"}, {"id": 1}, op="update"))
     assert ("leaves the old row" in caplog.text) == (key == "code")
+
+
+@pytest.mark.parametrize("kind", ["sqlite"])
+@pytest.mark.parametrize("settings", [{}, {"key": ["shop", "till"]}, {"key_from": "none"}])
+def test_a_written_key_of_two_fields_is_a_warning_until_a_setting_decides(target, caplog, settings):
+    key = {"shop": "a", "till": 1}
+    target.task(**settings).write(record(key, key, **{"pabal.key": dict.fromkeys(key)}))
+    assert ("key=['shop', 'till'] to keep one row" in caplog.text) == (not settings)
+
+
+@pytest.mark.parametrize("kind", [*SQL, *COLUMNAR])
+def test_a_new_column_keeps_the_nanoseconds_of_a_frame(target):
+    types = {"at": "timestamp[ns]", "clock": "time64[ns]", "took": "duration[ns]"}
+    types |= {"utc": "timestamp[ns, tz=UTC]", "laps": ["list", "timestamp[ns]"]}
+    rows = []
+    for id, fraction in enumerate(["000000000", "000000001", "500000000", "123456789"]):
+        at = f"2026-01-31T12:00:00.{fraction}"
+        times = {"at": at, "clock": at[11:], "utc": f"{at}Z", "laps": [at]}
+        rows.append({"id": id, "took": float(f"0.{fraction}"), **times})
+    for batch in (rows[:2], rows[2:]):
+        target.task().write(*(record(row, **{"pabal.types": types}) for row in batch))
+    for stored, row in zip(target.rows(), rows, strict=True):
+        assert row.pop("laps")[0] in str(stored.pop("laps"))
+        assert stored == row

@@ -15,6 +15,7 @@ from typing import Any
 from pabal.connect.api import RecordOrPlace, require
 from pabal.connect.sinks import arrow_types
 from pabal.connect.sinks.arrow_types import MAX_PRECISION, arrow_type, pa
+from pabal.connect.sinks.nanoseconds import keep_nanoseconds
 from pabal.connect.sinks.targets import METADATA, without_metadata_names
 from pabal.connect.sinks.values import check_column_count, check_column_name, sorts_as_text
 from pabal.records import TopicPartition
@@ -143,6 +144,7 @@ class RowReader:
         if not reasons:
             return
         decoded, reasons = _decoded(records, sorted(reasons))
+        keep_nanoseconds(decoded.values(), {*self._fixed, *self.learned})
         reasons |= self._add_respelled(records, self._add_opened(records, decoded))
         if (count := len(self._order)) > 1:
             rows = pa.Table.from_batches(self._pieces[-count:])

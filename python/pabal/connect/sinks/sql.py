@@ -16,6 +16,7 @@ from pabal.connect.config.kafka_config import KafkaConnectConfig
 from pabal.connect.sinks import evolution, jdbc
 from pabal.connect.sinks.database import Database, Name, Table
 from pabal.connect.sinks.edits import Edit, read_as_declared
+from pabal.connect.sinks.nanoseconds import keep_nanoseconds
 from pabal.connect.sinks.row_changes import Message, messages_of, oldest_partition_first
 from pabal.connect.sinks.sql_writer import SqlWriter
 from pabal.connect.sinks.targets import METADATA, SharedTargets, table_name
@@ -174,6 +175,8 @@ class SqlSink(Sink, ABC):
         """Return a table and its edits, after creating or altering it as they require."""
         if table is None:
             self._check_may_create(name)
+        changes = [change for message in messages for change in message.changes]
+        keep_nanoseconds(changes, table.types if table else ())
         edits = [
             edit
             for message in messages
@@ -260,6 +263,8 @@ class SqlSink(Sink, ABC):
             self._check_row_key(table, key, change.row_key)
         if self.key and (change.operation == "update" or change.has_named_key):
             self._check_chosen_key(change, place[0])
+        if not key and change.layout.key and change.row_key is None:
+            self._check_written_key(change, place[0])
         types = change.types
         if table and change.layout.columns and not change.layout.is_complete:
             types = evolution.without_inferred(table, types)
@@ -303,6 +308,14 @@ class SqlSink(Sink, ABC):
             f"key ({', '.join(key)}); {remedy}, or name its columns in the setting key to accept "
             "that"
         )
+
+    def _check_written_key(self, change: Change, topic: str) -> None:
+        """Warn of appended rows whose key has fields, since any other such key identifies a row."""
+        if (self.key_from, self.mode) == ("auto", "upsert") and (fields := change.key_fields()):
+            self.context._warn(
+                f"the rows of {topic} are appended, even if their keys are equal; set "
+                f"key={list(fields)} to keep one row for each key, or key_from='none' to keep all"
+            )
 
     def _check_chosen_key(self, change: Change, topic: str) -> None:
         """Warn if an update may have changed the chosen key, whose old value it does not tell."""
