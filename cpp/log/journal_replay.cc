@@ -150,7 +150,9 @@ IoStatus Replay::run(DirectoryId id) {
     if (header->directory != id) {
         return IoError{0, path_ + " belongs to log directory " + header->directory.value().text() +
                               ", not to " + id.value().text() +
-                              "; if this directory is a copy of that one, remove the file"};
+                              ". It may hold the only copy of acknowledged records: write the "
+                              "first id as directory.id into meta.properties, or move the file "
+                              "away if that directory still exists"};
     }
     journal_id_ = header->id;
     PABAL_TRY(find_frames());

@@ -240,8 +240,10 @@ io::Task<Status> Node::Parts::start() {
         claimed.emplace(claim_log_directories(ports.disk, config, options, random, now));
         const std::string& path = config.metadata_log_directory();
         if (claimed->ok() && options.reserves_space && !keep_reserve(ports.disk, path, random)) {
-            log.warning("the disk is full and has no reserve: delete data before the next restart",
-                        {{"directory", path}});
+            log.warning(
+                "the disk is full and has no reserve: free space before the next restart, but do "
+                "not delete a partition's files",
+                {{"directory", path}});
         }
     };
     co_await ports.disk.run(claim);

@@ -126,7 +126,9 @@ Status LastRun::collect(LogDirectory* directory, Contents* contents) {
         if (!fresh) {
             return Error{ErrorCode::kafka_storage_error,
                          "partition " + entry.name + " lies in " + other->second.directory->path +
-                             " and in " + directory->path + "; remove the older one"};
+                             " and in " + directory->path +
+                             ". Each folder may have the only copy of some records: compare them "
+                             "with pabal dump, and move one out of the log directories"};
         }
     }
     auto& files = contents->files;
