@@ -235,7 +235,11 @@ Status Controller::register_local_broker(const std::vector<metadata::Endpoint>& 
     self.id = request.broker_id;
     self.epoch = broker_epoch_;
     outcome.records.push_back(controller::registration_change(self, -1, 0));
-    controller::broker_restarted(state_->head, config_, self.id, lost_its_end, outcome.records);
+    // The elections depend on the log directories that the broker has now.
+    ClusterImage registered = state_->head;
+    ClusterDelta delta;
+    for (const Record& record : outcome.records) PABAL_TRY(registered.replay(record, &delta));
+    controller::broker_restarted(registered, config_, self.id, lost_its_end, outcome.records);
     return submit(outcome.records);
 }
 

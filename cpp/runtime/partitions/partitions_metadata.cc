@@ -35,6 +35,24 @@ void prevent_shared_folders(LogDirectories* directories, const metadata::Cluster
     }
 }
 
+// Whether the metadata has the broker's replica in a log directory that the broker lacks.
+bool is_on_absent_disk(const metadata::PartitionImage& image, BrokerId broker,
+                       const LogDirectories& directories) {
+    const DirectoryId assigned = assigned_directory(image, broker).value_or(DirectoryId());
+    const auto is_assigned = [&](const auto& directory) { return directory->id == assigned; };
+    return !is_reserved(assigned) && std::ranges::none_of(directories.all(), is_assigned);
+}
+
+// An empty mount point looks like a new disk, so an only copy must not begin again there. A node
+// with a single disk has lost its metadata too, and joins as a replacement.
+bool awaits_its_disk(const metadata::PartitionImage& image, const metadata::BrokerConfig& config,
+                     const LogDirectories& directories) {
+    const bool has_one_disk =
+        config.log_directories() == std::vector<std::string>{config.metadata_log_directory()};
+    return !has_one_disk && image.is_only_copy(config.node_id()) &&
+           is_on_absent_disk(image, config.node_id(), directories);
+}
+
 }  // namespace
 
 // A change of the metadata, which all shards read.
@@ -42,6 +60,7 @@ struct Partitions::Update {
     std::shared_ptr<const metadata::ClusterDelta> delta;
     std::shared_ptr<const metadata::ClusterImage> image;
     std::map<TopicPartition, Placement> placements;
+    std::set<TopicPartition> absent;  // Placed partitions that wait for their disk, without a log.
 };
 
 io::Task<void> Partitions::apply(std::shared_ptr<const metadata::ClusterDelta> delta,
@@ -49,7 +68,7 @@ io::Task<void> Partitions::apply(std::shared_ptr<const metadata::ClusterDelta> d
     io::Turnstile::Pass pass(&changes_, &clock());
     co_await pass.admitted();
     if (storage_.background.stopping()) co_return;
-    Update update{std::move(delta), std::move(image), {}};
+    Update update{std::move(delta), std::move(image), {}, {}};
     place(&update);
     co_await siblings_.call_each(&Partitions::follow, &update);
     co_await siblings_.call_each(&Partitions::open_added, &update);
@@ -91,6 +110,17 @@ void Partitions::place(Update* update) {
             Placement& placement = update->placements[id] = placer_.place(
                 name, *image, found, siblings_.count(), left_counts[image->replicas.front()]--);
             const LogDirectory& directory = *log_directories()[placement.directory];
+            if (!found && directory.online() &&
+                awaits_its_disk(*image, *config_, storage_.directories)) {
+                storage_.log->error(
+                    "the disk with the only replica is absent, so the partition stays offline. "
+                    "Mount the disk and restart; if it is lost, create this folder and restart to "
+                    "go on without the records",
+                    {{"folder",
+                      directory.path + '/' + partition_directory_name(topic->name, index)}});
+                update->absent.insert(id);
+                continue;
+            }
             if (directory.online() && placement.misplaced && options_.placed)
                 options_.placed(id, directory.id);
             if (found || !directory.online()) placement.future = claim_move(name, directory);
@@ -121,12 +151,8 @@ log::LogCheckpoint Partitions::checkpoint_of(const TopicPartition& id, const Nam
         return checkpoint;
     }
     // Unless its disk is gone, the partition may have been created while the broker was down.
-    const DirectoryId assigned = assigned_directory(image, self).value_or(DirectoryId());
-    const bool is_gone = is_reserved(assigned)
-                             ? assigned == lost_directory()
-                             : std::ranges::none_of(log_directories(), [&](const auto& directory) {
-                                   return directory->id == assigned;
-                               });
+    const bool is_gone = assigned_directory(image, self) == lost_directory() ||
+                         is_on_absent_disk(image, self, storage_.directories);
     checkpoint.tail = is_gone ? Tail::lost : Tail::doubtful;
     return checkpoint;
 }
@@ -165,6 +191,9 @@ io::Task<void> Partitions::follow(const Update* update) {
 
 io::Task<void> Partitions::open_added(const Update* update) {
     std::vector<PartitionOpening> openings = std::exchange(openings_, {});
+    std::erase_if(openings, [update](const PartitionOpening& opening) {
+        return update->absent.contains(opening.partition->id());
+    });
     co_await opener_.open(&openings);
     for (auto& topic : added_topics_) topics_.add(std::move(topic));
     added_topics_.clear();
