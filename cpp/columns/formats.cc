@@ -7,6 +7,7 @@
 #include "columns/append.h"
 #include "columns/json_reader.h"
 #include "columns/json_writer.h"
+#include "columns/timestamps.h"
 
 namespace pabal::columns {
 namespace {
@@ -43,10 +44,12 @@ Frame decode_rows(JsonLayout layout, JsonReader::Nulls null_rule, const Schema& 
     if (is_bare && schema[0].type.kind == Kind::bytes)
         return {values.size(), {share(bytes_column({values.begin(), values.end()}))}};
 
+    // `Topic.write` spells a single timestamp without the quotes that a program gives it.
+    const bool is_timestamp = layout == JsonLayout::value && schema[0].type.kind == Kind::timestamp;
     Frame frame{values.size(), std::vector<ColumnPtr>(schema.size())};
     std::vector<Column*> columns(schema.size());
     for (std::size_t i = 0; i < schema.size(); ++i) {
-        if (!wanted[i] && !is_bare) continue;
+        if (!wanted[i] && !is_bare && !is_timestamp) continue;
         auto column = std::make_shared<Column>(nulls(schema[i].type, 0));
         reserve(values.size(), column.get());
         columns[i] = column.get();
@@ -56,7 +59,8 @@ Frame decode_rows(JsonLayout layout, JsonReader::Nulls null_rule, const Schema& 
     for (std::uint32_t row = 0; row < values.size(); ++row) {
         if (values[row].data() != nullptr || layout == JsonLayout::object) {
             const auto partial = left_out.find(row);
-            if (is_bare                     ? reader.read_bare(values[row])
+            const bool lacks_quotes = is_bare || (is_timestamp && parse_timestamp(values[row]));
+            if (lacks_quotes                ? reader.read_bare(values[row])
                 : partial != left_out.end() ? reader.read_without(partial->second, values[row])
                                             : reader.read(values[row])) {
                 continue;
