@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <vector>
 
+#include "base/big_endian.h"
 #include "io/disk.h"
-#include "log/big_endian.h"
 #include "log/leader_epoch_history.h"
 
 namespace pabal::log {
@@ -119,9 +119,9 @@ IoResult<bool> IntactBatches::search() {
                                                             {bytes.data(), bytes.size()}));
         if (read < record::legacy_header_size) break;
         for (std::size_t i = 0; i + record::legacy_header_size <= read; ++i, ++position) {
-            const Offset base(get_big_endian<std::int64_t>(&bytes[i]));
+            const Offset base(load_big_endian<std::int64_t>(&bytes[i]));
             const auto length =
-                get_big_endian<std::int32_t>(&bytes[i + record::batch_length_position]);
+                load_big_endian<std::int32_t>(&bytes[i + record::batch_length_position]);
             if (bytes[i + record::magic_position] > record::magic_v2 || length <= 0 ||
                 base < rest_.first || base >= rest_.end)
                 continue;

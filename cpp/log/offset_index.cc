@@ -1,16 +1,16 @@
 #include "log/offset_index.h"
 
-#include "log/big_endian.h"
+#include "base/big_endian.h"
 
 namespace pabal::log {
 namespace {
 
 std::int64_t relative_offset(const std::uint8_t* entry) {
-    return get_big_endian<std::int32_t>(entry);
+    return load_big_endian<std::int32_t>(entry);
 }
 std::int64_t position_of(const std::uint8_t* entry) {
     // Unsigned, so that a damaged entry cannot point before the file.
-    return get_big_endian<std::uint32_t>(entry + 4);
+    return load_big_endian<std::uint32_t>(entry + 4);
 }
 
 }  // namespace
@@ -23,8 +23,8 @@ IoResult<OffsetPosition> OffsetIndex::entry(std::uint32_t number) const {
 
 void OffsetIndex::append(Offset last_offset, std::int64_t position) {
     std::uint8_t bytes[entry_size];
-    put_big_endian(bytes, static_cast<std::int32_t>(last_offset - base_));
-    put_big_endian(bytes + 4, static_cast<std::int32_t>(position));
+    store_big_endian(bytes, static_cast<std::int32_t>(last_offset - base_));
+    store_big_endian(bytes + 4, static_cast<std::int32_t>(position));
     file_.append(bytes);
 }
 

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "base/big_endian.h"
 #include "base/crc32c.h"
 #include "base/probe.h"
-#include "log/big_endian.h"
 #include "log/partition_log.h"
 
 namespace pabal::log {
@@ -204,20 +204,20 @@ std::string ProducerState::snapshot() const {
         count += entries(producer) + (is_backdated(producer) ? 1 : 0);
     std::string content(snapshot_header_size + count * snapshot_entry_size, '\0');
     auto* at = reinterpret_cast<std::uint8_t*>(content.data());
-    put_big_endian(at, snapshot_version);
-    put_big_endian(at + snapshot_entries_position, static_cast<std::int32_t>(count));
+    store_big_endian(at, snapshot_version);
+    store_big_endian(at + snapshot_entries_position, static_cast<std::int32_t>(count));
     std::uint8_t* entry = at + snapshot_header_size;
     const auto put = [&](ProducerId id, const Producer& producer, std::size_t index,
                          std::int64_t timestamp) {
         const Batch batch = producer.batch_count > 0 ? producer.batches[index] : Batch{};
-        put_big_endian(entry, id.value());
-        put_big_endian(entry + 8, producer.epoch.value());
-        put_big_endian(entry + 10, batch.last_sequence);
-        put_big_endian(entry + 14, batch.last_offset.value());
-        put_big_endian(entry + 22, batch.offset_delta);
-        put_big_endian(entry + 26, timestamp);
-        put_big_endian(entry + 34, producer.coordinator_epoch);
-        put_big_endian(entry + 38, producer.transaction_start.value_or(Offset(-1)).value());
+        store_big_endian(entry, id.value());
+        store_big_endian(entry + 8, producer.epoch.value());
+        store_big_endian(entry + 10, batch.last_sequence);
+        store_big_endian(entry + 14, batch.last_offset.value());
+        store_big_endian(entry + 22, batch.offset_delta);
+        store_big_endian(entry + 26, timestamp);
+        store_big_endian(entry + 34, producer.coordinator_epoch);
+        store_big_endian(entry + 38, producer.transaction_start.value_or(Offset(-1)).value());
         entry += snapshot_entry_size;
     };
     for (const auto& [id, producer] : producers_) {
@@ -225,8 +225,8 @@ std::string ProducerState::snapshot() const {
         for (std::size_t i = 0; i < entries(producer); ++i)
             put(id, producer, i, producer.last_timestamp);
     }
-    put_big_endian(at + snapshot_crc_position,
-                   crc32c(as_bytes(content).subspan(snapshot_entries_position)));
+    store_big_endian(at + snapshot_crc_position,
+                     crc32c(as_bytes(content).subspan(snapshot_entries_position)));
     return content;
 }
 
@@ -236,14 +236,14 @@ Status ProducerState::load_snapshot(ByteView content) {
     };
     if (content.size() < snapshot_header_size) return bad("shorter than its header");
     const std::uint8_t* at = content.data();
-    if (const auto version = get_big_endian<std::int16_t>(at); version != snapshot_version) {
+    if (const auto version = load_big_endian<std::int16_t>(at); version != snapshot_version) {
         return bad("version " + std::to_string(version) + " is not supported, expected 1");
     }
-    if (get_big_endian<std::uint32_t>(at + snapshot_crc_position) !=
+    if (load_big_endian<std::uint32_t>(at + snapshot_crc_position) !=
         crc32c(content.subspan(snapshot_entries_position))) {
         return bad("its checksum is wrong");
     }
-    const auto count = get_big_endian<std::int32_t>(at + snapshot_entries_position);
+    const auto count = load_big_endian<std::int32_t>(at + snapshot_entries_position);
     if (count < 0 || content.size() - snapshot_header_size !=
                          static_cast<std::size_t>(count) * snapshot_entry_size) {
         return bad("its size does not match " + std::to_string(count) + " entries");
@@ -253,24 +253,24 @@ Status ProducerState::load_snapshot(ByteView content) {
     for (std::int32_t i = 0; i < count; ++i) {
         const std::uint8_t* entry =
             at + snapshot_header_size + std::size_t(i) * snapshot_entry_size;
-        const ProducerId id(get_big_endian<std::int64_t>(entry));
-        const auto last_timestamp = get_big_endian<std::int64_t>(entry + 26);
-        const Offset start(get_big_endian<std::int64_t>(entry + 38));
+        const ProducerId id(load_big_endian<std::int64_t>(entry));
+        const auto last_timestamp = load_big_endian<std::int64_t>(entry + 26);
+        const Offset start(load_big_endian<std::int64_t>(entry + 38));
         Producer& producer = producers_[id];
         // The entry before this one only told the time of the last append.
         if (last_timestamp < producer.last_timestamp) producer.batch_count = 0;
         producer.active_at = std::max(producer.active_at, last_timestamp);
-        producer.epoch = ProducerEpoch(get_big_endian<std::int16_t>(entry + 8));
+        producer.epoch = ProducerEpoch(load_big_endian<std::int16_t>(entry + 8));
         producer.last_timestamp = last_timestamp;
-        producer.coordinator_epoch = get_big_endian<std::int32_t>(entry + 34);
+        producer.coordinator_epoch = load_big_endian<std::int32_t>(entry + 34);
         if (start >= Offset(0)) {
             producer.transaction_start = start;
             open_transactions_[start] = {id, Offset(-1)};
         }
-        const Offset last_offset(get_big_endian<std::int64_t>(entry + 14));
+        const Offset last_offset(load_big_endian<std::int64_t>(entry + 14));
         if (last_offset >= Offset(0)) {
-            producer.remember({get_big_endian<std::int32_t>(entry + 10),
-                               get_big_endian<std::int32_t>(entry + 22), last_offset,
+            producer.remember({load_big_endian<std::int32_t>(entry + 10),
+                               load_big_endian<std::int32_t>(entry + 22), last_offset,
                                last_timestamp});
         }
     }

@@ -1,7 +1,7 @@
 #include "log/segment_list.h"
 
+#include "base/big_endian.h"
 #include "base/crc32c.h"
-#include "log/big_endian.h"
 
 namespace pabal::log {
 namespace {
@@ -18,13 +18,13 @@ constexpr unsigned awaits_flush_flag = 2;
 
 template <class Integer>
 void put_next(std::uint8_t*& at, Integer value) {
-    put_big_endian(at, value);
+    store_big_endian(at, value);
     at += sizeof(Integer);
 }
 
 template <class Integer>
 Integer get_next(const std::uint8_t*& at) {
-    const auto value = get_big_endian<Integer>(at);
+    const auto value = load_big_endian<Integer>(at);
     at += sizeof(Integer);
     return value;
 }
@@ -64,7 +64,7 @@ std::string SegmentList::encode() const {
             put_next(at, run.checksum);
         }
     }
-    put_big_endian(begin, crc32c(as_bytes(content).subspan(list_checksum_bytes)));
+    store_big_endian(begin, crc32c(as_bytes(content).subspan(list_checksum_bytes)));
     return content;
 }
 
@@ -92,8 +92,8 @@ std::optional<SegmentList> SegmentList::decode(std::string_view content) {
         segment.size = get_next<std::int32_t>(at);
         segment.transactions.bytes = get_next<std::uint32_t>(at);
         segment.transactions.checksum = get_next<std::uint32_t>(at);
-        segment.is_damaged = get_next<bool>(at);
-        segment.is_cut = get_next<bool>(at);
+        segment.is_damaged = get_next<std::uint8_t>(at) != 0;
+        segment.is_cut = get_next<std::uint8_t>(at) != 0;
         const std::size_t run_count =
             version == version_with_runs ? get_next<std::uint32_t>(at) : 0;
         if (left_bytes() < run_count * listed_run_bytes) return std::nullopt;

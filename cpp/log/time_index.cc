@@ -1,15 +1,15 @@
 #include "log/time_index.h"
 
-#include "log/big_endian.h"
+#include "base/big_endian.h"
 
 namespace pabal::log {
 namespace {
 
 std::int64_t timestamp_of(const std::uint8_t* entry) {
-    return get_big_endian<std::int64_t>(entry);
+    return load_big_endian<std::int64_t>(entry);
 }
 std::int64_t relative_last_offset(const std::uint8_t* entry) {
-    return get_big_endian<std::int32_t>(entry + 8);
+    return load_big_endian<std::int32_t>(entry + 8);
 }
 
 }  // namespace
@@ -35,8 +35,8 @@ IoResult<TimestampOffset> TimeIndex::entry(std::uint32_t number) const {
 void TimeIndex::append_if_larger(TimestampOffset entry) {
     if (entry.timestamp <= last_.timestamp) return;
     std::uint8_t bytes[entry_size];
-    put_big_endian(bytes, entry.timestamp);
-    put_big_endian(bytes + 8, static_cast<std::int32_t>(entry.offset - base_));
+    store_big_endian(bytes, entry.timestamp);
+    store_big_endian(bytes + 8, static_cast<std::int32_t>(entry.offset - base_));
     file_.append(bytes);
     last_ = entry;
 }

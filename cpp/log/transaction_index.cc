@@ -2,9 +2,9 @@
 
 #include <array>
 
+#include "base/big_endian.h"
 #include "base/crc32c.h"
 #include "io/disk.h"
-#include "log/big_endian.h"
 
 namespace pabal::log {
 namespace {
@@ -25,11 +25,11 @@ IoStatus TransactionIndex::open() const {
 IoStatus TransactionIndex::append(const AbortedTransactionEntry& entry) {
     PABAL_TRY(open());
     std::array<std::uint8_t, entry_size> bytes;
-    put_big_endian(bytes.data(), format_version);
-    put_big_endian(bytes.data() + 2, entry.producer.value());
-    put_big_endian(bytes.data() + 10, entry.first_offset.value());
-    put_big_endian(bytes.data() + 18, entry.last_offset.value());
-    put_big_endian(bytes.data() + 26, entry.last_stable_offset.value());
+    store_big_endian(bytes.data(), format_version);
+    store_big_endian(bytes.data() + 2, entry.producer.value());
+    store_big_endian(bytes.data() + 10, entry.first_offset.value());
+    store_big_endian(bytes.data() + 18, entry.last_offset.value());
+    store_big_endian(bytes.data() + 26, entry.last_stable_offset.value());
     const ByteView piece = bytes;
     PABAL_TRY(file_->write(size_, {&piece, 1}));
     if (digest_.bytes == size_)
@@ -54,14 +54,14 @@ IoResult<std::vector<AbortedTransactionEntry>> TransactionIndex::read_all() cons
     entries.reserve(size_ / entry_size);
     for (std::size_t position = 0; position < size_; position += entry_size) {
         const std::uint8_t* at = content.data() + position;
-        if (const auto version = get_big_endian<std::int16_t>(at); version != format_version) {
+        if (const auto version = load_big_endian<std::int16_t>(at); version != format_version) {
             return IoError{0, path_ + " has format version " + std::to_string(version) +
                                   " at position " + std::to_string(position) + ", expected 0"};
         }
-        entries.push_back({ProducerId(get_big_endian<std::int64_t>(at + 2)),
-                           Offset(get_big_endian<std::int64_t>(at + 10)),
-                           Offset(get_big_endian<std::int64_t>(at + 18)),
-                           Offset(get_big_endian<std::int64_t>(at + 26))});
+        entries.push_back({ProducerId(load_big_endian<std::int64_t>(at + 2)),
+                           Offset(load_big_endian<std::int64_t>(at + 10)),
+                           Offset(load_big_endian<std::int64_t>(at + 18)),
+                           Offset(load_big_endian<std::int64_t>(at + 26))});
     }
     return entries;
 }

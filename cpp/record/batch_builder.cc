@@ -33,13 +33,6 @@ std::uint8_t* write_sized_bytes(std::uint8_t* to, std::optional<ByteView> bytes)
 
 RecordBatchBuilder::RecordBatchBuilder(BatchOptions options) : options_(options) {}
 
-std::size_t RecordBatchBuilder::record_size_bound(std::optional<ByteView> key,
-                                                  std::optional<ByteView> value,
-                                                  std::span<const RecordHeader> headers) {
-    return max_varint_size + 1 + max_varlong_size + max_varint_size + sized_bytes_size(key) +
-           sized_bytes_size(value) + headers_size(headers);
-}
-
 std::uint8_t* RecordBatchBuilder::grow(std::size_t size) {
     if (content_.empty()) content_.resize(header_size);
     const std::size_t before = content_.size();

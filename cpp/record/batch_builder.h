@@ -50,9 +50,6 @@ public:
     bool empty() const { return record_count_ == 0; }
     // Returns the size of the uncompressed batch.
     std::size_t size() const { return content_.size(); }
-    // Returns the most bytes that one more record can add.
-    static std::size_t record_size_bound(std::optional<ByteView> key, std::optional<ByteView> value,
-                                         std::span<const RecordHeader> headers);
 
     // Returns the finished batch. The builder is then empty and keeps its options.
     Bytes build(Codecs& codecs);

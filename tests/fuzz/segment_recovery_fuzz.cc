@@ -4,8 +4,8 @@
 #include <cstdlib>
 #include <cstring>
 
+#include "base/big_endian.h"
 #include "base/crc32c.h"
-#include "log/big_endian.h"
 #include "log/partition_log.h"
 #include "record/batch_builder.h"
 #include "record/record_batch.h"
@@ -27,7 +27,7 @@ void correct_checksums(std::vector<std::uint8_t>& log) {
             record::RecordBatchView::parse(ByteView(log).subspan(position), record::Formats::all);
         if (!batch.ok() || !batch->is_whole()) return;
         const auto crc_at = batch->is_legacy() ? record::legacy_crc_position : record::crc_position;
-        log::put_big_endian(log.data() + position + crc_at, batch->computed_crc());
+        store_big_endian(log.data() + position + crc_at, batch->computed_crc());
         position += batch->size();
     }
 }

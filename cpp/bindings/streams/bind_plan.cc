@@ -167,8 +167,7 @@ void bind_parts_of_plan(py::module_& module) {
         .def_readonly("nodes", &Plan::Part::nodes)
         .def_readonly("topics", &Plan::Part::topics)
         .def_readonly("stores", &Plan::Part::stores)
-        .def_readonly("is_global", &Plan::Part::is_global)
-        .def_readonly("calls_functions", &Plan::Part::calls_functions);
+        .def_readonly("is_global", &Plan::Part::is_global);
 }
 
 }  // namespace
@@ -183,7 +182,6 @@ void bind_plan(py::module_& module) {
         .def_readonly("topics", &Plan::topics)
         .def_readonly("stores", &Plan::stores)
         .def_readonly("parts", &Plan::parts)
-        .def_readonly("joined_topics", &Plan::joined_topics)
         .def_property_readonly("dead_letters", index_or_none(&Plan::dead_letters))
         .def_readonly("fingerprint", &Plan::fingerprint)
         .def("__repr__", [](const Plan& plan) { return "<pabal.Plan of " + plan.id + ">"; });
