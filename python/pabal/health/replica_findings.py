@@ -76,6 +76,8 @@ def _way_to_a_leader(partition: TopicPartition, layout: Layout, logs: Logs) -> s
             f"Start {_brokers(down)} with the old data. If that is lost, run {{elect}} before you "
             "replace the disk; records that no running replica has are then lost."
         )
+    if len(replicas) == 1 and not logs:
+        return f"Look for a failed or unmounted disk; the log of {_brokers(replicas)} says more."
     if replicas - logs.keys():
         return "Look for a failed disk; {elect} can lose records."
     return (
