@@ -25,7 +25,6 @@ _HEAD = struct.Struct(">qi")  # Base offset, and the length of the rest.
 _BATCH = struct.Struct(">iBIhiqqqhii")
 _BEFORE_MAGIC = 17
 _LEAST = 14  # The shortest rest of any format.
-_OVERHEAD = _HEAD.size + _BATCH.size
 _CHECKED_FROM = 21
 _LIMIT = 1 << 30  # Bytes that a batch may decompress to.
 _CONTROLS = (
