@@ -19,6 +19,7 @@
 #include "embedded/consumer.h"
 #include "embedded/notice.h"
 #include "embedded/producer.h"
+#include "embedded/signal_counts.h"
 
 namespace py = pybind11;
 
@@ -620,6 +621,10 @@ void bind_consumer(py::module_& module) {
     bind_record(module);
     bind_arrow_batch(module);
     bind_record_sieve(module);
+    module.def("count_signals", [] {
+        auto counts = embedded::count_signals();
+        return std::pair(counts.new_handler_count, std::move(counts.by_signal));
+    });
     py::class_<PendingCall>(module, "PendingCall")
         .def("done", [](const PendingCall& call) { return call.done(); })
         .def("result", [](const PendingCall& call) { return call.result(); });

@@ -137,6 +137,12 @@ public:
         return threads_.attr("sends");
     }
 
+    // Notes that the failures so far are being raised to the work that is running.
+    void excuse_failures() {
+        if (transactional_) return;
+        if (Sends* sends = current_sends()) sends->excuse(records_.get());
+    }
+
     // Lets the native `send` stand in for the method of `owner`, until its class gets another one.
     void stand_in_for(const py::object& owner) {
         owner_ = py::weakref(py::handle(owner));
@@ -465,6 +471,7 @@ void bind_producer(py::module_& module) {
                  return bound(self, &stand_in_definition);
              })
         .def("thread_sends", &Producer::thread_sends)
+        .def("excuse_failures", &Producer::excuse_failures)
         .def("counts", &Producer::counts)
         .def("send_many", &Producer::send_many, py::arg("topic"), py::arg("values"),
              py::arg("keys"), py::arg("partition"), py::arg("timestamps"), py::arg("wait") = true,

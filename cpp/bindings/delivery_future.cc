@@ -68,6 +68,21 @@ const std::optional<Error>& error_of(const Future& future) {
     return future.delivery->outcome(future.index).error;
 }
 
+py::object exception_of(const Future& future) {
+    const auto& error = error_of(future);
+    if (!error) return py::none();
+    try {
+        raise(*error);
+    } catch (py::error_already_set& raised) {
+        return raised.value();
+    }
+}
+
+// Notes that the program gets the record's error, so that a consumer's commit may pass it.
+void note_handled(const Future& future) {
+    future.delivery->note_raised(future.index, 1);
+}
+
 py::object metadata_of(const Future& future) {
     const Delivery& delivery = *future.delivery;
     const std::int64_t append_time = delivery.outcome(future.index).append_time.milliseconds;
@@ -130,7 +145,7 @@ PyObject* future_result(PyObject* self, PyObject* const* args, Py_ssize_t count,
     return guarded([&] {
         await(as_future(self), timeout_argument(args, count, names, "result"));
         if (const auto& error = error_of(*as_future(self))) {
-            as_future(self)->delivery->note_raised(as_future(self)->index, 1);
+            note_handled(*as_future(self));
             raise(*error);
         }
         return metadata_of(*as_future(self)).release().ptr();
@@ -141,13 +156,8 @@ PyObject* future_exception(PyObject* self, PyObject* const* args, Py_ssize_t cou
                            PyObject* names) {
     return guarded([&]() -> PyObject* {
         await(as_future(self), timeout_argument(args, count, names, "exception"));
-        const auto& error = error_of(*as_future(self));
-        if (!error) Py_RETURN_NONE;
-        try {
-            raise(*error);
-        } catch (py::error_already_set& raised) {
-            return py::object(raised.value()).release().ptr();
-        }
+        if (error_of(*as_future(self))) note_handled(*as_future(self));
+        return exception_of(*as_future(self)).release().ptr();
     });
 }
 
@@ -160,7 +170,7 @@ PyObject* future_hurry(PyObject* self, PyObject*) {
     Py_RETURN_NONE;
 }
 
-PyObject* future_add_done_callback(PyObject* self, PyObject* action) {
+PyObject* watch_future(PyObject* self, PyObject* action) {
     return guarded([&]() -> PyObject* {
         if (!PyCallable_Check(action)) {
             PyErr_Format(PyExc_TypeError, "a callback must be callable, not %.100s",
@@ -190,6 +200,32 @@ PyObject* future_add_done_callback(PyObject* self, PyObject* action) {
         if (ended) call(callback);
         if (hook) hook();
         Py_RETURN_NONE;
+    });
+}
+
+PyObject* future_add_done_callback(PyObject* self, PyObject* action) {
+    // Noted now, because a commit may come between the failure and its callback.
+    if (PyCallable_Check(action)) note_handled(*as_future(self));
+    return watch_future(self, action);
+}
+
+Future& checked_future(py::handle object) {
+    if (Py_TYPE(object.ptr()) != future_type) throw py::type_error("expected a DeliveryFuture");
+    return *as_future(object.ptr());
+}
+
+// pabal's own uses of a future, which hand no error to the program.
+void bind_observers(py::module_& module) {
+    module.def("watch_delivery", [](py::handle future, py::handle action) {
+        checked_future(future);
+        if (!py::reinterpret_steal<py::object>(watch_future(future.ptr(), action.ptr()))) {
+            throw py::error_already_set();
+        }
+    });
+    module.def("delivery_error", [](py::handle object) {
+        Future& future = checked_future(object);
+        await(&future, nullptr);
+        return exception_of(future);
     });
 }
 
@@ -320,6 +356,7 @@ void bind_delivery_future(py::module_& module) {
     future_type = reinterpret_cast<PyTypeObject*>(type);
     module.attr("DeliveryFuture") = py::reinterpret_steal<py::object>(type);
     Py_INCREF(type);  // Never freed, because `make_future` uses it.
+    bind_observers(module);
 }
 
 }  // namespace pabal::bindings

@@ -45,6 +45,15 @@ std::optional<Error> Sends::take_error() {
                      " not delivered: " + first_error_.message};
 }
 
+void Sends::excuse(const client::RecordAccumulator* producer) {
+    records_.forget_if([&](const embedded::BulkDelivery::Run& run) {
+        return run.delivery->accumulator.get() == producer &&
+               run.delivery->done.load(std::memory_order_acquire);
+    });
+    if (failed_producer_ == producer) failed_count_ = 0;
+    ++excuse_count_;
+}
+
 void Sends::sweep(std::size_t kept_count) {
     records_.forget_if([&](const embedded::BulkDelivery::Run& run) {
         const client::Delivery& delivery = *run.delivery;
@@ -57,7 +66,12 @@ void Sends::sweep(std::size_t kept_count) {
         for (std::uint32_t index = run.first; index < run.first + run.count; ++index) {
             const auto& error = delivery.outcome(index).error;
             if (!error || delivery.was_raised(index)) continue;
-            if (failed_count_++ == 0) first_error_ = *error;
+            if (failed_count_++ == 0) {
+                first_error_ = *error;
+                failed_producer_ = delivery.accumulator.get();
+            } else if (failed_producer_ != delivery.accumulator.get()) {
+                failed_producer_ = nullptr;
+            }
         }
         return true;
     });
@@ -83,6 +97,7 @@ void bind_sends(py::module_& module) {
     py::class_<Sends>(module, "Sends")
         .def(py::init<>())
         .def("__len__", &Sends::size)
+        .def_property_readonly("excuse_count", &Sends::excuse_count)
         .def(
             "wait",
             [](const Sends& self, double timeout, std::optional<std::size_t> mark) {

@@ -29,9 +29,13 @@ public:
     std::size_t size() const { return records_.size(); }
     // Waits until the first `count` records have ended. Returns false if the deadline passed first.
     bool wait(Instant deadline, std::size_t count) const;
-    // Returns one error for the records that have failed since the last call. A failure that a
-    // `result()` has raised is left out, because its caller has dealt with it.
+    // Returns one error for the records that have failed since the last call. A failure that has
+    // reached the program through its future, or that was excused, is left out.
     std::optional<Error> take_error();
+    // Forgets the failures of one producer, whose flush has raised them.
+    void excuse(const client::RecordAccumulator* producer);
+    // Returns how often that has happened.
+    std::size_t excuse_count() const { return excuse_count_; }
 
 private:
     static constexpr std::size_t first_sweep = 64;
@@ -45,6 +49,9 @@ private:
     std::size_t next_sweep_ = first_sweep;  // A number of runs.
     std::size_t failed_count_ = 0;
     Error first_error_;
+    // The producer of the counted failures; null if they have several. It is only compared.
+    const client::RecordAccumulator* failed_producer_ = nullptr;
+    std::size_t excuse_count_ = 0;
 };
 
 // Returns the value of the context variable `current_sends`; null if it has none. The pointer is
