@@ -7,6 +7,7 @@ import warnings
 import weakref
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
+from contextvars import Context
 from datetime import datetime
 from functools import partial
 from types import TracebackType
@@ -628,6 +629,8 @@ class Producer(Connected):
         self._callbacks.catch_up(deadline)
         self._core.outages.warn()
         own_error = self._core.thread_sends().take_error()
+        if failures or own_error:
+            self._core.excuse_failures()
         raise_failures(failures)
         if own_error is not None:  # The flush of another thread has taken these failures.
             raise own_error
@@ -665,6 +668,8 @@ class Producer(Connected):
         try:
             self._settle(timeout)
         except TimeoutError as late:
+            self._core.stop()  # The dropped records fail now.
+            self._core.excuse_failures()
             raise TimeoutError(f"{late}; dropped, because the producer is closed") from None
         except (KeyboardInterrupt, SystemExit) as error:  # A signal has ended the wait.
             with ending.noted_in(error, "closing the producer"):
@@ -712,14 +717,15 @@ class Producer(Connected):
 
     def _limit_after(self, error: BaseException | None) -> float | None:
         """How long the clean-up of a ``with`` block may take after this error."""
-        if isinstance(error, TimeoutError) and self._is_overdue:
-            return 0.0
-        return None if error is None else ending.limit_after(error)
+        if isinstance(error, TimeoutError):
+            return 0.0 if self._is_overdue else ending.LONGEST
+        return None if error is None or isinstance(error, Exception) else ending.limit_after(error)
 
     def _flush_at_exit(self, _error: BaseException | None) -> None:
         if self._transactional_id is None:
             with suppress(TimeoutError):  # Closing reports these records.
-                self.flush(ending.time_left())
+                # In a context of its own, because no program is left to handle a failure.
+                Context().run(self.flush, ending.time_left())
 
     def _close_at_exit(self, _error: BaseException | None) -> None:
         try:

@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from functools import cache
 from typing import TYPE_CHECKING, Any, Protocol
 
+from pabal import _core
 from pabal._base.arguments import flag, items
 from pabal._base.libraries import library
 from pabal._base.version import __version__
@@ -124,12 +125,12 @@ class Sending:
         """Let the span last until the record is delivered, and return its future."""
         if self._span.is_recording():
             self._awaits_delivery = True
-            sent.add_done_callback(self._end)
+            _core.watch_delivery(sent, self._end)
         return sent
 
     def _end(self, sent: DeliveryFuture) -> None:
         self._span.set_attribute("messaging.destination.partition.id", str(sent.partition))
-        if (error := sent.exception()) is not None:
+        if (error := _core.delivery_error(sent)) is not None:
             _note_error(self._span, error)
         elif (offset := sent.result().offset) >= 0:
             self._span.set_attribute("messaging.kafka.offset", offset)

@@ -7,6 +7,7 @@ import threading
 import weakref
 from collections.abc import AsyncIterator, Callable, Generator
 from contextlib import asynccontextmanager, suppress
+from contextvars import Context, copy_context
 from functools import partial
 from typing import Any, TypeVar
 
@@ -22,7 +23,7 @@ T = TypeVar("T")
 
 
 class AwaitedDelivery(asyncio.Future[RecordMetadata]):
-    """The delivery of a record. A task that awaits its failure has dealt with it."""
+    """The delivery of a record. It tells the core's future when the program gets its error."""
 
     __slots__ = ("sent",)
     sent: DeliveryFuture
@@ -31,9 +32,28 @@ class AwaitedDelivery(asyncio.Future[RecordMetadata]):
         try:
             return (yield from super().__await__())
         except errors.KafkaError:
-            with suppress(errors.KafkaError):
-                self.sent.result()  # A consumer's commits may pass it now.
+            self.sent.exception()
             raise
+
+    def result(self) -> RecordMetadata:
+        """Return the record's position, or raise its error."""
+        self.exception()
+        return super().result()
+
+    def exception(self) -> BaseException | None:
+        """Return the record's error, if it has one."""
+        if (error := super().exception()) is not None:
+            self.sent.exception()
+        return error
+
+    def add_done_callback(
+        self, callback: Callable[[Any], object], /, *, context: Context | None = None
+    ) -> None:
+        """Call ``callback(future)`` when the delivery has ended."""
+        # Tasks pass a context. Their waits, and those of asyncio's functions, may be cancelled.
+        if context is None and getattr(callback, "__module__", None) != "asyncio.tasks":
+            self.sent.add_done_callback(DeliveryFuture.exception)
+        super().add_done_callback(callback, context=copy_context() if context is None else context)
 
 
 class _Line:
@@ -103,7 +123,7 @@ class LoopSender:
         """Return a future of the loop for a record of the running task."""
         future = AwaitedDelivery(loop=self._loop)
         future.sent = sent
-        sent.add_done_callback(partial(self._resolve, future, asyncio.current_task(self._loop)))
+        _core.watch_delivery(sent, partial(self._resolve, future, asyncio.current_task(self._loop)))
         return future
 
     async def await_deliveries(self, limit: float) -> bool:
@@ -179,7 +199,7 @@ class LoopSender:
         # Closing the producer runs callbacks in the thread that closes it.
         if threading.get_ident() != self._thread:
             self._loop.call_soon_threadsafe(self._resolve, future, task, sent)
-        elif (error := sent.exception()) is None:
+        elif (error := _core.delivery_error(sent)) is None:
             if not future.done():
                 future.set_result(sent.result())
         else:
@@ -187,4 +207,5 @@ class LoopSender:
                 self._failed.setdefault(task, sent)
             if not future.done():
                 future.set_exception(error)
-                future.exception()  # The producer logs it, so asyncio need not for each record.
+                # The producer logs it, so asyncio need not for each record.
+                asyncio.Future.exception(future)

@@ -50,9 +50,11 @@ class WorkSends:
     def __init__(self) -> None:
         self._excused: dict[_Tracker, Exception | None] = {}  # The last error that was dealt with.
         self._offered: _Tracker | None = None
+        # How many errors of flushes each thread or task had got when it last asked for records.
+        self._survived: dict[_core.Sends, int] = {}
 
     def offer(self) -> None:
-        """Note the sends of this task, to include them if it has another task poll for it.
+        """Collect this task's sends, in case it polls through a task that it starts.
 
         ``asyncio.wait_for(consumer.poll(), …)`` does that before Python 3.12.
         """
@@ -67,6 +69,16 @@ class WorkSends:
         if tracker is not None and tracker not in self._excused:
             tracker.is_offer = False
             self._excused = self._excused | {tracker: tracker.last_error()}
+        if tracker is not None:
+            self._survived[tracker.sends] = tracker.sends.excuse_count
+
+    def may_have_ended_the_work(self, *, is_caller_done: bool) -> bool:
+        """Whether a flush has raised an error in a thread or task that has not gone on since."""
+        done = _core.current_sends.get(None) if is_caller_done else None
+        return any(
+            sends.excuse_count != count and sends is not done
+            for sends, count in tuple(self._survived.items())
+        )
 
     def marks(self) -> Marks:
         """Return how far the sends have come."""
@@ -78,7 +90,7 @@ class WorkSends:
         return all(sends.wait(0, mark) for sends, mark in marks)
 
     def error(self) -> Exception | None:
-        """Return a failure since the last `excuse`, unless its future has raised it."""
+        """Return a failure since the last `excuse`, unless it has reached the program."""
         for tracker, excused in self._excused.items():
             if (error := tracker.last_error()) is not excused:
                 return error
@@ -90,7 +102,7 @@ class WorkSends:
 
     def close(self) -> None:
         """Stop tracking."""
-        self._excused, self._offered = {}, None
+        self._excused, self._survived, self._offered = {}, {}, None
         if installed := _installed.get():
             sends, tracker = installed
             if tracker() is None and _core.current_sends.get(None) is sends:
