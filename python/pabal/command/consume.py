@@ -140,16 +140,16 @@ def _print_records(options: Namespace, sieve: Sieve, times: range, stop: int) ->
 
 
 def _print(records: list[Record], line_of: Callable[[Record], bytes], consumer: Consumer) -> None:
-    out, printed = sys.stdout.buffer, 0
+    out, core, printed = sys.stdout.buffer, poller_of(consumer).core, 0
     try:
         for record in records:
             out.write(line_of(record) + b"\n")
             printed += 1
     finally:  # A group must not commit the others, after an error or a signal.
+        out.flush()  # If this fails, the whole batch stays unfinished.
         for record in records[printed:]:
-            poller_of(consumer).core.rewind((record.topic, record.partition), record.offset)
-        poller_of(consumer).core.finish(POLLS.number, {})
-    out.flush()
+            core.rewind((record.topic, record.partition), record.offset)
+        core.finish(POLLS.number, {})
 
 
 def _deserialized_line(
