@@ -11,6 +11,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, ClassVar, Literal
 
+from pabal._base.blocking import WouldBlock, may_block
 from pabal.registry_client import References, RegisteredSchema, RegistryClient, SchemaType
 
 __all__ = ["SchemaDeserializer", "SchemaSerializer"]
@@ -105,6 +106,7 @@ class SchemaDeserializer(ABC):
         self._registry = _client(registry)
         self._has_ids = schemas is not None or registry is not None
         self._known: dict[bytes, Any] = {}
+        self._failures: dict[bytes, Exception] = {}  # Of look-ups for an event loop.
 
     def __call__(
         self, data: bytes, headers: Iterable[tuple[str, bytes | None]] = (), field: Field = "value"
@@ -124,7 +126,7 @@ class SchemaDeserializer(ABC):
             raise ValueError(f"not in Confluent's wire format: the first byte is {data[0]}, not 0")
         name = bytes(data[1:size_bytes])
         if name not in self._known:
-            self._known[name] = self._look_up(name)
+            self._learn(name)
         return self._decode(self._known[name], data[size_bytes:])
 
     @abstractmethod
@@ -134,6 +136,18 @@ class SchemaDeserializer(ABC):
     @abstractmethod
     def _decode(self, written: Any, data: bytes) -> Any:
         """Return the object in ``data``; ``written`` is None if records have no ids."""
+
+    def _learn(self, name: bytes) -> None:
+        def look_up_for_loop() -> None:
+            try:
+                self._known[name] = self._look_up(name)
+            except Exception as error:
+                self._failures[name] = error
+
+        if may_block.get() or self._registry is None:
+            self._known[name] = self._look_up(name)
+        else:
+            raise self._failures.pop(name, None) or WouldBlock(look_up_for_loop)
 
     def _look_up(self, name: bytes) -> Any:
         number = int.from_bytes(name, "big")
