@@ -38,6 +38,7 @@ from pabal import consumer as blocking_consumer
 from pabal import producer as blocking_producer
 from pabal._base import ending
 from pabal._base.arguments import Connected, GroupName, TopicName, either, named, text
+from pabal._base.blocking import WouldBlock, without_blocking
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address, ClusterHandle
@@ -350,8 +351,10 @@ class Producer(_Client[blocking_producer.Producer]):
         else:
             raise self._steps.overdue(limit)
         # Taken after the last await, so that a cancellation leaves them to the next flush.
-        own_error = self._sender.take_own_error()
-        blocking_producer.raise_failures(self._core.take_failures())
+        own_error, failures = self._sender.take_own_error(), self._core.take_failures()
+        if failures or own_error:
+            self._core.excuse_failures()
+        blocking_producer.raise_failures(failures)
         if own_error is not None:  # The flush of another task has taken this failure.
             raise own_error
 
@@ -404,12 +407,18 @@ class Producer(_Client[blocking_producer.Producer]):
             else:
                 self._steps.settle(timeout)
 
+        has_failed = False
         try:
             await self._finish("closing the producer", settle)
+        except Exception:
+            has_failed = True
+            raise
         finally:
             self._sender.unwatch()
             self._end_thread()
             await outlast(in_thread(self._steps.end), "closing the producer")
+            if has_failed:  # Only now have the dropped records failed too.
+                self._core.excuse_failures()
 
     async def __aexit__(
         self,
@@ -455,7 +464,7 @@ class _LoopOverConsumer:
         self._worker = TaskWorker.current()
         consumer._poller.commits.track_sends()  # wait_for() may make each step in another task.
         self._topic_changes = consumer._poller.follower.pending
-        self._quick_step = consumer._poller.core.quick_step_function(self._holder.number)
+        self._quick_step = consumer._quick_step_of(self._holder)
 
     def __aiter__(self) -> Self:
         return self
@@ -505,6 +514,8 @@ class Consumer(_Client[blocking_consumer.Consumer]):
         self._runs = blocking_consumer.runs_of(self._blocking)
         self._driver = LoopDriver(self._poller.core)
         self._poller.commits.offer_sends()
+        deserializers = config.get("key_deserializer"), config.get("value_deserializer")
+        self._poller.defers_lookups = any(map(callable, deserializers))
 
     async def subscribe(
         self, *topics: TopicName | Iterable[TopicName], pattern: str | re.Pattern[str] | None = None
@@ -551,7 +562,7 @@ class Consumer(_Client[blocking_consumer.Consumer]):
         """
         poller = self._poller
         reader = RangeReader(poller, timeout, limit)
-        quick_step = poller.core.quick_step_function(POLLS.number)
+        quick_step = self._quick_step_of(POLLS)
         is_quick = reader.limit is None  # Quick steps are not counted.
         try:
             await self._take(reader.begin(ranges, TaskWorker.current()))
@@ -594,6 +605,17 @@ class Consumer(_Client[blocking_consumer.Consumer]):
 
     def __aiter__(self) -> AsyncIterator[Record]:
         return _LoopOverConsumer(self)
+
+    def _quick_step_of(self, holder: Holder) -> Callable[[], Record | None]:
+        step = self._poller.core.quick_step_function(holder.number)
+
+        def unless_blocking() -> Record | None:
+            try:
+                return without_blocking(step)
+            except WouldBlock:
+                return None  # A full step waits for the look-up.
+
+        return unless_blocking if self._poller.defers_lookups else step
 
     async def _take(self, steps: Steps[T]) -> T:
         await self._begin()

@@ -20,12 +20,12 @@ from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address, ClusterHandle, located
 from pabal._base.plurals import counted
 from pabal._base.positions import Bound, Position, bound, position_in
-from pabal._base.signals import is_in_handler
 from pabal._base.topic_changes import followers
 from pabal._client import consumer_calls as calls
 from pabal._client.client_config import CONSUMER, bootstrap_text, group_options, resolve
 from pabal._client.client_security import ClientSecurity
 from pabal._client.holders import POLLS, Holder, ThreadWorker, Worker
+from pabal._client.interruptions import is_in_handler
 from pabal._client.metrics import Meter
 from pabal._client.poller import ARROW_RECORDS, LONGEST_END, Partition, Poller
 from pabal._client.ranges import RangeReader, Ranges
@@ -489,8 +489,11 @@ class Consumer(Connected):
         self._poller.follow()
         return self._poller.lag(topic_partition(partition))
 
-    def pause(self, *partitions: Partition) -> None:
-        """Return no records of these partitions, or of all that are assigned, until `resume`.
+    def pause(self, *partitions: Partition | Iterable[Partition]) -> None:
+        """Return no records of these partitions, which may be given as one list, until `resume`.
+
+        A call without arguments pauses all that are assigned, and logs a warning, because
+        ``pause(*busy)`` with an empty list looks the same.
 
         Examples
         --------
@@ -501,15 +504,11 @@ class Consumer(Connected):
         ...     consumer.resume(("orders", 0))
         [TopicPartition(topic='orders', partition=0)]
         """
-        poller = self._poller
-        if poller.has_polled:  # Back pressure goes on while a member has no partitions.
-            poller.pause(poller.these_or_all(partitions), True)
-        else:
-            poller.pause(poller.targets(partitions, "pause"), True)
+        self._poller.pause(partitions, True)
 
-    def resume(self, *partitions: Partition) -> None:
-        """Read these partitions, or all, again after `pause`."""
-        self._poller.pause(self._poller.these_or_all(partitions), False)
+    def resume(self, *partitions: Partition | Iterable[Partition]) -> None:
+        """Read these partitions again after `pause`, which takes the same arguments."""
+        self._poller.pause(partitions, False)
 
     def paused(self) -> list[TopicPartition]:
         """Return the partitions that are paused."""
@@ -682,13 +681,14 @@ class Consumer(Connected):
 
         It waits for the brokers for ``timeout`` seconds at most. Closing it again has no effect.
         The last record of a loop, or the last batch of `poll`, is not committed if an exception is
-        under way, or if a signal handler or another thread closes the consumer.
+        under way, after Ctrl-C, or if a signal handler or another thread closes the consumer.
         """
         self._call(closing_steps(self, timeout, ThreadWorker.current(), sys.exc_info()[1]))
 
-    def _close_at_exit(self, _error: BaseException | None) -> None:
-        # sys.exit() leaves no trace, so the last records may be unfinished.
-        self._call(closing_steps(self, ending.time_left(), None, None))
+    def _close_at_exit(self, error: BaseException | None) -> None:
+        # Python does not tell the status of a sys.exit(), so the work may have failed.
+        caller = ThreadWorker.current() if ending.has_returned() else None
+        self._call(closing_steps(self, ending.time_left(), caller, error))
 
     def __enter__(self) -> Self:
         return self
@@ -754,7 +754,7 @@ def closing_steps(
     limit, poller = seconds(timeout, "timeout"), consumer._poller
     if error is not consumer._earlier_error:
         poller.holders.note_exit(error)
-    interrupts = is_in_handler()
+    interrupts = is_in_handler(poller.holders.signals)
     yield from consumer._runs.end(limit)
     followers.pop(poller.follower, None)
     try:

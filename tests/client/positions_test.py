@@ -135,11 +135,35 @@ def test_a_partition_that_is_paused_before_its_first_record(cluster: pabal.Clust
         consumer.pause()
 
     with cluster.consumer(topic, group=topic.name, on_assigned=assigned) as consumer:
-        for too_early in consumer.seek_to_end, consumer.pause, lambda: consumer.seek_to_time("1h"):
+        for too_early in consumer.seek_to_end, lambda: consumer.seek_to_time("1h"):
             with pytest.raises(RuntimeError, match="in an on_assigned listener"):
                 too_early()
         eventually(lambda: consumer.poll() or consumer.paused())
         consumer.resume()
+        assert len(read(consumer, 1)) == 1
+
+
+def test_each_meaning_of_a_pause_has_a_spelling(cluster, caplog):
+    topic = cluster.create_topic(fresh(), partitions=2).name
+    with cluster.consumer(topic) as consumer:
+        for given, count in [([], 0), ([topic, 0], 1), (consumer.assignment(), 2)]:
+            consumer.pause(given)
+            consumer.resume(set())
+            assert len(consumer.paused()) == count
+        consumer.resume(iter(consumer.paused()))
+        assert (consumer.paused(), caplog.text) == ([], "")
+        consumer.pause(*[])
+        consumer.pause()
+        assert len(consumer.paused()) == 2
+    assert caplog.text.count("pause(consumer.assignment())") == 1
+
+
+def test_back_pressure_works_before_the_first_assignment(cluster):
+    topic = cluster.create_topic(fresh(), partitions=1)
+    topic.write(["tea"])
+    with cluster.consumer(topic, group=topic.name, since="earliest") as consumer:
+        consumer.pause(*consumer.assignment())
+        consumer.resume(*consumer.paused())
         assert len(read(consumer, 1)) == 1
 
 

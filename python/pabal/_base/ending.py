@@ -7,17 +7,21 @@ it could not do. When the process exits, those that are still open end in the or
 from __future__ import annotations
 
 import atexit
+import dis
+import inspect
 import logging
 import os
 import signal
 import sys
 import threading
 import time
+import traceback
 import warnings
 import weakref
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from enum import IntEnum, auto
+from types import FrameType
 from typing import Any, TypeVar
 
 from pabal import _core
@@ -29,6 +33,7 @@ __all__ = [
     "LONGEST",
     "Stage",
     "begin",
+    "has_returned",
     "interrupted_by_sigterm",
     "limit_after",
     "noted_in",
@@ -97,6 +102,8 @@ def register(owner: T, stage: Stage, end: Callable[[T, BaseException | None], ob
     ``error`` is the uncaught exception; `sys.exit` leaves none. What ``end`` raises is a warning.
     """
     _exit.owners[stage][id(owner)] = (weakref.ref(owner, _exit.forgetting(id(owner))), end)
+    if stage is Stage.CONSUMERS:
+        _exit.follow_main_thread()
     _exit.follow_multiprocessing(flushes=stage is Stage.FLUSH)
 
 
@@ -130,6 +137,19 @@ def was_interrupted() -> bool:
     return isinstance(_uncaught(), KeyboardInterrupt)
 
 
+def has_returned() -> bool:
+    """Whether the program has run to its last line, without an exception or a `sys.exit`.
+
+    Examples
+    --------
+    >>> has_returned()
+    False
+    """
+    if (frame := _exit.main_frame) is None or hasattr(sys, "ps1"):
+        return False
+    return dis.opname[frame.f_code.co_code[frame.f_lasti]].startswith("RETURN")
+
+
 def interrupted_by_sigterm() -> AbstractContextManager[None]:
     """Within this, SIGTERM raises `KeyboardInterrupt`, if this is the main thread."""
     return handled_by(signal.default_int_handler, signal.SIGTERM)
@@ -154,6 +174,7 @@ class _Exit:
             stage: {} for stage in Stage
         }
         self.deadline = 0.0
+        self.main_frame: FrameType | None = None
         self._follows_multiprocessing = False
         self._is_ending_worker = False
 
@@ -174,8 +195,14 @@ class _Exit:
                     error, self.deadline = KeyboardInterrupt(), 0.0
                 except Exception as problem:  # noqa: BLE001 - there is no caller to raise it to
                     problems.append(str(problem))
+        self.main_frame = None  # It keeps the program's variables alive.
         for message in problems:  # Last, because a filter may turn a warning into an exception.
             warnings.warn_explicit(message, RuntimeWarning, "pabal", 1)
+
+    def follow_main_thread(self) -> None:
+        """Keep the program's outermost frame, which later shows how it has ended."""
+        if threading.current_thread() is threading.main_thread():
+            *_, (self.main_frame, _) = traceback.walk_stack(inspect.currentframe())
 
     def follow_multiprocessing(self, *, flushes: bool) -> None:
         """A forked worker skips the handlers of `atexit`, but runs those of its own module."""

@@ -6,7 +6,6 @@ that another thread than the main one has forked, so that SIGTERM would not end 
 
 from __future__ import annotations
 
-import inspect
 import os
 import signal
 import threading
@@ -15,7 +14,7 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager
 from types import FrameType
 from typing import Any
 
-__all__ = ["handled_by", "interrupted_by", "is_in_handler"]
+__all__ = ["handled_by", "interrupted_by"]
 
 Handler = Callable[[int, FrameType | None], object]
 
@@ -54,26 +53,6 @@ def interrupted_by(*numbers: signal.Signals) -> AbstractContextManager[None]:
     """
     heeded = [number for number in numbers if signal.getsignal(number) != signal.SIG_IGN]
     return handled_by(signal.default_int_handler, *heeded)
-
-
-def is_in_handler() -> bool:
-    """Whether the caller runs within a signal's handler, and so in the middle of other code.
-
-    Examples
-    --------
-    >>> with handled_by(lambda *_: print(is_in_handler()), signal.SIGTERM):
-    ...     signal.raise_signal(signal.SIGTERM)
-    True
-    """
-    if threading.current_thread() is not threading.main_thread():
-        return False
-    handlers = filter(callable, map(signal.getsignal, signal.Signals))
-    functions = (getattr(handler, "func", handler) for handler in handlers)  # Of a partial.
-    codes = {getattr(function, "__code__", None) for function in functions}
-    frame = inspect.currentframe()
-    while frame is not None and frame.f_code not in codes:
-        frame = frame.f_back
-    return frame is not None
 
 
 def _block() -> None:

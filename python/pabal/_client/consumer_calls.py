@@ -73,7 +73,7 @@ def seek_to_end(poller: Poller, *partitions: Partition) -> Steps[None]:
 
 
 def _reset(poller: Poller, partitions: Sequence[Partition], to: int) -> Steps[None]:
-    wanted = poller.targets(partitions, "seek")
+    wanted = poller.seek_targets(partitions)
     offsets = yield from list_offsets(poller.core, wanted, to, poller.call_seconds)
     for partition, offset in offsets.items():
         poller.seek(partition, offset, to)
@@ -82,7 +82,7 @@ def _reset(poller: Poller, partitions: Sequence[Partition], to: int) -> Steps[No
 def seek_to_time(poller: Poller, moment: Position, *partitions: Partition) -> Steps[None]:
     """Move partitions to a time."""
     since = timestamp_of(moment)
-    wanted = poller.targets(partitions, "seek")
+    wanted = poller.seek_targets(partitions)
     # The ends come first, so that a record that arrives in between is not skipped.
     ends = yield from end_offsets(poller, *wanted)
     found = yield from list_offsets(poller.core, list(ends), since, poller.call_seconds)

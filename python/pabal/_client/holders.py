@@ -7,11 +7,13 @@ consumer. All polls and reads are one more. This module knows the thread or task
 from __future__ import annotations
 
 import itertools
+import logging
 import threading
 import weakref
 from typing import NamedTuple, Protocol
 
 from pabal import _core
+from pabal._client.interruptions import SignalMark
 from pabal._client.polled_records import PolledRecords
 
 __all__ = ["POLLS", "Holder", "Holders", "ThreadWorker", "Worker"]
@@ -69,21 +71,29 @@ POLLS = Holder()
 class Holders:
     """The holders of one consumer that may have unfinished records."""
 
-    def __init__(self, core: _core.Consumer, *, repeats_failed_work: bool) -> None:
+    def __init__(self, core: _core.Consumer, *, has_group: bool, repeats_failed_work: bool) -> None:
         self._core = core
+        self._has_group = has_group
         self._repeats_failed_work = repeats_failed_work
         self._working: dict[int, tuple[weakref.ref[Holder], Worker]] = {}
         self._polled: PolledRecords | None = None
+        self._has_batch = False  # The last records came from a poll, not one by one.
+        self._is_repeat_expected = False
+        self.has_exception = False  # One is under way while the consumer closes.
+        self.signals: SignalMark | None = None  # When the last records were handed out.
 
     def watched(self, records: list[_core.Record]) -> list[_core.Record]:
-        """Return the records of a poll, in a list that tells `end` which were never reached."""
+        """Return the records of a poll, in a list that tells `end` which were never seen."""
         if not (records and self._repeats_failed_work):
             return records
         polled = self._polled = PolledRecords(records)
         return polled
 
-    def note(self, holder: Holder, worker: Worker) -> None:
+    def note(self, holder: Holder, worker: Worker, *, is_batch: bool = False) -> None:
         """Note who has got records."""
+        if self._has_group:
+            self.signals = SignalMark()
+        self._has_batch = is_batch
         self._working[holder.number] = (weakref.ref(holder), worker)
         holder.is_noted = True
 
@@ -105,21 +115,57 @@ class Holders:
                 holder.is_noted = False
 
     def note_exit(self, error: BaseException | None) -> None:
-        """Leave all records unfinished if an exception ends the work, also `SystemExit`."""
-        if error is not None and not isinstance(error, GeneratorExit):
+        """Leave all records unfinished if an exception has cut the work short."""
+        if error is None or isinstance(error, GeneratorExit):
+            return
+        self.has_exception = True
+        self._is_repeat_expected = not isinstance(error, SystemExit)
+        if not self._is_exit_after_batch(error):
             self._working.clear()
 
-    def end(self, caller: Worker) -> None:
+    def end(self, caller: Worker | None) -> None:
         """Finish the records of the worker that closes the consumer, and of those that are done."""
-        for number, (_, worker) in tuple(self._working.items()):
-            if worker.has_succeeded() or (worker == caller and not worker.has_failed()):
-                self._core.finish(number, self._unreached() if number == POLLS.number else {})
+        if self.signals and self.signals.was_interrupted():
+            caller = None
+        for number, (_, worker) in tuple(self._working.items()) if caller else ():
+            is_polled = number == POLLS.number
+            is_callers = worker == caller or (is_polled and self._was_handed_over(worker))
+            if worker.has_succeeded() or (is_callers and not worker.has_failed()):
+                self._core.finish(number, self._unseen() if is_polled else {})
+        if self._repeats_failed_work and not self._is_repeat_expected:
+            self._warn_of_repeats()
 
-    def _unreached(self) -> dict[tuple[str, int], int]:
-        """Return the first offsets of such records, unless a commit or a seek has passed them."""
+    def _is_exit_after_batch(self, error: BaseException) -> bool:
+        """Whether this is a ``sys.exit(0)`` outside of handlers, and of loops over the records."""
+        if not isinstance(error, SystemExit) or error.code not in (None, 0) or error.__context__:
+            return False
+        is_in_loop = not self._has_batch or (self._polled and self._polled.has_open_loop())
+        return not is_in_loop and self.signals is not None and self.signals.is_undisturbed()
+
+    def _was_handed_over(self, poller: Worker) -> bool:
+        """Whether another thread has polled for this one, as with `asyncio.to_thread`."""
+        reader = self._polled.thread if self._polled else None
+        return isinstance(poller, ThreadWorker) and reader is threading.current_thread()
+
+    def _warn_of_repeats(self) -> None:
+        positions = {(topic, index): offset for topic, index, offset, _ in self._core.positions()}
+        repeated = [
+            f"{topic}-{index} from offset {offset}"
+            for topic, index, offset, *_ in self._core.finished()
+            if offset < positions.get((topic, index), offset)
+        ]
+        if repeated:
+            logging.getLogger("pabal").warning(
+                "the last records are not committed, because their work may be unfinished, so the "
+                "group will read %s again; if they are finished, call commit() before the end",
+                ", ".join(repeated[:3]) + (" and more" if len(repeated) > 3 else ""),
+            )
+
+    def _unseen(self) -> dict[tuple[str, int], int]:
+        """Return the first offsets of unseen records, unless a commit or a seek has passed them."""
         finished = {(topic, index): offset for topic, index, offset, *_ in self._core.finished()}
         firsts: dict[tuple[str, int], int] = {}
-        for record in self._polled.unreached() if self._polled else ():
+        for record in self._polled.unseen() if self._polled else ():
             partition = record.topic, record.partition
             if record.offset >= finished.get(partition, 0):
                 firsts[partition] = min(record.offset, firsts.get(partition, record.offset))

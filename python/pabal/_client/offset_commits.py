@@ -9,6 +9,7 @@ from typing import Any
 from pabal import _core, errors
 from pabal._base.arguments import INT32, mapping_of, offset, short_text, topic_partition, whole
 from pabal._base.real_time import monotonic, time_until
+from pabal._client.start_offsets import StartOffsets
 from pabal._client.steps import LONGEST_WAIT, Steps, answer
 from pabal._client.work_sends import Marks, WorkSends
 from pabal.descriptions import OffsetAndMetadata
@@ -28,8 +29,9 @@ class OffsetCommits:
     An automatic commit covers the finished records, once the sends of their work are acknowledged.
     """
 
-    def __init__(self, core: _core.Consumer, interval: float | None, timeout: float) -> None:
+    def __init__(self, core: _core.Consumer, interval: float | None, timeout: float, start: StartOffsets) -> None:
         self._core = core
+        self._start = start
         self._interval = interval  # In seconds; None without automatic commits.
         self._timeout = timeout
         self._next = monotonic() + (interval or 0.0)
@@ -119,6 +121,15 @@ class OffsetCommits:
             except (errors.KafkaError, TimeoutError) as error:
                 self._report(error)
 
+    def commit_at_end(
+        self, partitions: list[tuple[str, int]], limit: float, *, is_normal: bool
+    ) -> Steps[None]:
+        """Do the same when the consumer closes or unsubscribes."""
+        if self._sends.may_have_ended_the_work(is_caller_done=is_normal):
+            self._report("the work has ended with a send that has failed")
+        else:
+            yield from self.commit_last(partitions, limit)
+
     def commit_finished(
         self, limit: float, only: set[tuple[str, int]] | None = None
     ) -> Steps[None]:
@@ -183,7 +194,7 @@ class OffsetCommits:
                 if is_users:
                     self._error = error
 
-    def _report(self, error: Exception) -> None:
+    def _report(self, error: Exception | str) -> None:
         self._core.outages.report(f"a commit has failed, so records may be read again: {error}")
 
     def _is_idle(self) -> bool:
@@ -199,7 +210,7 @@ class OffsetCommits:
         new = [row for row in self._core.finished() if self._committed.get(row[:2]) != row[2]]
         # Until an assignment is carried out, a listener or a read may still choose where to begin.
         kind, partitions = self._core.rebalance() or ("", [])
-        undecided = set(partitions if kind == "assigned" else [])
+        undecided = self._start.moving.union(partitions if kind == "assigned" else [])
         return [row for row in new if row[:2] not in undecided]
 
 

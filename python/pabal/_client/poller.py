@@ -15,7 +15,8 @@ from typing import Any, TypeVar
 
 from pabal import _core, errors
 from pabal._base import ending
-from pabal._base.arguments import LOG_END, topic_partitions, whole
+from pabal._base.arguments import LOG_END, TopicHandle, topic_partitions, whole
+from pabal._base.blocking import WouldBlock, without_blocking
 from pabal._base.duration import Duration, seconds
 from pabal._base.positions import Bound
 from pabal._base.real_time import monotonic, time_until
@@ -23,6 +24,7 @@ from pabal._client.following import ConsumerFollower
 from pabal._client.holders import POLLS, Holder, Holders, Worker
 from pabal._client.offset_commits import OffsetCommits, Position, positions_of
 from pabal._client.offset_lookups import Partition
+from pabal._client.start_offsets import StartOffsets
 from pabal._client.steps import LONGEST_WAIT, Listen, Steps, Uninterrupted
 from pabal._client.subscription import Subscription
 from pabal._core import ArrowBatch, Record
@@ -51,6 +53,16 @@ T = TypeVar("T")
 Batch = TypeVar("Batch", list[Record], ArrowBatch)
 
 
+def _listed(arguments: Sequence[Any]) -> list[Partition]:
+    """Return the partitions that a call has named one by one, or as one list."""
+    first, *others = arguments
+    if others or isinstance(first, str | bytes | TopicHandle) or not isinstance(first, Iterable):
+        return topic_partitions(arguments)
+    entries = list(first)
+    is_list = all(isinstance(entry, tuple | list) for entry in entries)
+    return topic_partitions(entries if is_list else arguments)
+
+
 class Poller:
     """The state that the blocking consumer, the one for asyncio, reads and feeds share."""
 
@@ -70,17 +82,18 @@ class Poller:
         self.subscription = Subscription(core, options, since)
         commits_itself = options["enable_auto_commit"] and self.group is not None
         interval = options["auto_commit_interval_ms"] / 1000 if commits_itself else None
-        self.commits = OffsetCommits(core, interval, self.call_seconds)
-        self.holders = Holders(core, repeats_failed_work=commits_itself)
+        self.start = StartOffsets(core, self.group, is_given=is_reset_given)
+        self.commits = OffsetCommits(core, interval, self.call_seconds, self.start)
+        self.holders = Holders(
+            core, has_group=self.group is not None, repeats_failed_work=commits_itself
+        )
         may_reset = options["auto_offset_reset"] != "none"
         self.follower = ConsumerFollower(core, self.subscription, self.commits, may_reset=may_reset)
+        self.defers_lookups = False  # Its deserializers may ask a registry from an event loop.
         self.is_stopped = False
         self.is_closed = False  # Closing has begun.
-        self.has_polled = False
         self.read: object = None  # Identifies the read whose stops the core has.
         self.is_reading = False  # A read keeps the partitions and ends that it began with.
-        # Partitions whose position the user has not chosen by a setting, a seek or a poll.
-        self.unplaced: set[Partition] = set()
         self.held: set[Partition] = set()  # Paused for a feed, not by the user.
         self.rebalance_count = 0
         self.on_truncation: Callable[[str], None] = lambda _: None
@@ -90,8 +103,8 @@ class Poller:
         self._listener_call: object = None
         self._is_rebalancing = False
         self._rebalance_error: Exception | None = None
-        self._is_reset_given = is_reset_given
         self._has_ended = False
+        self._warned_methods: set[str] = set()
 
     def take_records(self, most: int) -> list[Record]:
         """Return the fetched records for a poll."""
@@ -114,7 +127,7 @@ class Poller:
         self.ask_for_more(POLLS, caller)
         self.end_read()
         if got := (yield from self.await_records(partial(take, most), limit)):
-            self.holders.note(POLLS, caller)
+            self.holders.note(POLLS, caller, is_batch=True)
         return got
 
     def next_record(self, holder: Holder, caller: Worker) -> Steps[Record | None]:
@@ -140,15 +153,15 @@ class Poller:
     ) -> Steps[T]:
         """Repeat ``take`` until it returns records, and do all that is due meanwhile."""
         deadline = monotonic() + limit
-        self.has_polled = True
-        self.unplaced.clear()
+        if self.start.unplaced:
+            yield from self.start.place(self.call_seconds)
         got = yield from self.attempt(take)
         if got:
             return got
         with self._unless_closed():
             while not (got or (self.is_stopped and self.before_release is None)):
                 if (yield from self.rebalance()):
-                    self.unplaced.clear()
+                    yield from self.start.place(self.call_seconds)
                 elif is_over() or not (left := time_until(deadline)):
                     yield from self.subscription.check_reached()
                     break
@@ -160,6 +173,7 @@ class Poller:
     def attempt(self, take: Callable[[], T]) -> Steps[T]:
         """Commit and follow topics if it is time to, and then take what is fetched."""
         self.follow()
+        self.start.keep_up()
         if self.commits.are_automatic and not self.is_closed:
             self.commits.keep_up()
         if self.subscription.must_match_again():
@@ -167,7 +181,9 @@ class Poller:
         self._raise_rebalance_error()
         while True:
             try:
-                return take()
+                return without_blocking(take) if self.defers_lookups else take()
+            except WouldBlock as blocked:
+                yield Listen(blocked.call)
             except errors.UnsupportedVersionError:
                 if not self.subscription.fall_back():
                     raise
@@ -210,11 +226,7 @@ class Poller:
         yield
         after = set(self.core.assignment())
         self.commits.forget(before - after)
-        self._note_new(after - before)
-
-    def _note_new(self, partitions: Iterable[Partition]) -> None:
-        if not self._is_reset_given:
-            self.unplaced.update(partitions)
+        self.start.add(after - before)
 
     def end_read(self) -> None:
         """Remove the stops of the last read, as a ``break`` does not tell it to."""
@@ -227,17 +239,17 @@ class Poller:
         self.follow()
         return topic_partitions(partitions) or self.core.assignment()
 
-    def targets(self, partitions: Sequence[Partition], action: str) -> list[Partition]:
-        """Do the same, but refuse an action that comes too early to have any effect."""
+    def seek_targets(self, partitions: Sequence[Partition]) -> list[Partition]:
+        """Do the same, but refuse a seek that comes too early to have any effect."""
         if wanted := self.these_or_all(partitions):
             return wanted
         if not self.subscription.joins_group:
             raise RuntimeError(
-                f"cannot {action}: the consumer has no partitions; subscribe() or assign() first"
+                "cannot seek: the consumer has no partitions; subscribe() or assign() first"
             )
         raise RuntimeError(
-            f"cannot {action}: group {self.group} has assigned no partitions to this consumer "
-            f"yet; {action} in an on_assigned listener"
+            f"cannot seek: group {self.group} has assigned no partitions to this consumer "
+            "yet; seek in an on_assigned listener"
         )
 
     def seek(self, partition: Partition, at: int, reset_to: int = LOG_END) -> None:
@@ -245,17 +257,34 @@ class Poller:
         self.follow()
         self.core.seek(partition, at, reset_to)
         self.core.finish_before(partition, at)
-        self.unplaced.discard(partition)
+        self.start.discard([partition])
 
     def finish_before(self, positions: list[Position]) -> None:
         """Note that the user has declared the records before these positions finished."""
         for topic, index, at, _, _ in positions:
             self.core.finish_before((topic, index), at)
 
-    def pause(self, partitions: list[Partition], is_paused: bool) -> None:
+    def pause(self, arguments: Sequence[Any], is_paused: bool) -> None:
         """Pause or resume partitions for the user."""
+        self.follow()
+        partitions = _listed(arguments) if arguments else self.core.assignment()
+        if not arguments:
+            self._warn_of_no_arguments(is_paused)
         self.core.pause(partitions, is_paused)
         self.held.difference_update(partitions)
+
+    def _warn_of_no_arguments(self, is_paused: bool) -> None:
+        """The program may mean all partitions, or the none of ``pause(*[])``."""
+        method = "pause" if is_paused else "resume"
+        if method in self._warned_methods or not (is_paused or self.core.paused()):
+            return
+        self._warned_methods.add(method)
+        _log.warning(
+            "%(method)s() without arguments applies to all partitions that are assigned now "
+            "(%(count)d): write %(method)s(consumer.assignment()) for all, or "
+            "%(method)s(partitions), without a star, for a list that may be empty",
+            {"method": method, "count": len(self.core.assignment())},
+        )
 
     def hold(self, partitions: set[Partition]) -> None:
         """Pause exactly these partitions, besides those that the user has paused."""
@@ -341,8 +370,9 @@ class Poller:
             names = ", ".join(f"{topic}-{index}" for topic, index in partitions)
             _log.getChild("client").info("group %s: %s %s", self.group, kind, names)
             if kind == "assigned":
-                self._note_new(partitions)
-                yield from self.follower.start_new(partitions, self.call_seconds)
+                self.start.add(partitions)
+                new = yield from self.follower.start_new(partitions, self.call_seconds)
+                self.start.discard(new)
             elif self.before_release is not None:
                 self.before_release(kind, partitions)
             if kind == "revoked":
@@ -421,10 +451,10 @@ class Poller:
         """Commit the finished records, and report the partitions as revoked."""
         if self.group is None:
             return
-        if caller is not None:
-            self.holders.end(caller)
+        self.holders.end(caller)
         self.core.take_back(None)  # The listener may commit the positions.
         partitions = self.core.assignment()
-        yield from self.commits.commit_last(partitions, limit)
+        is_normal = caller is not None and not self.holders.has_exception
+        yield from self.commits.commit_at_end(partitions, limit, is_normal=is_normal)
         if self.subscription.joins_group and partitions:
             yield from self._notify("revoked", partitions)

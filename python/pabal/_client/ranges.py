@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Mapping
-from contextlib import suppress
 from typing import Any, TypeVar
 
 from pabal import errors
@@ -68,7 +67,7 @@ class RangeReader:
             raise ValueError("the consumer has no partitions: give it topics, or read() ranges")
         yield from poller.subscription.recount(self._request_seconds)
         yield from self._await_new_partitions()
-        poller.read, poller.is_reading, poller.has_polled = self.identity, True, True
+        poller.read, poller.is_reading = self.identity, True
         while self._is_joining() and not self.is_done:
             yield from self.advance(lambda: poller.take_records(0))
         while self._rebalance_count != poller.rebalance_count:
@@ -184,7 +183,9 @@ class RangeReader:
                 "read ranges with a consumer that has not subscribed in a group"
             )
         yield from self._refuse_deleted({topic for topic, _ in ranges})
-        starts, ends = yield from self._extents(list(ranges))
+        yield from self._refuse_unknown(list(ranges))
+        starts = yield from list_offsets(self._core, list(ranges), LOG_START, self._request_seconds)
+        ends = yield from list_offsets(self._core, list(ranges), LOG_END, self._request_seconds)
         beyond = [one for one in ranges if ranges[one].stop > ends[one]]
         if beyond and self._poller.reads_committed:
             # Stopping at an open transaction would leave out offsets that the caller has named.
@@ -203,21 +204,15 @@ class RangeReader:
         """Find out where to begin and to stop in the partitions that are new to this read."""
         poller = self._poller
         rebalance_count = poller.rebalance_count
-        assigned = set(self._core.assignment())
-        unplaced = list(assigned & poller.unplaced)
-        starts, ends = yield from self._extents([*assigned.difference(self._stops).union(unplaced)])
+        new = list(set(self._core.assignment()).difference(self._stops))
+        yield from self._refuse_unknown(new)
+        ends = yield from list_offsets(self._core, new, LOG_END, self._request_seconds)
         self._stops = ends | self._stops
         written = {topic for (topic, _), stop in self._stops.items() if stop > 0}
         yield from poller.subscription.warn_of_misspellings({topic for topic, _ in ends} - written)
-        if unplaced and poller.group is not None:
-            committed = yield from answer(self._core.committed(unplaced, self._request_seconds))
-            unplaced = [row.partition for row in committed if row.offset < starts[row.partition]]
         self._check_current()
         self._core.set_stops(self._stops)
-        for one in unplaced:
-            with suppress(ValueError):  # The group has removed the member meanwhile.
-                poller.seek(one, starts[one])
-        poller.unplaced.clear()
+        yield from poller.start.place_at_beginning(self._request_seconds)
         self._rebalance_count = rebalance_count
         for one, (position, *_) in self._core.states().items():
             if position > 0 and ends.get(one) == 0:
@@ -227,19 +222,13 @@ class RangeReader:
                     *(*one, position),
                 )
 
-    def _extents(
-        self, partitions: list[Partition]
-    ) -> Steps[tuple[dict[Partition, int], dict[Partition, int]]]:
-        """Return the log start offsets, and the ends of the readable records."""
+    def _refuse_unknown(self, partitions: list[Partition]) -> Steps[None]:
         for topic, highest in dict(sorted(partitions)).items():
             count = yield from answer(self._core.partitions(topic, self._request_seconds))
             if highest >= count:
                 raise errors.UnknownTopicOrPartitionError(
                     f"cannot read {topic}-{highest}: the topic has {counted(count, 'partition')}"
                 )
-        starts = yield from list_offsets(self._core, partitions, LOG_START, self._request_seconds)
-        ends = yield from list_offsets(self._core, partitions, LOG_END, self._request_seconds)
-        return starts, ends
 
     def _obstacle(self) -> Steps[str]:
         states = self._core.states()

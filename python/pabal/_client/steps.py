@@ -23,7 +23,7 @@ LONGEST_WAIT = 0.1
 
 
 class Listen(NamedTuple):
-    """Asks the driver to call a listener of the user."""
+    """Asks the driver to call a listener of the user, or another function that may block."""
 
     call: Callable[[], object]
 

@@ -1,0 +1,71 @@
+"""Tells whether a signal has interrupted the main thread.
+
+The core counts signals below Python, so the program's handlers stay as they are.
+"""
+
+from __future__ import annotations
+
+import inspect
+import signal
+import threading
+from functools import lru_cache
+from typing import Any
+
+from pabal import _core
+
+__all__ = ["SignalMark", "is_in_handler"]
+
+
+class SignalMark:
+    """A moment, with the handlers that the program had then."""
+
+    def __init__(self) -> None:
+        self._generation, self._counts = _core.count_signals()
+        self.handlers = _handlers_of(self._generation)
+
+    def is_undisturbed(self) -> bool:
+        """Whether it is certain that no handler has run in the caller's thread since."""
+        return not _is_main_thread() or _core.count_signals() == (self._generation, self._counts)
+
+    def was_interrupted(self) -> bool:
+        """Whether Python's own handler has raised `KeyboardInterrupt` in that thread since."""
+        _, counts = _core.count_signals()
+        arrived = (number for number, _ in counts.items() - self._counts.items())
+        return _is_main_thread() and signal.default_int_handler in map(self.handlers.get, arrived)
+
+
+def is_in_handler(earlier: SignalMark | None) -> bool:
+    """Whether the caller runs within a signal's handler, and so in the middle of other code.
+
+    The handlers of the ``earlier`` moment count too, because a handler may remove itself.
+    """
+    if not _is_main_thread():
+        return False
+    handlers = [*_handlers().values(), *(earlier.handlers.values() if earlier else ())]
+    codes = set(map(_code_of, handlers))
+    frame = inspect.currentframe()
+    while frame is not None and frame.f_code not in codes:
+        frame = frame.f_back
+    return frame is not None
+
+
+def _is_main_thread() -> bool:
+    return threading.current_thread() is threading.main_thread()
+
+
+def _handlers() -> dict[int, object]:
+    handlers = {int(number): signal.getsignal(number) for number in signal.Signals}
+    return {number: handler for number, handler in handlers.items() if callable(handler)}
+
+
+@lru_cache(maxsize=1)
+def _handlers_of(_generation: int) -> dict[int, object]:
+    """Looking the handlers up costs more than a poll, so it is done only after a change."""
+    return _handlers()
+
+
+def _code_of(handler: Any) -> object:
+    function = getattr(handler, "func", handler)  # Of a partial.
+    if not inspect.isroutine(function):
+        function = type(function).__call__
+    return getattr(function, "__code__", None)

@@ -1,0 +1,95 @@
+"""Where a consumer starts in the partitions for which the user has chosen no position.
+
+What stops at the end starts at the beginning. An endless consumer starts at the end, as in Kafka.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterable
+from contextlib import suppress
+
+from pabal import _core, errors
+from pabal._base.arguments import LOG_END, LOG_START
+from pabal._client.offset_lookups import Partition, list_offsets
+from pabal._client.steps import Steps, answer
+
+__all__ = ["StartOffsets"]
+
+
+class StartOffsets:
+    """The partitions of one consumer that no setting, seek or poll has given a position."""
+
+    def __init__(self, core: _core.Consumer, group: str | None, *, is_given: bool) -> None:
+        self.unplaced: set[Partition] = set()
+        self.is_bounded = False  # The polls belong to a run that stops at the end.
+        self.moving: set[Partition] = set()  # Their present positions must not be committed.
+        self._core = core
+        self._group = group
+        self._is_given = is_given
+        self._checks: list[Steps[None]] = []
+        self._has_warned = False
+
+    def add(self, partitions: Iterable[Partition]) -> None:
+        """Note partitions that are new to the consumer."""
+        if not self._is_given:
+            self.unplaced.update(partitions)
+
+    def discard(self, partitions: Iterable[Partition]) -> None:
+        """Note that these partitions have got a position."""
+        placed = set(partitions)
+        self.unplaced -= placed
+        self.moving -= placed
+
+    def place(self, limit: float) -> Steps[None]:
+        """Decide where a poll starts."""
+        if self.is_bounded:
+            yield from self.place_at_beginning(limit)
+            return
+        if self._group is not None and not self._has_warned:
+            self._checks.append(self._warn_of_skipped(self._assigned(), limit))
+        self.discard(self.unplaced)
+
+    def place_at_beginning(self, limit: float) -> Steps[None]:
+        """Start at the first record, unless the group's committed offset is still in the log."""
+        if not (partitions := self._assigned()):
+            self.discard(self.unplaced)
+            return
+        self.moving.update(partitions)
+        starts = yield from list_offsets(self._core, partitions, LOG_START, limit)
+        if self._group is not None:
+            committed = yield from answer(self._core.committed(partitions, limit))
+            partitions = [row.partition for row in committed if row.offset < starts[row.partition]]
+        for partition in self.unplaced.intersection(partitions):
+            with suppress(ValueError):  # The group has removed the member meanwhile.
+                self._core.seek(partition, starts[partition], LOG_END)
+        self.discard(starts)
+
+    def keep_up(self) -> None:
+        """Take the next step of the checks for skipped records. No poll waits for them."""
+        if self._checks:
+            self._checks = [check for check in self._checks if next(check, None) is not None]
+
+    def _assigned(self) -> list[Partition]:
+        return sorted(self.unplaced.intersection(self._core.assignment()))
+
+    def _warn_of_skipped(self, partitions: list[Partition], limit: float) -> Steps[None]:
+        if not partitions:
+            return
+        # All are asked at once, before the consumer commits, and before further records arrive.
+        commits = self._core.committed(partitions, limit)
+        starts, ends = (
+            self._core.list_offsets([(*partition, end) for partition in partitions], limit)
+            for end in (LOG_START, LOG_END)
+        )
+        with suppress(errors.KafkaError, TimeoutError):  # Polls report what keeps them waiting.
+            new = {row.partition for row in (yield from answer(commits)) if row.offset < 0}
+            spans = map(range, (yield from answer(starts)), (yield from answer(ends)))
+            written = {partition for partition, span in zip(partitions, spans, strict=True) if span}
+            if (topics := {topic for topic, _ in new & written}) and not self._has_warned:
+                self._has_warned = True
+                logging.getLogger("pabal").warning(
+                    "group %s has no committed offset, so it skips the records that are already "
+                    'in %s; pass since="earliest" to read them, or since="latest" to confirm this',
+                    *(self._group, ", ".join(sorted(topics))),
+                )

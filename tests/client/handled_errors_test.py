@@ -1,0 +1,133 @@
+"""A failed send that has reached the program in any way is handled, and no other is."""
+
+import asyncio
+import subprocess
+import sys
+from contextlib import suppress
+
+import pytest
+
+from pabal._base import ending
+from pabal.errors import MessageTooLargeError
+from support.clients_world import PATIENCE, fresh
+
+LARGE = bytes(2000)
+WAYS = {
+    "result": lambda producer, topic: producer.send(topic, LARGE).result(),
+    "exception": lambda producer, topic: producer.send(topic, LARGE).exception(),
+    "callback": lambda producer, topic: producer.send(topic, LARGE).add_done_callback(repr),
+    "flush": lambda producer, topic: (producer.send(topic, LARGE), producer.flush()),
+    "close": lambda producer, topic: (producer.send_many(topic, [LARGE]), producer.close()),
+    "write": lambda _, topic: topic.write([LARGE], compression="none"),
+}
+
+
+@pytest.fixture
+def orders(cluster):
+    topic = cluster.create_topic(fresh(), partitions=1)
+    topic.write(["tea"] * 3)
+    return topic.name
+
+
+@pytest.fixture
+def bills(cluster):
+    return cluster.create_topic(fresh(), partitions=1, config={"max.message.bytes": 1000})
+
+
+@pytest.fixture
+def producer(cluster):
+    with suppress(MessageTooLargeError), cluster.producer() as opened:
+        yield opened
+
+
+def committed(cluster, group):
+    with cluster.admin() as admin:
+        return sum(admin.list_group_offsets(group).values())
+
+
+@pytest.mark.parametrize("reader", ["loop", "poll", "run", "queue"])
+@pytest.mark.parametrize("way", WAYS)
+def test_the_work_goes_on(cluster, orders, bills, producer, way, reader):
+    handled = []
+
+    def bill(order):
+        handled.append(order.offset)
+        if order.offset == 1:
+            with suppress(MessageTooLargeError):
+                WAYS[way](producer, bills)
+
+    if reader == "queue":
+        with cluster.queue(orders, group=orders) as queue:
+            queue.run(bill, until_empty=True)
+    else:
+        settings = {"since": "earliest", "auto_commit_interval_ms": 0}
+        with cluster.consumer(orders, group=orders, **settings) as consumer:
+            if reader == "run":
+                consumer.run(bill, until_empty=True)
+            while len(handled) < 3:
+                list(map(bill, consumer.read() if reader == "loop" else consumer.poll(PATIENCE)))
+        assert committed(cluster, orders) == 3
+    assert (handled, len(bills)) == ([0, 1, 2], 0)
+
+
+@pytest.mark.parametrize("way", ["await", "gather", "wait_for", "callback", "flush", "close", None])
+async def test_the_work_of_a_task_goes_on(cluster, orders, bills, way):
+    producer = cluster.aio.producer()
+    async with cluster.aio.consumer(orders, group=orders, since="earliest") as consumer:
+        await consumer.poll(PATIENCE, limit=1)
+        sent = await producer.send(bills, LARGE)
+        with suppress(MessageTooLargeError):
+            match way:
+                case "await":
+                    await sent
+                case "gather":
+                    await asyncio.gather(sent, return_exceptions=True)
+                case "wait_for":
+                    await asyncio.wait_for(sent, PATIENCE)
+                case "callback":
+                    sent.add_done_callback(repr)
+                case "flush" | "close":
+                    await getattr(producer, way)()
+                case None:
+                    await asyncio.wait([sent])
+    with suppress(MessageTooLargeError):
+        await producer.close()
+    assert committed(cluster, orders) == (1 if way else 0)
+
+
+def test_an_error_that_ends_the_work_is_not_handled(cluster, orders, bills):
+    consumer = cluster.consumer(orders, group=orders, auto_commit_interval_ms=3_600_000)
+    with pytest.raises(MessageTooLargeError), consumer, cluster.producer() as producer:
+        for _ in consumer.read():
+            producer.send(bills, LARGE)
+    assert committed(cluster, orders) == 0
+
+
+def test_a_flush_excuses_only_its_own_producer(cluster, orders, bills, producer):
+    with cluster.consumer(orders, group=orders, auto_commit_interval_ms=3_600_000) as consumer:
+        next(consumer.read())
+        producer.send(bills, LARGE)
+        with pytest.raises(MessageTooLargeError):
+            WAYS["write"](None, bills)
+    assert committed(cluster, orders) == 0
+
+
+def test_the_flush_at_the_exit_excuses_nothing(cluster, orders, bills):
+    code = f"""
+import pabal
+producer = pabal.Producer({cluster.bootstrap_servers!r})
+consumer = pabal.Consumer({cluster.bootstrap_servers!r}, {orders!r}, group={orders!r})
+next(consumer.read())
+producer.send({bills.name!r}, bytes(2000))
+"""
+    subprocess.run([sys.executable, "-c", code], check=True, timeout=90)
+    assert committed(cluster, orders) == 0
+
+
+def test_records_outlast_an_exception_during_an_election(cluster, bills, monkeypatch):
+    monkeypatch.setattr(ending, "LONGEST", 0.0)
+    election = cluster.fail("Produce", error="NotLeaderOrFollower", times=2)
+    with election, pytest.raises(ValueError), cluster.producer() as producer:
+        for line in ("1", "2", "many"):
+            producer.send(bills, str(int(line)))
+    assert len(bills) == 2
