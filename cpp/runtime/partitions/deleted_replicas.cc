@@ -36,6 +36,17 @@ bool continues(const TopicId& topic, const TopicId& deleted) {
                                                   std::span(deleted.value().bytes).first<8>());
 }
 
+// A restored topic has the id of the original, so the time of its restore tells the two apart.
+std::optional<std::int64_t> restored_at(const metadata::TopicLink& link) {
+    return metadata::is_from_backup(link) ? std::optional(link.since.milliseconds) : std::nullopt;
+}
+
+std::optional<std::int64_t> restored_at(const DeletionNote& note) {
+    metadata::ConfigMap settings;
+    for (const auto& [name, value] : note.configs) settings[name] = value;
+    return restored_at(metadata::TopicLink::of(settings));
+}
+
 IoStatus write_note(io::Disk& disk, const std::string& folder, const DeletionNote& note) {
     wire::DescribeLogDirsResponse message;
     message.results.emplace_back().deleted.push_back(note);
@@ -131,19 +142,20 @@ std::optional<DeletedReplica> DeletedReplicas::claim(const TopicPartition& id,
                                                      const metadata::ClusterImage& image) {
     const metadata::PartitionImage& partition = *image.partition(id);
     if (partition.leader_epoch == LeaderEpoch(0)) return std::nullopt;
+    const auto link = metadata::TopicLink::of(image, image.topic(id.topic)->name);
     DeletedReplica* latest = nullptr;
     for (DeletedReplica& replica : replicas_) {
         const DeletionNote& note = replica.note;
         if (note.partition_index == id.partition && continues(id.topic, note.topic_id) &&
+            restored_at(note) == restored_at(link) &&
             (!latest || note.deleted_at > latest->note.deleted_at))
             latest = &replica;
     }
     if (!latest) return std::nullopt;
-    // Only an undeletion counts on a new replica in a later leader epoch. A link or a restore
-    // brings the same id, but its own records.
+    // Only an undeletion counts on a new replica in a later leader epoch. A link brings the same
+    // id, but its own records.
     if (controller::was_complete(partition, context_->broker_id) &&
-        latest->note.leader_epoch < partition.leader_epoch &&
-        !metadata::TopicLink::of(image, image.topic(id.topic)->name).is_copy()) {
+        latest->note.leader_epoch < partition.leader_epoch && !link.is_copy()) {
         std::swap(*latest, replicas_.back());
         DeletedReplica claimed = std::move(replicas_.back());
         replicas_.pop_back();
@@ -194,8 +206,10 @@ io::Task<bool> DeletedReplicas::remove_oldest(std::size_t directory) {
                         {"directory", path},
                         {"why", has_expired ? deleted_retention : "the disk is nearly full"}});
     std::vector<std::string> folders;
+    const auto restored = restored_at(*oldest);
     std::erase_if(replicas_, [&, topic = oldest->topic_id](const DeletedReplica& replica) {
-        const bool goes = replica.directory == directory && replica.note.topic_id == topic;
+        const bool goes = replica.directory == directory && replica.note.topic_id == topic &&
+                          restored_at(replica.note) == restored;
         if (goes) folders.push_back(replica.path);
         return goes;
     });
