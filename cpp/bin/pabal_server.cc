@@ -77,10 +77,11 @@ bool is_storable(std::string_view cluster_id) {
 }
 
 // Reports the port to the process that started this one.
-void tell_ready(int descriptor, const pabal::embedded::Broker& broker) {
+void tell_ready(int descriptor, const pabal::embedded::Broker& broker, const std::string& text) {
     std::string line = "ready port=" +
                        std::to_string(broker.listeners().empty() ? 0 : broker.listeners()[0].port) +
                        " cluster.id=" + broker.cluster_id() + "\n";
+    if (!text.empty()) line += text + "\n";
     const char* at = line.data();
     std::size_t left = line.size();
     while (left != 0) {
@@ -185,6 +186,9 @@ int main(int argument_count, char** arguments) try {
     app.add_option(
         "--ready-fd", ready_descriptor,
         "The file descriptor that receives one line when the broker is ready; stdout by default");
+    std::string ready_text;
+    app.add_option("--ready-text", ready_text,
+                   "A further line to write when the broker is ready, for tools that wait for one");
     app.set_version_flag(
         "--version", fmt::format("pabal-server {} (commit {})", PABAL_VERSION, pabal::bin::commit));
     CLI11_PARSE(app, argument_count, arguments);
@@ -256,7 +260,7 @@ int main(int argument_count, char** arguments) try {
         log.error("could not start", {{"reason", started.error().message}});
         return exit_failure;
     }
-    tell_ready(ready_descriptor, *broker);
+    tell_ready(ready_descriptor, *broker, ready_text);
 
     int received = 0;
     while (sigwait(&awaited, &received) == 0 && received == SIGUSR1) broker->apply_faults();

@@ -42,6 +42,12 @@ struct AuditLine {
         log.info("deleted a topic", {{"topic", before.topic(record.topic_id)->name},
                                      {"id", record.topic_id.value().text()}});
     }
+    void operator()(const wire::PartitionChangeRecord& record) const {
+        if (record.leader.value() < 0 || record.leader_recovery_state <= 0) return;
+        log.info("elected an unclean leader", {{"topic", before.topic(record.topic_id)->name},
+                                               {"partition", record.partition_id.value()},
+                                               {"leader", record.leader}});
+    }
     void operator()(const wire::ConfigRecord& record) const {
         const ResourceType type{record.resource_type};
         const metadata::ConfigMap& settings = before.config(type, record.resource_name);
