@@ -221,8 +221,11 @@ void FaultFile::identify_processes() {
     content_->test_process = getpid();
 }
 
+bool FaultFile::identifies_processes() const {
+    return content_->test_process != 0;
+}
+
 broker::ClientProcess FaultFile::process_at(std::uint16_t port) const {
-    if (content_->test_process == 0) return {};
     const auto is_wanted = [&](std::uint16_t own, std::uint16_t peer) {
         return own == port && content_->ports[peer] > 0;
     };

@@ -73,8 +73,9 @@ public:
     };
     Facts facts_since(std::uint64_t position) const;
     std::uint64_t facts_end() const;
-    // Lets the brokers find the process of each new connection. The caller's is the likeliest.
+    // Lets the brokers find the process of each client. The caller's is the likeliest.
     void identify_processes();
+    bool identifies_processes() const override;
     broker::ClientProcess process_at(std::uint16_t port) const override;
 
     // --- the ports of the nodes, by which they recognize each other's connections

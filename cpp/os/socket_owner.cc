@@ -6,25 +6,37 @@
 #include <unistd.h>
 #if defined(__APPLE__)
 #include <libproc.h>
+#else
+#include <linux/inet_diag.h>
+#include <linux/netlink.h>
+#include <linux/sock_diag.h>
 #endif
 
 #include <algorithm>
 #include <array>
+#include <atomic>
+#include <cerrno>
 #include <charconv>
+#include <cstring>
 #include <fstream>
+#include <optional>
 #include <string>
 #include <vector>
 
 namespace pabal::os {
 namespace {
 
-// Asks the newest processes first, since a test starts its application last.
-std::int32_t first_process(std::vector<int> processes, std::int32_t likely,
+// A client opens several connections, so the last owner is asked first. Of the others, the newest
+// come first, since a test starts its application last.
+std::int32_t first_process(const std::function<std::vector<int>()>& list_all, std::int32_t likely,
                            const std::function<bool(int)>& has_socket) {
+    static std::atomic<std::int32_t> last_owner = 0;
+    if (const std::int32_t last = last_owner; last != 0 && has_socket(last)) return last;
     if (has_socket(likely)) return likely;
+    std::vector<int> processes = list_all();
     std::ranges::sort(processes, std::greater());
     const auto found = std::ranges::find_if(processes, has_socket);
-    return found == processes.end() ? 0 : *found;
+    return last_owner = found == processes.end() ? 0 : *found;
 }
 
 #if defined(__APPLE__)
@@ -73,23 +85,76 @@ std::vector<int> numbered_entries(const std::string& path) {
     return numbers;
 }
 
-bool is_own_connection(const PortFilter& is_wanted) {
-    const auto port = [](int descriptor, auto get_address) -> std::uint16_t {
-        sockaddr_in6 address{};  // Both families have their port at the same position.
-        socklen_t size = sizeof address;
-        get_address(descriptor, reinterpret_cast<sockaddr*>(&address), &size);
-        const bool has_port = address.sin6_family == AF_INET || address.sin6_family == AF_INET6;
-        return has_port ? ntohs(address.sin6_port) : 0;
-    };
-    const std::vector<int> descriptors = numbered_entries("/proc/self/fd");
-    return std::any_of(descriptors.rbegin(), descriptors.rend(), [&](int descriptor) {
-        const std::uint16_t own = port(descriptor, getsockname);
-        return own != 0 && is_wanted(own, port(descriptor, getpeername));
-    });
+union SocketName {
+    sockaddr_in6 v6;
+    sockaddr_in v4;
+    sockaddr any;
+
+    std::uint16_t port() const { return ntohs(v6.sin6_port); }  // The same in both families.
+    void copy_host(void* into) const {
+        if (any.sa_family == AF_INET) {
+            std::memcpy(into, &v4.sin_addr, sizeof v4.sin_addr);
+        } else {
+            std::memcpy(into, &v6.sin6_addr, sizeof v6.sin6_addr);
+        }
+    }
+};
+
+struct ConnectionEnds {
+    SocketName client;
+    SocketName server;
+    bool is_own_client;
+};
+
+// Finds the connection among the descriptors of this process, which has accepted it.
+std::optional<ConnectionEnds> own_connection(const PortFilter& is_wanted) {
+    // New descriptors get the lowest free numbers, so hardly any follows a gap of this length.
+    constexpr int longest_gap = 64;
+    std::optional<ConnectionEnds> accepted;
+    for (int descriptor = 0, last_open = 0; descriptor < last_open + longest_gap; ++descriptor) {
+        SocketName own{};
+        SocketName peer{};
+        socklen_t size = sizeof peer;
+        if (getpeername(descriptor, &peer.any, &size) == 0 || errno != EBADF)
+            last_open = descriptor;
+        if (peer.any.sa_family != AF_INET && peer.any.sa_family != AF_INET6) continue;
+        getsockname(descriptor, &own.any, &size);
+        if (is_wanted(own.port(), peer.port())) return ConnectionEnds{own, peer, true};
+        if (is_wanted(peer.port(), own.port())) accepted = ConnectionEnds{peer, own, false};
+    }
+    return accepted;
 }
 
-// Returns what the descriptors of the connection link to in /proc; nothing if it is closed.
-std::string socket_link(const PortFilter& is_wanted) {
+// Asks the kernel for the inode of the client's socket; see sock_diag(7). Some sandboxes refuse.
+std::optional<std::uint32_t> client_inode(const ConnectionEnds& ends) {
+    struct {
+        nlmsghdr header;
+        inet_diag_req_v2 body;
+    } request{};
+    request.header = {sizeof request, SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST, 0, 0};
+    request.body.sdiag_family = static_cast<std::uint8_t>(ends.client.any.sa_family);
+    request.body.sdiag_protocol = IPPROTO_TCP;
+    inet_diag_sockid& id = request.body.id;
+    id.idiag_sport = htons(ends.client.port());
+    id.idiag_dport = htons(ends.server.port());
+    ends.client.copy_host(id.idiag_src);
+    ends.server.copy_host(id.idiag_dst);
+    std::ranges::fill(id.idiag_cookie, INET_DIAG_NOCOOKIE);
+    struct {
+        nlmsghdr header;
+        inet_diag_msg body;
+    } response{};
+    const int kernel = socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
+    if (kernel < 0) return {};
+    const bool is_answered = send(kernel, &request, sizeof request, 0) > 0 &&
+                             recv(kernel, &response, sizeof response, MSG_DONTWAIT) > 0;
+    close(kernel);
+    if (!is_answered || response.header.nlmsg_type != SOCK_DIAG_BY_FAMILY) return {};
+    return response.body.idiag_inode;
+}
+
+// Finds that inode in the table of all connections, which is slow. Returns "0" for a closed one.
+std::string listed_inode(const PortFilter& is_wanted) {
     const auto port = [](const std::string& address) {
         std::uint16_t number = 0;
         std::from_chars(&address[address.find(':') + 1], address.data() + address.size(), number,
@@ -103,16 +168,17 @@ std::string socket_link(const PortFilter& is_wanted) {
         while (table) {
             for (std::string& column : columns) table >> column;
             if (table && columns[9] != "0" && is_wanted(port(columns[1]), port(columns[2])))
-                return "socket:[" + columns[9] + "]";
+                return columns[9];
             std::getline(table, columns[0]);
         }
     }
-    return "";
+    return "0";
 }
 
 bool has_link(int process, const std::string& link) {
     const std::string directory = "/proc/" + std::to_string(process) + "/fd/";
-    return std::ranges::any_of(numbered_entries(directory), [&](int descriptor) {
+    const std::vector<int> descriptors = numbered_entries(directory);
+    return std::any_of(descriptors.rbegin(), descriptors.rend(), [&](int descriptor) {
         std::array<char, 64> target{};
         const std::string path = directory + std::to_string(descriptor);
         return readlink(path.c_str(), target.data(), target.size() - 1) > 0 &&
@@ -126,16 +192,20 @@ bool has_link(int process, const std::string& link) {
 
 std::int32_t socket_owner(const PortFilter& is_wanted, std::int32_t likely) {
 #if defined(__APPLE__)
-    const auto processes = listed_by<int>(
-        [](void* into, int bytes) { return proc_listpids(PROC_ALL_PIDS, 0, into, bytes); });
+    const auto processes = [] {
+        return listed_by<int>(
+            [](void* into, int bytes) { return proc_listpids(PROC_ALL_PIDS, 0, into, bytes); });
+    };
     return first_process(processes, likely,
                          [&](int process) { return has_connection(process, is_wanted); });
 #else
-    // The kernel's table also has the closed connections of the last minute, so it is slow to read.
-    if (likely == getpid() && is_own_connection(is_wanted)) return likely;
-    const std::string link = socket_link(is_wanted);
-    if (link.empty()) return 0;
-    return first_process(numbered_entries("/proc"), likely,
+    const auto ends = own_connection(is_wanted);
+    if (ends && ends->is_own_client) return getpid();
+    const auto known = ends ? client_inode(*ends) : std::nullopt;
+    const std::string inode = known ? std::to_string(*known) : listed_inode(is_wanted);
+    if (inode == "0") return 0;
+    const std::string link = "socket:[" + inode + "]";
+    return first_process([] { return numbered_entries("/proc"); }, likely,
                          [&](int process) { return has_link(process, link); });
 #endif
 }

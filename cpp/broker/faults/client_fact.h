@@ -27,7 +27,7 @@ struct ClientFact {
         uncommitted,    // The group `name` has no committed offset in the partition.
         fetched,        // The connection has not fetched the partition from a lower `offset`.
         written,        // The client writes to the topic `name`.
-        inspected,      // The test itself looks at the topic `name` while a fault is set.
+        inspected,      // The test itself looks at the topic `name`.
     };
 
     Kind kind = Kind::member;
@@ -48,6 +48,7 @@ struct ClientTrace {
     using Key = std::tuple<ClientFact::Kind, std::string, TopicId, std::int32_t>;
 
     ClientProcess process;
+    bool is_looked_up = false;          // Whether `process` is final.
     std::map<Key, std::int64_t> noted;  // The facts that requests repeat, with their offsets.
     std::uint64_t fault_version = 0;    // At its last `inspected`.
 };

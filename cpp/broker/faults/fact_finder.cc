@@ -91,12 +91,15 @@ void FactFinder::note_response(const LoggedRequest& logged) {
 }
 
 void FactFinder::note_inspection(std::uint64_t fault_version) {
-    if (wire::ApiKey{call_->request.api_key} != wire::ApiKey::list_offsets) return;
+    const wire::ApiKey api{call_->request.api_key};
+    if (api != wire::ApiKey::list_offsets && api != wire::ApiKey::produce) return;
+    const auto kind =
+        api == wire::ApiKey::produce ? ClientFact::Kind::written : ClientFact::Kind::inspected;
     ClientTrace& trace = call_->request.peer->trace;
     if (std::exchange(trace.fault_version, fault_version) != fault_version) trace.noted.clear();
     shared_->subjects_of(call_->request.api_key)
         .visit_request(*call_->exchange, [&](const Subject& subject) {
-            note_once({ClientFact::Kind::inspected, std::string(subject.topic)});
+            note_once({kind, std::string(topic_of(*context_, subject))});
         });
 }
 

@@ -12,6 +12,7 @@
 #include "metadata/cluster_image.h"
 #include "runtime/coordinators/group_coordinator.h"
 #include "runtime/coordinators/transaction_coordinator.h"
+#include "runtime/partitions/partitions.h"
 #include "wire/fetch.h"
 #include "wire/metadata.h"
 #include "wire/produce.h"
@@ -32,6 +33,14 @@ bool is_node_client(std::string_view id) {
 
 bool ends_request(const Fault& fault) {
     return fault.effect == FaultEffect::fail || fault.effect == FaultEffect::lose_response;
+}
+
+// The process matters for a client that reads, writes or owns something, not for one that only
+// finds its brokers or manages topics.
+bool needs_process(const LoggedRequest& request) {
+    if (wire::ApiKey{request.api} == wire::ApiKey::find_coordinator) return false;
+    return !request.partitions.empty() || !request.groups.empty() ||
+           !request.transactional_id.empty();
 }
 
 }  // namespace
@@ -57,15 +66,14 @@ io::Task<Dispatch::Answer> FaultHook::run(Dispatch::Call* call) {
         // A forwarded request has passed the hook of the client's broker.
         if (peer.is_forwarded) return context_->dispatch->handle(call);
         if (request.client_id == cluster_client_id) {
-            if (!faults().empty()) FactFinder(context_, shared_, call).note_inspection(version_);
+            if (!faults().empty() || shared_->identifies_processes())
+                FactFinder(context_, shared_, call).note_inspection(version_);
             return context_->dispatch->handle(call);
         }
-        if (const auto address = io::parse_address(peer.address); address && !peer.application)
-            peer.trace.process = shared_->process_at(address->port);
         peer.application = request.client_id;
     }
     const bool is_produce = wire::ApiKey{request.api_key} == wire::ApiKey::produce;
-    if (!is_produce || !faults().empty()) return run_with_faults(call);
+    if (!is_produce || !faults().empty() || lacks_process(peer)) return run_with_faults(call);
     call->note.emplace(*call->exchange);
     return context_->dispatch->handle(call);
 }
@@ -82,6 +90,11 @@ io::Task<Dispatch::Answer> FaultHook::run_with_faults(Dispatch::Call* call) {
     const RequestContext* request = &call->request;
     const Subjects& subjects = shared_->subjects_of(request->api_key);
     LoggedRequest logged = describe_request(*context_, *request, subjects, *call->exchange);
+    // A fault may kill the client at its next request, which would be too late.
+    if (lacks_process(*request->peer) && (needs_process(logged) || !faults().empty())) {
+        co_await look_up_process(request->peer);
+        logged.process = request->peer->trace.process;
+    }
     FactFinder facts(context_, shared_, call);
     if (request->peer->application) facts.note_request();
     Plan plan;
@@ -127,6 +140,19 @@ io::Task<Dispatch::Answer> FaultHook::run_with_faults(Dispatch::Call* call) {
     if (logged.effect == FaultEffect::lose_response)
         answer = {Rope(), "a fault loses the response: " + plan.ending->text};
     co_return answer;
+}
+
+bool FaultHook::lacks_process(const Peer& peer) const {
+    return peer.application && !peer.trace.is_looked_up && shared_->identifies_processes();
+}
+
+io::Task<void> FaultHook::look_up_process(Peer* peer) {
+    const std::uint16_t port = io::parse_address(peer->address).value_or(io::Address()).port;
+    ClientProcess process;
+    const std::function<void()> work = [&] { process = shared_->process_at(port); };
+    co_await context_->partitions.ports().compute(work);
+    peer->trace.process = process;
+    peer->trace.is_looked_up = true;
 }
 
 // --- choosing faults

@@ -50,6 +50,9 @@ private:
     };
 
     io::Task<Dispatch::Answer> run_with_faults(Dispatch::Call* call);
+    bool lacks_process(const Peer& peer) const;
+    // Finds the client's process on a thread of the pool.
+    io::Task<void> look_up_process(Peer* peer);
     // Adds the faults that hit the request: those that hold it, or the others.
     void add_faults(Dispatch::Call* call, bool holds, Plan* plan);
     // Counts a selected request, and adds the fault if that is one which it hits.

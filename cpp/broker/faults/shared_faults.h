@@ -1,6 +1,6 @@
 // What the brokers of a cluster share with the test that disturbs them: the table of faults, a
 // count for each, and logs of the requests of applications and of facts about them. A node has it
-// only if it was started with it. All functions may be called from any shard, and none of them
+// only if it was started with it. All functions may be called from any thread, and none of them
 // waits for another process.
 #pragma once
 
@@ -27,7 +27,9 @@ public:
     virtual void confirm(std::int32_t fault) = 0;
     virtual void log(const LoggedRequest& request) = 0;
     virtual void note(const ClientFact& fact) = 0;
-    // Returns the process that has connected from this port, if the test has asked for processes.
+    // Returns whether a test has asked for the processes of clients.
+    virtual bool identifies_processes() const = 0;
+    // Returns the process that has connected from this port. Blocks, so no shard may call it.
     virtual ClientProcess process_at(std::uint16_t port) const = 0;
     // Returns Subjects::of(api). That code is large, and so the simulator does not link it.
     virtual const Subjects& subjects_of(std::int16_t api) const = 0;
