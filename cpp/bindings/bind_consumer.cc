@@ -121,6 +121,7 @@ public:
         if (!value_deserializer.is_none()) deserializers_.value = std::move(value_deserializer);
         auto made = consumer_options(bootstrap, options);
         reset_to_ = made.reset_to;
+        max_poll_interval_ = made.group.max_poll_interval;
         outages_ = made.brokers.outages;
         const Released released;
         consumer_ = std::make_unique<embedded::Consumer>(std::move(made), [alarm = alarm_] {
@@ -159,6 +160,46 @@ public:
             records_->put_back(records_->lock(), slices, 0);
             throw;
         }
+    }
+    // A partition, the id of its topic, consecutive records, and their size in bytes.
+    using Chunk = std::tuple<Place, std::string, py::list, std::size_t>;
+    // Polls for a run, which goes on with its other partitions while some are being revoked.
+    std::vector<Chunk> take_chunks(std::size_t most, Holder holder) {
+        auto lock = begin_poll(false);
+        const auto& rebalance = records_->rebalance(lock);
+        if (!is_taking_ || (rebalance && rebalance->kind != client::Rebalance::Kind::revoked)) {
+            return {};
+        }
+        const auto slices = records_->take(lock, most);
+        records_->hand_out(lock, slices, holder);
+        std::map<const Assigned*, TopicId> topic_ids;
+        for (const FetchedSlice& slice : slices) {
+            topic_ids[slice.partition.get()] = slice.partition->topic_id;
+        }
+        lock.unlock();
+        std::vector<Chunk> chunks;
+        try {
+            const Assigned* partition = nullptr;
+            for (const FetchedSlice& slice : slices) {
+                if (std::exchange(partition, slice.partition.get()) != slice.partition.get()) {
+                    chunks.emplace_back(Place(*slice.batch->topic, slice.batch->partition.value()),
+                                        topic_ids[partition].value().text(), py::list(), 0);
+                }
+                auto& [place, topic_id, list, size_bytes] = chunks.back();
+                append_records(slice, Deserializers(), list.ptr());
+                size_bytes += slice.end - slice.begin;
+            }
+        } catch (...) {
+            records_->put_back(records_->lock(), slices, 0);
+            throw;
+        }
+        return chunks;
+    }
+    // Makes the member leave its group unless it is polled in this time, or in the usual one if
+    // that is shorter.
+    void expect_poll(double seconds) {
+        const Duration shift = std::min(Duration(), duration(seconds) - max_poll_interval_);
+        records_->polled(locked(), embedded::Producer::now() + shift);
     }
     py::list sift(double timeout, std::size_t most, RecordSieve& sieve) {
         const Instant deadline = embedded::Producer::now() + duration(timeout);
@@ -584,6 +625,7 @@ private:
     std::size_t raised_count_ = 0;  // Likewise.
     std::shared_ptr<LoopAlarm> alarm_ = std::make_shared<LoopAlarm>();
     std::int64_t reset_to_ = -1;
+    Duration max_poll_interval_;
     Deserializers deserializers_;
     std::vector<FetchedSlice> spare_slices_;  // Empty; saves an allocation for each record.
     std::unique_ptr<embedded::Consumer> consumer_;
@@ -644,6 +686,8 @@ void bind_consumer(py::module_& module) {
              py::arg("value_deserializer"))
         .def("poll", &Consumer::poll)
         .def("poll_arrow", &Consumer::poll_arrow)
+        .def("take_chunks", &Consumer::take_chunks)
+        .def("expect_poll", &Consumer::expect_poll)
         .def("deserialized", &Consumer::deserialized)
         .def("step", &Consumer::step)
         .def("wake", &Consumer::wake)

@@ -66,8 +66,8 @@ io::Task<void> GroupMembership::advance() {
 void GroupMembership::note_idleness() {
     events().warn("the consumer has left group " + group_id_ + ", because it was not polled for " +
                   std::to_string(options_.max_poll_interval.to_milliseconds()) +
-                  " ms; the records after its last commit are read again. Poll more often, or "
-                  "raise max_poll_interval_ms");
+                  " ms, or not after a failed run; the records after its last commit are read "
+                  "again. Poll more often, or raise max_poll_interval_ms");
 }
 
 bool GroupMembership::report(Error error) {
