@@ -85,11 +85,20 @@ const DeclaredType* deciding_type(const DeclaredType* left, const DeclaredType* 
     return yields ? right : left;
 }
 
+// JSON has the shortest digits of a 32-bit float, such as 0.1. Rows and frames show it widened to
+// 64 bits, as 0.10000000149011612.
+bool widens_to(const JsonValue& field, const JsonValue& other) {
+    if (field.type == nullptr || !field.type->is_float32) return false;
+    const auto value = parse_real(field.content);
+    return value && static_cast<double>(static_cast<float>(*value)) == parse_real(other.content);
+}
+
 }  // namespace
 
 DeclaredType DeclaredType::of(const Field& field) {
     const Type& from = field.type;
     DeclaredType type{.name = field.name, .kind = from.kind, .is_local = from.form == Form::local};
+    type.is_float32 = from.form == Form::float32;
     if (const auto midnight = parse_timestamp("1970-01-01T00:00" + from.zone)) {
         type.fixed_offset = -*midnight;
     } else {
@@ -118,8 +127,11 @@ JsonValue typed_part(const JsonValue& whole, std::string_view name, JsonValue pa
 }
 
 std::optional<std::partial_ordering> order_by_type(const JsonValue& left, const JsonValue& right) {
-    if (left.kind == JsonValue::number && right.kind == JsonValue::number)
+    if (left.kind == JsonValue::number && right.kind == JsonValue::number) {
+        if (widens_to(left, right) || widens_to(right, left))
+            return std::partial_ordering::equivalent;
         return order_of_numbers(left.content, right.content);
+    }
     const DeclaredType* type = deciding_type(left.type, right.type);
     if (type == nullptr || std::max(left.kind, right.kind) != JsonValue::text) return std::nullopt;
     switch (type->kind) {

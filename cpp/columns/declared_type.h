@@ -25,6 +25,7 @@ struct DeclaredType {
     std::string name;
     Kind kind = Kind::null;  // Null if the values decide.
     bool is_local = false;
+    bool is_float32 = false;
     std::optional<TimeZone> zone = TimeZone();  // Empty if this machine does not know it.
     std::int64_t fixed_offset = 0;              // Microseconds, for a zone such as "+05:30".
     std::vector<std::string> categories;
