@@ -11,7 +11,17 @@ from inspect import signature
 from typing import TYPE_CHECKING, Any, Literal
 from uuid import UUID
 
-from pabal._base.arguments import INT32, INT64, items, timestamp, topic_name, whole
+from pabal._base.arguments import (
+    INT32,
+    INT64,
+    TopicName,
+    either,
+    items,
+    named,
+    timestamp,
+    topic_name,
+    whole,
+)
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import hint
 from pabal._base.local_clusters import Address
@@ -104,7 +114,7 @@ class Search:
     def __init__(
         self,
         bootstrap_servers: Address,
-        topic: str,
+        topic: TopicName,
         where: str | Expr | None = None,
         *,
         limit: int | None = 20,
@@ -269,7 +279,7 @@ def _checked_start(start: Start) -> int | datetime | dict[int, int] | None:
 
 def search(
     bootstrap_servers: Address,
-    topic: str,
+    topic: TopicName,
     where: str | Expr | None = None,
     **options: Any,
 ) -> Found:
@@ -290,23 +300,24 @@ def search(
     found = Found(list(running), running.report)
     stop = ["It stopped at max_bytes."] if found.report.ending == "max_bytes" else []
     for note in (*found.report.notes, *stop):
-        logging.getLogger("pabal").warning("search in %s: %s", topic, note)
+        logging.getLogger("pabal").warning("search in %s: %s", named(topic), note)
     return found
 
 
 def newest(
     bootstrap_servers: Address,
-    topic: str,
-    count: int,
+    topic: TopicName,
+    count: int | None = None,
     *,
+    limit: int | None = None,
     partitions: Iterable[int] | None = None,
     max_bytes: int = 32 << 20,
     **options: Any,
 ) -> Found:
     """Return the newest records of a topic, the newest first.
 
-    It stops at ``count`` records or ``max_bytes``. Partitions that cannot be read are listed in
-    ``report.problems``. The other options are those of `Search`.
+    It stops at ``limit`` (or ``count``) records, or at ``max_bytes``. Partitions that cannot be
+    read are listed in ``report.problems``. The other options are those of `Search`.
 
     Examples
     --------
@@ -315,7 +326,8 @@ def newest(
     >>> [record.value for record in newest(cluster.bootstrap_servers, "orders", 2)]
     [b'milk', b'coffee']
     """
+    most = either(limit=limit, count=count)
     running = Search(
-        bootstrap_servers, topic, limit=count, partitions=partitions, max_bytes=max_bytes, **options
+        bootstrap_servers, topic, limit=most, partitions=partitions, max_bytes=max_bytes, **options
     )
     return Found(list(running), running.report)

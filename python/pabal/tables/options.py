@@ -12,6 +12,7 @@ if TYPE_CHECKING:
     import polars
     from typing_extensions import TypeIs
 
+    from pabal._base.arguments import GroupName
     from pabal._base.duration import Duration
     from pabal._base.positions import Position
     from pabal.registry_client import RegistryClient
@@ -82,7 +83,7 @@ class ReadOptions(TypedDict, total=False):
     since: Position | Mapping[int, int] | None
     until: Position | Mapping[int, int] | None
     positions: MutableMapping[int, int] | None
-    group: str | None
+    group: GroupName | None
     key: object
     latest: bool
     limit: int | None
