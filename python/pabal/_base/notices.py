@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import inspect
+import logging
 import warnings
+from functools import lru_cache
 
 
 def warn(message: str) -> None:
@@ -12,3 +14,9 @@ def warn(message: str) -> None:
     while frame and frame.f_globals.get("__name__", "").startswith(("pabal.", "contextlib")):
         frame, level = frame.f_back, level + 1
     warnings.warn(message, RuntimeWarning, stacklevel=level)
+
+
+@lru_cache(maxsize=1024)
+def log_once(message: str) -> None:
+    """Log a warning about a call that may be right, which `warn` would fail in a strict test."""
+    logging.getLogger("pabal").warning("%s", message)
