@@ -87,7 +87,7 @@ def measure(report: Report, address: str, registry: str, count: int) -> None:
     topic, unique, mixed = (pabal.Topic(name, address) for name in ("orders", "unique", "mixed"))
     avro = pabal.Topic("avro", address, registry=registry)
     avro.to_polars(limit=1)  # These two load the libraries.
-    first_look("tenth", address)
+    first_look("orders", address)
     everything = min(cost(topic.to_polars) for _ in range(2))
     report.add("everything, processor s", "pabal", everything)
     for name, work in selections(topic, count).items():
@@ -101,9 +101,8 @@ def measure(report: Report, address: str, registry: str, count: int) -> None:
     of_avro, filtered = cost(avro.to_polars), cost(partial(avro.to_polars, "amount < 640"))
     report.add("Avro / JSON", "pabal", of_avro / everything, "≤ 2")
     report.add("60% of Avro by a text filter / all of it", "pabal", filtered / of_avro, "≤ 1.2")
-    large, small = (cost(partial(first_look, name, address)) for name in ("orders", "tenth"))
-    report.add("SQL's `limit 5` on many frames, processor s", "pabal", large)
-    report.add("SQL's `limit 5` / the same on a tenth", "pabal", large / small)
+    of_frames = cost(partial(first_look, "orders", address))
+    report.add("SQL's `limit 5` on many frames / everything", "pabal", of_frames / everything)
     by_headers = cost(partial(first_look, "avro", address, registry))
     report.add("SQL's `limit 5` on Avro / all of it", "pabal", by_headers / of_avro)
 
@@ -114,11 +113,10 @@ def run(options: Options) -> None:
     report = Report(f"Reading a part of {count:,} records")
     with closing(Pabal()) as server, Registry(address := f"127.0.0.1:{server.port}") as registry:
         with pabal.Admin(address) as admin:
-            for name in ("orders", "unique", "mixed", "tenth", "avro"):
+            for name in ("orders", "unique", "mixed", "avro"):
                 admin.create_topic(name, PARTITIONS)
-        for name, rows in (("orders", orders(count)), ("tenth", orders(count // 10))):
-            for frame in rows.iter_slices(FRAME_ROWS):
-                pabal.Topic(name, address).write(frame, key="customer")
+        for frame in orders(count).iter_slices(FRAME_ROWS):
+            pabal.Topic("orders", address).write(frame, key="customer")
         pabal.Topic("unique", address).write(orders(count), key="id")
         write_mixed_keys(pabal.Topic("mixed", address), count)
         write_avro(address, registry.url, count)

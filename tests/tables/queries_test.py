@@ -123,18 +123,19 @@ def test_declared_columns_are_found_without_the_values(topic: Topic, decoded: li
     assert query.fetchall() == [(7,)]
 
 
+def test_a_count_in_the_header_of_a_frame_is_ignored(topic: Topic, decoded: list[int]) -> None:
+    """Version 0.2.0 wrote it into the last record of a frame."""
+    topic.write(MANY)
+    checksum = topic.head(1)[0].headers["pabal.frame"]
+    topic.write({"n": 300}, headers={"pabal.frame": b"%s:301" % checksum})
+    lazy = topic.scan_polars(metadata=False)
+    assert sum(decoded) < 100
+    assert lazy.collect()["n"].to_list() == list(range(301))
+
+
 @pytest.mark.usefixtures("decoded")
-def test_only_the_ends_of_like_frames_are_fetched(
-    cluster: Cluster, topic: Topic, wide: Topic, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    wide.write(pl.select(n=pl.int_range(20_000)), key="n")  # More than one chunk.
-    wide.write(MANY)
-    Topic(wide.name, cluster.bootstrap_servers).write(MANY, key="n")
-    wide.write({"small": True})
-    with monkeypatch.context() as patch:
-        patch.delattr("pabal.tables.examples.RecordExamples")
-        schema = wide.scan_polars(metadata=False).collect_schema()
-    assert schema == {"n": pl.Int64, "small": pl.Boolean}
+def test_a_query_knows_a_field_that_was_added_to_a_copied_row(topic: Topic, wide: Topic) -> None:
+    wide.write(pl.select(n=pl.int_range(1000)))
     rows = wide.read()
     rows[333].value["late"] = 7
     topic.write(rows)

@@ -11,7 +11,7 @@ import polars as pl
 import pyarrow as pa
 import pytest
 
-from pabal import Topic
+from pabal import Cluster, Topic
 from pabal.rows.layout import layout_of
 
 SALES = pd.DataFrame({"city": ["Oslo", "Oslo", "Lima"], "till": [1, 1, 2], "cups": [1, 2, 5]})
@@ -77,3 +77,13 @@ def test_a_sum_of_duckdb_is_a_number(topic: Topic) -> None:
 def test_timestamps_in_seconds_are_noticed(topic: Topic) -> None:
     with pytest.warns(RuntimeWarning, match="field at seems to count seconds"):
         assert topic.write([{"at": 1_700_000_000}], timestamp="at") == 1
+
+
+def test_a_write_only_writes(
+    cluster: Cluster, wide: Topic, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with monkeypatch.context() as patch:
+        patch.delattr("pabal.search.reader.Consumer")
+        for _ in range(2):
+            Topic(wide.name, cluster.bootstrap_servers).write(pl.select(n=pl.int_range(300)))
+    assert len({tuple(row.headers) for row in wide}) == 1

@@ -6,7 +6,6 @@ import html
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
 from datetime import date, timedelta
-from functools import partial
 from typing import TYPE_CHECKING, Any, cast, overload
 
 from pabal import _requests
@@ -322,7 +321,7 @@ class Topic(TopicHandle):
         >>> orders.read(latest=True).keys
         ['bob']
         """
-        from pabal.tables import FileOptions, Rows, frame_marks, write_checks, writing
+        from pabal.tables import FileOptions, Rows, write_checks, writing
         from pabal.tables.chunks import Recipe
 
         timestamp = either(time=time, timestamp=timestamp)
@@ -349,9 +348,6 @@ class Topic(TopicHandle):
             chunks = writing.with_time(chunks, timestamp)
         chunks = write_checks.watching_times(chunks, recipe, self.config)
         chunks = write_checks.watching_formats(chunks, recipe)
-        access = self._admin(), self._login({}), self._name
-        earlier_count = partial(frame_marks.count_before, *access, self._written)
-        chunks = frame_marks.with_count(chunks, earlier_count)
         settings = self._login(options)
         count, self._written = writing.send(settings, self._name, chunks, partition, headers)
         return count

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable
 from contextlib import closing
 
 from pabal._core import RecordExamples
@@ -11,7 +10,7 @@ from pabal.records import Record
 from pabal.rows.column_types import ANY, NULL, VARIANT, Type, structure_of
 from pabal.rows.registry_formats import framed
 from pabal.search.declarations import HEADERS, layout_if_valid
-from pabal.tables.frame_marks import FEW_ROWS, are_others_alike, checksum_in
+from pabal.tables.frame_marks import checksum_in
 from pabal.tables.json_columns import json_object
 from pabal.tables.scan import Scan
 
@@ -23,24 +22,8 @@ def examples_of(scan: Scan) -> list[Record] | None:
     """Return records that fix all columns; None if a few cannot."""
     if scan.options.get("value_deserializer"):
         return None
-    examples = _ends_of_frames(scan) or _of_each_kind(scan)
+    examples = _of_each_kind(scan)
     return examples if examples and _show_plain_types(examples) else None
-
-
-def _ends_of_frames(scan: Scan) -> list[Record]:
-    """Return both ends of each partition, if only frames like theirs lie between them."""
-    if any(scan.options.get(name) is not None for name in ("partition", "partitions", "until")):
-        return []
-
-    def records_in(part: Callable[[range], range]) -> list[Record]:
-        ranges = {partition: part(span) for partition, span in scan.ranges.items()}
-        return [record for records in scan.within(ranges).lists() for record in records]
-
-    lasts = records_in(lambda span: span[-FEW_ROWS:])  # These include a small frame at the end.
-    if not are_others_alike(lasts, sum(span.stop for span in scan.ranges.values())):
-        return []
-    firsts = records_in(lambda span: span[:-FEW_ROWS][:_OF_A_KIND])
-    return [*firsts, *lasts] if all(_declares_all(record, scan) for record in firsts) else []
 
 
 def _of_each_kind(scan: Scan) -> list[Record]:
