@@ -68,10 +68,10 @@ def test_types_do_not_depend_on_values(topic: Topic, wide: Topic, avro: Avro) ->
     row = {"note": None, "days": {"paid": date(2026, 1, 1)}, "event": {"a": 1}}
     topic.write([row], keys=[7], key_serializer=avro("int"), value_serializer=serializer)
     assert topic.to_arrow(columns=["key", *row]).schema.types == [
-        pa.int32(),
+        pa.int64(),
         pa.string(),
         pa.map_(pa.string(), pa.date32()),
-        pa.struct({"a": pa.int32(), "b": pa.date32()}),
+        pa.struct({"a": pa.int64(), "b": pa.date32()}),
     ]
     assert topic.to_pandas()["days"][0] == row["days"]
     wide.write(topic.to_arrow(columns=["days"]), value_serializer=avro(record("Sale", days=days)))

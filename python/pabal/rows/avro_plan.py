@@ -4,20 +4,45 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Set
 from contextlib import suppress
+from copy import deepcopy
 from dataclasses import dataclass, field, replace
-from functools import reduce
+from functools import cached_property, reduce
 from itertools import chain, repeat
 from typing import Any
 from uuid import UUID
 
 from pabal import _core
 from pabal.rows.avro import own_name
-from pabal.rows.column_types import NULL, TEXT, VARIANT, Type, list_of, structure_of, type_named
+from pabal.rows.column_types import (
+    NULL,
+    TEXT,
+    VARIANT,
+    Field,
+    Type,
+    list_of,
+    structure_of,
+    type_named,
+)
 from pabal.rows.inference import widened
 from pabal.rows.integer_encodings import DAY, decimal_text, iso_time
 from pabal.rows.json_values import to_json
 
-Defaults = Mapping[str, Mapping[str, object]]  # By the names of a record and of its field.
+
+@dataclass(frozen=True)
+class Default:
+    """The type of a field, and the JSON of its default."""
+
+    type: Type
+    json: str
+
+    @cached_property
+    def value(self) -> object:
+        """The default as a row shows it."""
+        schema, text = (Field("value", self.type),), f'{{"value":{self.json}}}'
+        return _core.Frame.decode("json", schema, [text.encode()]).column("value")[0]
+
+
+Defaults = Mapping[str, Mapping[str, Default]]  # By the names of a record and of its field.
 
 # The kind of node and the name of the type.
 _PRIMITIVES = {
@@ -82,24 +107,48 @@ class AvroPlan:
     def json_of_fields(self, names: Set[str]) -> _core.AvroJson:
         """Return a `json` that leaves out other fields, if the schema is a record with these."""
         root, *others = self._nodes
+        written = list(root.type.columns)[: len(root.children)]
         is_recursive = any(0 in node.children for node in self._nodes)
-        if root.kind != "record" or is_recursive or not names or names - root.type.columns.keys():
+        if root.kind != "record" or is_recursive or not names or names - set(written):
             return self.json
         joints = chain("{", repeat(","))
-        texts = [
-            f"{next(joints)}{to_json(name)}:" if name in names else "" for name in root.type.columns
-        ]
+        texts = [f"{next(joints)}{to_json(name)}:" if name in names else "" for name in written]
         return _core.AvroJson([replace(root, texts=[*texts, "}"]), *others])
 
     def defaults(self) -> Defaults:
-        """Return the defaults other than null, as JSON data. Avro's readers ignore invalid ones."""
-        found: dict[str, dict[str, object]] = {}
+        """Return the defaults other than null. Avro's readers ignore invalid ones."""
+        found: dict[str, dict[str, Default]] = {}
         for index, record in self._records.items():
             for member, child in zip(record["fields"], self._nodes[index].children, strict=True):
                 with suppress(TypeError, ValueError, AttributeError, OverflowError, RecursionError):
                     if (value := self._default(member.get("default"), child)) is not None:
-                        found.setdefault(record["name"], {})[own_name(member)] = value
+                        default = Default(self._nodes[child].type, to_json(value))
+                        found.setdefault(record["name"], {})[own_name(member)] = default
         return found
+
+    def substitute_names(self) -> set[str]:
+        """Return the names that only rows show, of columns whose own names Avro forbids."""
+        members = [member for record in self._records.values() for member in record["fields"]]
+        return {member["name"] for member in members} - set(map(own_name, members))
+
+    def add_defaults(self, value: Any, index: int = 0) -> None:
+        """Give the ``added`` fields to a value that fastavro has read."""
+        node = self._nodes[index]
+        match node.kind, value:
+            case "choice", _:
+                for child in node.children:
+                    self.add_defaults(value, child)
+            case ("array", list()) | ("map", dict()):
+                for item in value.values() if isinstance(value, dict) else value:
+                    self.add_defaults(item, node.children[0])
+            case "record", dict():
+                record = self._records[index]
+                if list(value) == [member["name"] for member in record["fields"]]:
+                    for item, child in zip(value.values(), node.children, strict=True):
+                        self.add_defaults(item, child)
+                    for name in list(node.type.columns)[len(value) :]:
+                        default = self._added[record["name"]][name]
+                        value[name] = deepcopy(default.value)
 
     def _add(self, avro: Any) -> int:
         """Add the nodes of a schema, and return the index of the first."""
@@ -138,12 +187,14 @@ class AvroPlan:
 
     def _record(self, avro: Any) -> _Node:
         children = {own_name(member): self._add(member["type"]) for member in avro["fields"]}
-        added = self._added.get(avro["name"], {})
+        defaults = self._added.get(avro["name"], {})
+        added = {name: defaults[name] for name in defaults if name not in children}
         members = [f"{to_json(name)}:" for name in children]
-        members += [to_json({name: added[name]})[1:-1] for name in added if name not in children]
+        members += [f"{to_json(name)}:{default.json}" for name, default in added.items()]
         texts = list(map(str.__add__, chain("{", repeat(",")), members)) or ["{"]
         texts[len(children) :] = ["".join(texts[len(children) :]) + "}"]
-        kind = structure_of({name: self._nodes[child].type for name, child in children.items()})
+        types = {name: self._nodes[child].type for name, child in children.items()}
+        kind = structure_of(types | {name: default.type for name, default in added.items()})
         return _Node("record", kind, list(children.values()), texts)
 
     def _union(self, children: list[int]) -> _Node:

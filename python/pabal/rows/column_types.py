@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Literal
 
@@ -58,6 +58,12 @@ class Type:
         """This type as the engine sees it."""
         plain = Type(self.kind, self.fields, self.form, self.precision, self.scale, self.zone)
         return plain.with_members(lambda member: member.plain)
+
+    def nested(self) -> Iterator[Type]:
+        """Yield this type, and those of its fields or items at any depth."""
+        yield self
+        for member in self.fields:
+            yield from member.type.nested()
 
     def with_members(self, change: Callable[[Type], Type]) -> Type:
         """Return this type with other types for its fields or items."""

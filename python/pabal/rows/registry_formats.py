@@ -9,9 +9,11 @@ from typing import Any, Literal, NamedTuple, Protocol
 from pabal._base.libraries import library
 from pabal.registry_client import RegistryClient, RegistryError, RegistryUnavailableError
 from pabal.rows.json_values import from_json, to_json
+from pabal.rows.protobuf_types import message_fields
 
 Part = Literal["key", "value"]
 
+PARTS: tuple[Part, ...] = ("key", "value")
 SCHEMA_IDS = {"key": "__key_schema_id", "value": "__value_schema_id"}  # The names of headers.
 # Binary data may start like an id, and each new one costs a request.
 _MOST_UNKNOWN_IDS = 100
@@ -38,6 +40,12 @@ class Decoded(NamedTuple):
     json: bytes
     format: str
     schema_id: int | uuid.UUID | None
+    source: object = None  # What Avro's or Protobuf's library has read.
+
+    @property
+    def shown(self) -> object:
+        """The key or value of the record's row."""
+        return from_json(self.json) if self.source is None else message_fields(self.source)
 
     @property
     def label(self) -> str:
@@ -93,7 +101,7 @@ class Decoder:
                 return Decoded(data[prefix_bytes:], _FORMATS[kind], schema_id)
             value = self.deserialize(*frame)
             text = to_json(value if kind == "AVRO" else _fields_of(value))
-            return Decoded(text.encode(), _FORMATS[kind], schema_id)
+            return Decoded(text.encode(), _FORMATS[kind], schema_id, value)
         except Exception as error:  # The libraries raise all kinds of errors for damaged data.
             reason = str(error) or type(error).__name__
             if isinstance(error, RegistryUnavailableError):
@@ -130,10 +138,15 @@ class Decoder:
 
 
 def _fields_of(message: Any) -> object:
-    # Without the defaults, `amount == 0` would find nothing.
-    return library("google.protobuf.json_format", "protobuf").MessageToDict(
-        message,
-        always_print_fields_with_no_presence=True,
-        preserving_proto_field_name=True,
-        descriptor_pool=message.DESCRIPTOR.file.pool,
-    )
+    """Return Protobuf's own JSON, which the console can send again."""
+    json_format = library("google.protobuf.json_format", "protobuf")
+    try:
+        # Without the defaults, `amount == 0` would find nothing.
+        return json_format.MessageToDict(
+            message,
+            always_print_fields_with_no_presence=True,
+            preserving_proto_field_name=True,
+            descriptor_pool=message.DESCRIPTOR.file.pool,
+        )
+    except (TypeError, ValueError, json_format.Error):  # Such as an Any of an unknown type.
+        return message_fields(message)

@@ -19,6 +19,7 @@ import base64
 import io
 import json
 from collections.abc import Mapping
+from copy import copy
 from functools import cache
 from typing import Any
 
@@ -367,6 +368,22 @@ def has_record_schema(serializer: object) -> bool:
     """Return whether a serializer expects objects with named fields."""
     schema = getattr(serializer, "_schema", None)
     return isinstance(schema, dict) and schema.get("type") in ("record", "object")
+
+
+def is_lossless(deserializer: object, data: bytes) -> bool:
+    """Return whether this is one of pabal's deserializers, and returns all fields of ``data``."""
+    if type(deserializer) is ProtobufDeserializer:
+        message = deserializer(data)
+        size_bytes = message.ByteSize()
+        message.DiscardUnknownFields()
+        return bool(message.ByteSize() == size_bytes)
+    if type(deserializer) is not AvroDeserializer:
+        return type(deserializer) is JsonSchemaDeserializer
+    if deserializer._schema is None or not deserializer._has_ids:
+        return True
+    as_written = copy(deserializer)
+    as_written._schema = None
+    return repr(as_written(data)) == repr(deserializer(data))  # NaN equals nothing.
 
 
 def _parsed_avro(schema: object, imports: Mapping[str, str]) -> Any:

@@ -7,7 +7,6 @@ from dataclasses import replace
 
 from pabal import _core
 from pabal.records import Record
-from pabal.registry_client import RegistryError
 from pabal.rows.column_types import NULL, TEXT, Field, Type, structure_of
 from pabal.rows.json_values import from_json, to_json
 from pabal.rows.layout import DESCRIBING, Layout, layout_of
@@ -30,7 +29,10 @@ def layout_if_valid(record: Record, schema: Type | None = None) -> Layout:
 class Declarations:
     """Describes records for the ``terms`` of a condition."""
 
-    def __init__(self, terms: list[Term], topic: str, decoder: RecordDecoder | None) -> None:
+    def __init__(
+        self, terms: list[Term], topic: str, decoder: RecordDecoder | None, is_deserialized: bool
+    ) -> None:
+        self._is_deserialized = is_deserialized
         self._read = _names(terms, "member")
         self._watched = _names(terms, "watch", "if_field")
         self._outer_fields = _outer_fields(terms)
@@ -56,23 +58,20 @@ class Declarations:
         if not (decoder and frame and (decoded := decoder.decode(record, "value"))):
             return None, None, 0
         if decoded.format == "Protobuf":
-            return message_type(getattr(decoder.deserialize(*frame), "DESCRIPTOR", None)), None, 0
+            return message_type(getattr(decoded.source, "DESCRIPTOR", None)), None, 0
         if decoded.format != "Avro":
             fields = from_json(decoded.json)
             names = fields if isinstance(fields, dict) else ()
             return structure_of(dict.fromkeys(names, NULL)), None, 0
-        from pabal.rows.avro_plan import AvroPlan
-        from pabal.rows.avro_reading import AvroReader
+        from pabal.rows.avro_defaults import AvroDefaults
 
         schema_id, data, prefix_bytes = frame
-        reader, defaults = AvroReader(registry=decoder.registry), None
-        # As in a frame, an old record has the default of a new field.
-        with suppress(RegistryError):  # The user may have the right to look up ids only.
-            if latest := reader.latest(self._subject):
-                defaults = AvroPlan(latest.schema).defaults()
-        plan = AvroPlan(reader.reading_of(schema_id).schema, added=defaults)
+        plan = AvroDefaults(decoder.registry, self._subject, self._read).plan(schema_id)
+        is_computed = self._is_deserialized and self._outer_fields - plan.type.columns.keys()
+        if not self._read or is_computed or self._read & plan.substitute_names():
+            return plan.type, None, 0  # Python decodes the fields that only rows have.
         id_bytes = prefix_bytes if data == record.value else 0  # Else the id is in a header.
-        return plan.type, plan.json_of_fields(self._outer_fields) if self._read else None, id_bytes
+        return plan.type, plan.json_of_fields(self._outer_fields), id_bytes
 
     def _pruned(self, whole: Type) -> Type:
         fields = (

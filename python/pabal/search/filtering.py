@@ -2,21 +2,23 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, NamedTuple
-from uuid import UUID
 
 from pabal import _core
 from pabal._base.guesses import nearest
 from pabal._base.plurals import counted
 from pabal.consumer import Consumer, poller_of
 from pabal.records import Record
-from pabal.search.number_keys import forms_of, number_in
-from pabal.search.terms import KEY, FilterError, Term, all_of, call, compare, constant, walk
-from pabal.serializers import RegistryUnavailableError
+from pabal.search.field_paths import paths_into
+from pabal.search.number_keys import number_in
+from pabal.search.terms import VALUE, FilterError, Term, walk
+from pabal.serializers import Deserializer, RegistryUnavailableError
 
 if TYPE_CHECKING:
     from pabal.registry_client import RegistryClient
     from pabal.search.decoding import Part, RecordDecoder
+    from pabal.search.part_view import PartView
     from pabal.streams import Expr
 
 # Records of one poll. Fewer if Python decodes them, so that cancelling stays quick.
@@ -34,41 +36,47 @@ class Sifted(NamedTuple):
 
 
 class Sieve:
-    """A filter with its counts, for one thread."""
+    """A filter with its counts, for one thread. ``deserializers`` are those of its reader."""
 
     def __init__(
         self,
         where: str | Expr | Term | None = None,
-        key: str | bytes | int | UUID | None = None,
         registry: str | RegistryClient | None = None,
         topic: str = "",
+        deserializers: Mapping[Part, Deserializer | None] | None = None,
     ) -> None:
         self.read_count = 0
         self.read_bytes = 0
         self._filter: _core.FilteringSieve | None = None
         self._decoder: RecordDecoder | None = None
+        self._views: dict[Part, PartView] = {}
+        self._is_deserialized = False  # Then Python has to see each record.
         self._failure_count = 0
         self._failure = ""
         self._core = _core.RecordSieve()
-        if where is None and key is None:
+        if where is None:
             return
-        conditions = [] if key is None else [_has_key(key)]
-        condition = all_of(conditions if where is None else [*conditions, condition_of(where)])
+        self._condition = condition = condition_of(where)
         terms = list(walk(condition))
-        self._functions = {term._function for term in terms}
-        self._condition = condition
-        from pabal.search.declarations import HEADERS, Declarations  # They load the formats.
+        from pabal.rows.registry_formats import PARTS  # They load the formats.
+        from pabal.search.declarations import HEADERS, Declarations
         from pabal.search.decoding import decoder_for
+        from pabal.search.part_view import PartView
 
-        if registry is not None or topic.startswith("__"):
-            self._decoder = decoder_for(topic, registry)
-        describe = Declarations(terms, topic, self._decoder)
+        self._decoder = decoder_for(topic, registry)
+        for part in PARTS:
+            view = PartView(part, terms, self._decoder, (deserializers or {}).get(part))
+            if Term(f"decoded_{part}") in terms:
+                self._views[part] = view
+                self._is_deserialized |= view.deserializer is not None
+        describe = Declarations(terms, topic, self._decoder, self._is_deserialized)
+        is_decoded = self._decoder is not None or self._is_deserialized
         try:
-            self._core = self._filter = _core.FilteringSieve(
-                condition, self._decoder is not None, HEADERS, describe
-            )
+            self._filter = _core.FilteringSieve(condition, is_decoded, HEADERS, describe)
         except ValueError as error:
             raise FilterError(str(error)) from None
+        if not self._is_deserialized:
+            self._core = self._filter
 
     def restrict(self, times: range, offsets: _core.OffsetSet | None = None) -> None:
         """Let `poll` judge only the records with these timestamps and offsets."""
@@ -87,7 +95,7 @@ class Sieve:
         for partition, count, size, first_timestamp, last_timestamp, taken in runs:
             self.read_count += count
             self.read_bytes += size
-            if self._filter and self._filter.encoded_count:
+            if self._is_deserialized or (self._filter and self._filter.encoded_count):
                 records = taken.select(list(map(self.matches, taken)))
             else:
                 records = self.confirmed(taken)
@@ -105,23 +113,19 @@ class Sieve:
         )
 
     def _decoded(self, record: Record, part: Part) -> bytes | None:
-        if self._decoder is None or f"decoded_{part}" not in self._functions:
-            return None
         try:
-            if decoded := self._decoder.decode(record, part):
-                return decoded.json
+            return self._views[part].json(record) if part in self._views else None
         except ValueError as error:
-            # A large number starts like the id of a schema.
-            is_number = part == "key" and number_in(record.key or b"") is not None
-            if not is_number or isinstance(error.__cause__, RegistryUnavailableError):
-                self.note_failure(error)
+            self.note_failure(error, record.key if part == "key" else None)
         data: bytes | None = getattr(record, part)
         return data
 
-    def note_failure(self, error: ValueError) -> None:
-        """Count a key or value that could not be decoded."""
-        self._failure_count += 1
-        self._failure = self._failure or str(error)
+    def note_failure(self, error: Exception, key: bytes | None = None) -> None:
+        """Count what could not be decoded, unless it is a ``key`` with a number in binary form."""
+        # A large number starts like the id of a schema.
+        if number_in(key or b"") is None or isinstance(error.__cause__, RegistryUnavailableError):
+            self._failure_count += 1
+            self._failure = self._failure or str(error)
 
     def findings(self) -> tuple[int, int, list[str]]:
         """Return the numbers of undecoded and incomparable records, and sentences about them."""
@@ -225,11 +229,7 @@ def condition_of(where: str | Expr | Term) -> Term:
     return expressions.translate(where)
 
 
-def _has_key(key: object) -> Term:
-    if isinstance(key, str):
-        return compare("equal", KEY, constant(key))
-    if isinstance(key, bytes):
-        return call("equal", KEY, constant(key))
-    if isinstance(key, int | UUID) and not isinstance(key, bool):
-        return call("any", *map(_has_key, [*forms_of(key).values(), str(key)]))
-    raise TypeError(f"key must be a str, bytes, an int or a UUID, not {type(key).__name__}")
+def fields_in(where: str | Expr | Term | None) -> set[str]:
+    """Return the names of the value's fields that a filter reads, also of nested ones."""
+    paths = [] if where is None else paths_into(VALUE, walk(condition_of(where)))
+    return {step for path in paths for step in path if isinstance(step, str)}

@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from decimal import Decimal
 
 from pabal.rows.column_types import Type
+from pabal.rows.json_values import to_text
 
 _SWAPPED = {"greater": "less", "greater_equal": "less_equal"}
 
@@ -118,16 +119,25 @@ def either_spelling(term: Term, test: Callable[[Term], Term], joint: str = "any"
 
 def compare(function: str, left: Term, right: Term) -> Term:
     """Return a comparison, or a test of a text such as ``starts_with``."""
+    joint = "all" if function == "not_equal" else "any"
     if isinstance(left, _Bytes) or isinstance(right, _Bytes):
-        left, right = (term if is_raw(term) else call("bytes", term) for term in (left, right))
+        decoded = (term if is_raw(term) else call("bytes", term) for term in (left, right))
+        as_bytes = compare(function, *decoded)
+        if function not in ("equal", "not_equal") or is_raw(left) or is_raw(right):
+            return as_bytes
+        # Nothing declares the bytes within a key, or in the result of a deserializer.
+        return call(joint, as_bytes, call(function, _as_in_json(left), _as_in_json(right)))
     if function in _SWAPPED:
         function, left, right = _SWAPPED[function], right, left
     if function in ("equal", "not_equal") and is_raw(right):
         left, right = right, left
     if function.startswith("less") or right._function in ("number", "boolean"):
         return call(function, plain(left), plain(right))
-    joint = "all" if function == "not_equal" else "any"
     return either_spelling(left, lambda one: call(function, one, plain(right)), joint)
+
+
+def _as_in_json(term: Term) -> Term:
+    return constant(to_text(term._value)) if isinstance(term, _Bytes) else term
 
 
 def matches(term: Term, pattern: str) -> Term:

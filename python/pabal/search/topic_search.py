@@ -9,7 +9,6 @@ from contextlib import closing
 from datetime import datetime, timedelta
 from inspect import signature
 from typing import TYPE_CHECKING, Any, Literal
-from uuid import UUID
 
 from pabal._base.arguments import (
     INT32,
@@ -73,10 +72,10 @@ class Search:
     start : mapping or position, optional
         Where to continue within the bounds, usually the ``report.rest`` of an earlier search.
         ``"newest"`` goes back from there.
-    partitions : iterable of int, optional
-        By default all.
-    key : str, bytes, int or UUID, optional
-        Only records with this key. A number or a UUID is found as text and in binary form.
+    partition, partitions : int, iterable of int, optional
+        One partition, or several; by default all.
+    key : object, optional
+        Only records with this key, as for `pabal.Topic.read`.
     isolation_level : "read_uncommitted" or "read_committed"
         The first also finds the records of aborted and open transactions.
     registry : str or RegistryClient, optional
@@ -122,8 +121,9 @@ class Search:
         since: Position | None = None,
         until: Position | None = None,
         start: Start = None,
+        partition: int | None = None,
         partitions: Iterable[int] | None = None,
-        key: str | bytes | int | UUID | None = None,
+        key: object = None,
         isolation_level: IsolationLevel = "read_uncommitted",
         registry: str | RegistryClient | None = None,
         max_bytes: int | None = 256 << 20,
@@ -146,6 +146,9 @@ class Search:
         if order == "live" and until is not None:
             raise ValueError("a live search has no end: leave out until, or use order='oldest'")
         self._chosen = None
+        partitions = either(
+            partitions=partitions, partition=None if partition is None else [partition]
+        )
         if partitions is not None:
             given = items(partitions, "partitions")
             self._chosen = {whole(one, "a partition's number", 0, INT32) for one in given}
@@ -153,7 +156,12 @@ class Search:
             math.inf if limit is None else whole(limit, "limit", 1),
             math.inf if max_bytes is None else whole(max_bytes, "max_bytes", 1),
         )
-        self._sieve = Sieve(where, key, registry, self._topic)
+        if key is None:
+            self._sieve = Sieve(where, registry, self._topic)
+        else:
+            from pabal.search.key_choice import KeySieve  # It loads the formats.
+
+            self._sieve = KeySieve(key, where, registry, self._topic)
         self._sieve.restrict(times_between(self._since, self._until))
         patience = seconds(timeout, "timeout")
         self._reader = Reader(

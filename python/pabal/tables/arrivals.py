@@ -20,8 +20,8 @@ from pabal.consumer import Consumer, poller_of, watch_truncations
 from pabal.descriptions import TopicPartition
 from pabal.group import Group, final_commits_of
 from pabal.records import Record
+from pabal.search.filtering import fields_in
 from pabal.tables.decoding import RowDecoder
-from pabal.tables.key_choice import sieve_for
 from pabal.tables.options import Condition, WaitOptions, check_options
 from pabal.tables.row import Row
 from pabal.tables.row_list import Rows
@@ -58,9 +58,10 @@ class Arrivals:
             )
         self._function = where if callable(where) else None
         key = options.get("key")
-        self._sieve = sieve_for(topic, None if callable(where) else where, options)
+        condition = None if callable(where) else where
+        self._decoder = RowDecoder(options, topic, fields_in(condition))
+        self._sieve = self._decoder.sieve(condition)
         self._noun = "record" if where is None and key is None else "matching record"
-        self._decoder = RowDecoder(options)
         self._matches: dict[TopicPartition, list[Row]] = {}
         self._firsts: dict[TopicPartition, int] = {}  # Where the reading began.
         self._unjudged: deque[Record] = deque()  # They outlast an error that passes.

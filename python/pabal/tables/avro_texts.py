@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Set
 from contextlib import suppress
 from copy import copy
-from functools import cached_property
 from typing import Any, NamedTuple
 
 from pabal.registry_client import RegistryClient, RegistryError
 from pabal.rows.arrow_types import pa, pc
-from pabal.rows.avro_plan import AvroPlan
-from pabal.rows.avro_reading import AvroReader
+from pabal.rows.avro_defaults import AvroDefaults
+from pabal.rows.avro_plan import AvroPlan, Defaults
 from pabal.rows.column_types import Type, structure_of
 from pabal.rows.registry_formats import Part, frame_in
 
@@ -28,13 +27,16 @@ class Texts(NamedTuple):
 class AvroTexts:
     """The schemas that have appeared so far. Each lends its `defaults` to its other versions."""
 
-    def __init__(self, part: Part, registry: str | RegistryClient) -> None:
+    def __init__(
+        self, part: Part, registry: str | RegistryClient, topic: str, fields: Set[str]
+    ) -> None:
         self._part = part
         self._registry = RegistryClient(registry) if isinstance(registry, str) else registry
+        self._versions = AvroDefaults(self._registry, f"{topic}-{part}", fields)
         self._seen: set[bytes] = set()
         self._schemas: dict[bytes, Any] = {}  # By the prefix with their id.
         self._plans: dict[bytes, AvroPlan] = {}
-        self.defaults: dict[str, dict[str, object]] = {}
+        self.defaults: Defaults = {}
 
     def __deepcopy__(self, memo: object) -> AvroTexts:
         twin = copy(self)  # The registry and the plans cannot be copied, and do not change.
@@ -72,17 +74,11 @@ class AvroTexts:
             if prefix not in self._seen and (frame := frame_in(prefix)) and frame[0]:
                 with suppress(RegistryError):  # `RowDecoder` reports it for each record.
                     if self._registry.schema(frame[0]).schema_type == "AVRO":
-                        self._schemas[prefix] = self._reader.reading_of(frame[0]).schema
+                        self._schemas[prefix] = self._versions.schema(frame[0])
                 self._seen.add(prefix)
         if len(self._plans) == len(self._schemas):
             return
-        self.defaults = {}
-        for _, parsed in sorted(self._schemas.items()):  # The highest id is the newest, and wins.
-            for record, values in AvroPlan(parsed, for_frames=True).defaults().items():
-                self.defaults.setdefault(record, {}).update(values)
+        # The highest id is the newest.
+        self.defaults = self._versions.of_frame(map(self._schemas.get, sorted(self._schemas)))
         for prefix, parsed in self._schemas.items():
             self._plans[prefix] = AvroPlan(parsed, for_frames=True, added=self.defaults)
-
-    @cached_property
-    def _reader(self) -> AvroReader:
-        return AvroReader(registry=self._registry)  # It needs fastavro.

@@ -51,9 +51,21 @@ def frame_type(kind: Type) -> Type:
     """Return the type with which a frame starts for a declared one; null if the values decide."""
     if kind.form in ("uuid", "document"):
         return TEXT
-    if kind.kind == "decimal" and not 0 < kind.precision <= MOST_DIGITS:
+    if _is_unlimited(kind):
         return Type("decimal", precision=USUAL_DIGITS)
     return NULL if kind.kind == "json" else kind.with_members(frame_type)
+
+
+def unlimited_decimals(headers: Headers) -> set[str]:
+    """Return the columns that a record declares with decimals of any length, which may be NaN."""
+    with suppress(ValueError):
+        columns = layout_of(headers).columns.items()
+        return {name for name, kind in columns if any(map(_is_unlimited, kind.nested()))}
+    return set()
+
+
+def _is_unlimited(kind: Type) -> bool:
+    return kind.kind == "decimal" and not 0 < kind.precision <= MOST_DIGITS
 
 
 def declarations_in(batch: Any, headers: Headers) -> Iterator[tuple[Headers, Callable[[], Any]]]:

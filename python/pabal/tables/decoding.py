@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Set
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import NamedTuple
+from functools import cached_property
+from typing import TYPE_CHECKING, NamedTuple
 
 from pabal._base.notices import warn
 from pabal._base.plurals import counted
@@ -16,13 +17,28 @@ from pabal.rows.inference import type_of
 from pabal.rows.json_values import from_json
 from pabal.rows.layout import IS_TEXT
 from pabal.rows.protobuf_types import message_fields
-from pabal.rows.registry_formats import Decoder, Encoded, Part, framed
-from pabal.serializers import RegistryUnavailableError, SerializationError, deserializer_of
+from pabal.rows.python_data import as_data
+from pabal.rows.registry_formats import PARTS, Decoder, Encoded, Part, framed
+from pabal.search.filtering import Sieve
+from pabal.search.key_choice import KeySieve
+from pabal.search.terms import Term
+from pabal.serializers import (
+    FORMATS,
+    Deserializer,
+    RegistryUnavailableError,
+    SerializationError,
+    deserializer_of,
+)
 from pabal.tables.options import ReadOptions, WaitOptions
 from pabal.tables.row import Row
 from pabal.tables.row_headers import RowHeaders
 
+if TYPE_CHECKING:
+    from pabal.rows.avro_defaults import AvroDefaults
+    from pabal.streams import Expr
+
 _JSON_STARTS = tuple("{[-0123456789tf \t\r\n\N{BYTE ORDER MARK}")
+_OF_FORMATS = [deserializer for _, deserializer in FORMATS.values()]
 
 
 class Misfits:
@@ -31,15 +47,15 @@ class Misfits:
     def __init__(self, on_error: str) -> None:
         if on_error not in ("raise", "skip"):
             raise ValueError(f"on_error must be 'raise' or 'skip', not {on_error!r}")
-        self._skips = on_error == "skip"
+        self.skips = on_error == "skip"
         self._count = 0
         self._first = ""
 
     def add(self, topic: str, partition: int, offset: int, part: Part, reason: str) -> None:
         """Refuse one record."""
-        hint = "" if self._skips else '; on_error="skip" leaves such records out'
+        hint = "" if self.skips else '; on_error="skip" leaves such records out'
         error = SerializationError(topic, part, reason + hint, partition, offset)
-        if not self._skips:
+        if not self.skips:
             raise error
         self._count += 1
         self._first = self._first or str(error)
@@ -55,11 +71,19 @@ class Misfits:
 
 
 class RowDecoder:
-    """Decodes records with the caller's deserializers, by their schemas, or as JSON or text."""
+    """Decodes records with the caller's deserializers, by their schemas, or as JSON or text.
 
-    def __init__(self, options: ReadOptions | WaitOptions) -> None:
+    ``fields`` are the names that the reader asks for, which old Avro records get defaults for.
+    """
+
+    def __init__(
+        self, options: ReadOptions | WaitOptions, topic: str = "", fields: Set[str] = frozenset()
+    ) -> None:
+        self.topic = topic
+        self.fields = fields
+        self._key = options.get("key")
         self.misfits = Misfits(options.get("on_error", "raise"))
-        self._chosen = {
+        self._chosen: dict[Part, Deserializer | None] = {
             "key": deserializer_of(options.get("key_deserializer"), "key_deserializer"),
             "value": deserializer_of(options.get("value_deserializer"), "value_deserializer"),
         }
@@ -71,6 +95,13 @@ class RowDecoder:
     def has_deserializer(self, part: Part) -> bool:
         """Return whether the caller has chosen one."""
         return self._chosen[part] is not None
+
+    def sieve(self, where: str | Expr | Term | None, *, ignores_names: bool = False) -> Sieve:
+        """Return the sieve for a filter and the option ``key``, which finds what the rows show."""
+        given = where, self.registry, self.topic, self._chosen
+        if as_data(self._key) is None:
+            return Sieve(*given)
+        return KeySieve(self._key, *given, ignores_names=ignores_names, needs_registry=True)
 
     def rows(self, records: Iterable[Record]) -> Iterator[Row]:
         """Yield the rows of the records that are not skipped."""
@@ -104,7 +135,10 @@ class RowDecoder:
                 return deserializer(data)
             # Registries start at the id 1, and small binary numbers with zeros.
             if self._schemas and (frame := framed(record, part)) and frame[0]:
-                return self._schemas.deserialize(*frame)
+                value = self._schemas.deserialize(*frame)
+                if self.fields and part == "value" and self._schemas.type_of(frame[0]) == "AVRO":
+                    self._defaults.plan(frame[0]).add_defaults(value)
+                return value
         except (RegistryUnavailableError, ImportError):
             raise
         except Exception as error:  # A deserializer may raise anything.
@@ -114,6 +148,30 @@ class RowDecoder:
         if part == "key" or isinstance(text, bytes) or IS_TEXT in record.headers:
             return text
         return parsed(text)
+
+    def shows_all(self, record: Encoded, part: Part) -> bool:
+        """Return whether the deserializer, if any, neither changes nor hides a part of the data."""
+        deserializer, data = self._chosen[part], getattr(record, part)
+        if deserializer is None or data is None or deserializer in _OF_FORMATS:
+            return True
+        from pabal.schemas import is_lossless
+
+        with suppress(ValueError):
+            return is_lossless(deserializer, data) or _is_same(
+                self.decode(record, part), self._plain.decode(record, part)
+            )
+        return False
+
+    @cached_property
+    def _plain(self) -> RowDecoder:
+        return RowDecoder(ReadOptions(registry=self.registry))
+
+    @cached_property
+    def _defaults(self) -> AvroDefaults:
+        from pabal.rows.avro_defaults import AvroDefaults
+
+        assert self._schemas is not None
+        return AvroDefaults(self._schemas.registry, f"{self.topic}-value", self.fields)
 
 
 @dataclass(frozen=True, slots=True)
@@ -132,19 +190,18 @@ class Original:
 
     def is_shown_by(self, row: Row, part: Part) -> bool:
         """Return whether the caller has left the key or the value of the row unchanged."""
-        stored, shown = self.decoder.decode(self, part), getattr(row, part)
-        with suppress(ValueError):  # An array has no truth value.
-            is_equal = bool(stored == shown) and type_of(stored) == type_of(shown)  # 1 equals 1.0.
-            return is_equal or repr(stored) == repr(shown)  # NaN equals nothing.
-        return False
+        return _is_same(self.decoder.decode(self, part), getattr(row, part))
 
     def __deepcopy__(self, memo: object) -> Original:
         return self
 
     def __reduce__(self) -> tuple[type, tuple[object, ...]]:
         decode, url = self.decoder.decode, urls_of(self.decoder.registry)
-        pickled = _Pickled(url, decode(self, "key"), decode(self, "value"))
-        return Original, (self.key, self.value, self.headers, pickled)
+        partial = tuple(part for part in PARTS if not self.decoder.shows_all(self, part))
+        pickled = _Pickled(url, decode(self, "key"), decode(self, "value"), partial)
+        # What a deserializer has left out must not get into the pickle.
+        key, value = (None if part in partial else getattr(self, part) for part in PARTS)
+        return Original, (key, value, self.headers, pickled)
 
 
 class _Pickled(NamedTuple):
@@ -153,12 +210,24 @@ class _Pickled(NamedTuple):
     registry: str | None
     key: object
     value: object
+    partial: tuple[Part, ...] = ()  # The parts for which `shows_all` is false.
+    fields: Set[str] = frozenset()
+
+    def shows_all(self, _record: Encoded, part: Part) -> bool:
+        return part not in self.partial
 
     def has_deserializer(self, _part: Part) -> bool:
         return True
 
     def decode(self, _record: Encoded, part: Part) -> object:
         return getattr(self, part)
+
+
+def _is_same(first: object, second: object) -> bool:
+    with suppress(ValueError):  # An array has no truth value.
+        is_equal = bool(first == second) and type_of(first) == type_of(second)  # 1 equals 1.0.
+        return is_equal or repr(first) == repr(second)  # NaN equals nothing.
+    return False
 
 
 def _has_schema(record: Encoded) -> bool:

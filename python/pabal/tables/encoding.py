@@ -8,10 +8,10 @@ from pabal.rows.changes import Headers
 from pabal.rows.inference import shows_type, type_of
 from pabal.rows.json_values import to_json, to_text
 from pabal.rows.layout import IS_TEXT, Layout
-from pabal.rows.python_data import as_data, key_bytes
+from pabal.rows.python_data import key_bytes
 from pabal.tables.decoding import parsed
 
-__all__ = ["as_data", "encoded", "key_bytes"]
+__all__ = ["encoded", "key_bytes"]
 
 
 def encoded(data: Any) -> tuple[bytes | None, Headers]:

@@ -7,9 +7,9 @@ from typing import Any
 
 from pabal.rows.arrow_types import column_type, pa
 from pabal.rows.column_types import TEXT
+from pabal.rows.python_data import key_bytes
 from pabal.tables.chunks import Recipe
 from pabal.tables.core_columns import write_json
-from pabal.tables.encoding import key_bytes
 
 
 def key_column(batch: Any, recipe: Recipe) -> Any:

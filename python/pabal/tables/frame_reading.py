@@ -20,9 +20,10 @@ from pabal.records import Record
 from pabal.rows.arrow_types import arrow_type, chosen_types, pa, pc
 from pabal.rows.changes import Headers
 from pabal.rows.column_types import ANY, NULL, Columns, Type, structure_of
-from pabal.rows.inference import PLAIN
+from pabal.rows.inference import PLAIN, USUAL_DIGITS
 from pabal.search.decoding import Part
 from pabal.search.terms import VALUE, Term, member
+from pabal.tables import ambiguities
 from pabal.tables.core_columns import nulls
 from pabal.tables.declarations import distinct_headers, frame_columns, pandas_notes
 from pabal.tables.decoding import RowDecoder
@@ -81,12 +82,15 @@ class FrameReader:
         self._written = written
         self._where = where
         self._has_metadata = flag(metadata, "metadata")
-        self._decoder = RowDecoder(scan.options)
+        columns = None if columns is None else items(columns, "columns")
+        named = [*(columns or ()), *(() if where is None else where.meta.root_names())]
+        scan.fields |= {name.removeprefix("value.") for name in named if name not in _PARTS}
+        self._decoder = RowDecoder(scan.options, scan.topic, scan.fields)
         self._fields = JsonColumns({} if schema is None else chosen_types(schema), None)
         self._keys = PartColumns("key", self._decoder, JsonColumns({}, None))
         self._values = PartColumns("value", self._decoder, self._fields)
         self._notes: dict[str, Any] = {}
-        self._select(None if columns is None else items(columns, "columns"))
+        self._select(columns)
 
     def _select(self, columns: list[str] | None) -> None:
         self._wanted = columns
@@ -98,7 +102,7 @@ class FrameReader:
 
     def copy_for(self, scan: Scan, columns: list[str] | None = None) -> FrameReader:
         """Return a reader that starts with the same types, for some or all of the columns."""
-        reader = deepcopy(self, {id(self._scan): scan, id(self._decoder): RowDecoder(scan.options)})
+        reader = deepcopy(self, {id(self._scan): scan, id(self._decoder): scan.decoder()})
         if columns is not None:
             reader._select(columns)
         return reader
@@ -122,6 +126,7 @@ class FrameReader:
     def to_polars(self, keep: Callable[[Any], Any] = _same) -> Any:
         """Return a frame of Polars, made of what ``keep`` returns for each piece of it."""
         polars = library("polars", "polars")
+        self._values.most_digits = USUAL_DIGITS
         runs, matches = self._filtered_runs(self.polars_frame, keep)
         frame = polars.concat(runs, rechunk=False)
         return frame if matches is None else frame.filter(matches)
@@ -141,6 +146,8 @@ class FrameReader:
         library("pandas", "pandas")
         table = self.to_arrow()
         is_bare = not self._has_metadata and self._wanted is None
+        if not self._values.is_deserialized:
+            ambiguities.log_maps_in_pandas(self.topic, self._values.types)
         return to_pandas(table, self._notes, has_index=is_bare)
 
     def narrow(self, scan: Scan) -> None:

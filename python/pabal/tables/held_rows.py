@@ -22,7 +22,8 @@ class HeldRows:
 
     def __init__(self, rows: Sequence[Row], on_error: Literal["raise", "skip"]) -> None:
         self.topic = " or ".join(sorted({row.topic for row in rows}))
-        originals = filter(None, map(Original.of, rows))
+        originals = list(filter(None, map(Original.of, rows)))
+        self.fields = {name for original in originals for name in original.decoder.fields}
         registry = next((original.decoder.registry for original in originals), None)
         keys, of_key = _stored(rows, "key", registry) or _packed([row.key for row in rows])
         values, of_value = _stored(rows, "value", registry) or _packed([row.value for row in rows])

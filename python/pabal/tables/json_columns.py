@@ -188,6 +188,9 @@ def _respelled(value: Any, kind: Type, *, may_round: bool) -> object:
             }
         case list(), "list":
             return [_respelled(item, kind.item, may_round=may_round) for item in value]
+        case list(), "structure" if may_round and all(map(_is_entry, value)):  # A map.
+            fields = {to_text(entry["key"]): entry["value"] for entry in value}
+            return _respelled(fields, kind, may_round=True)
         case float(), "text" if not math.isfinite(value):  # `to_json` would make it a text.
             raise ValueError(f"expected a text, found {value}; schema={{name: str}} accepts it")
         case str(), "integer" | "real" if may_round and NUMBER.fullmatch(value):
@@ -196,6 +199,10 @@ def _respelled(value: Any, kind: Type, *, may_round: bool) -> object:
             if may_round or is_real(value, kind.name):
                 return pa.scalar(float(to_text(value)), arrow_type(kind.values)).as_py()
     return value
+
+
+def _is_entry(item: object) -> bool:
+    return isinstance(item, dict) and item.keys() == {"key", "value"}
 
 
 def _field_count(kind: Type, depth: int = 0) -> int:

@@ -16,11 +16,11 @@ from pabal.rows.decoding import is_from_source, unwrapped
 from pabal.rows.json_values import from_json
 from pabal.rows.keys import KeyValues, Recipe, parsed_key, row_identity
 from pabal.rows.layout import DESCRIBING, FRAME, Layout
+from pabal.rows.python_data import as_data
 from pabal.rows.registry_formats import SCHEMA_IDS
 from pabal.search.declarations import layout_if_valid
 from pabal.serializers import SerializationError
 from pabal.tables.decoding import RowDecoder, text_or_bytes
-from pabal.tables.encoding import as_data
 
 Read = Callable[[], Generator[_core.RecordList, None, None]]
 _Identify = Callable[[Record], bytes | None]

@@ -11,6 +11,7 @@ from pabal._base.libraries import library
 from pabal._base.notices import warn
 from pabal.rows.arrow_types import pa
 from pabal.rows.json_values import to_json
+from pabal.tables import ambiguities
 
 MOST_CATEGORY_LETTERS = 500  # Each record repeats the list of categories.
 _NULLABLE_DTYPES = (
@@ -86,8 +87,12 @@ def _noted_dtype(column: Any) -> str | list[object] | None:
     name = str(column.dtype)
     if name == "category" and not column.cat.ordered:
         listed = list(column.cat.categories)
-        is_long = len(to_json(listed, unknown=str)) > MOST_CATEGORY_LETTERS
-        return None if is_long or listed == sorted(column.dropna().unique()) else listed
+        if listed == sorted(column.dropna().unique()):
+            return None
+        if len(to_json(listed, unknown=str)) <= MOST_CATEGORY_LETTERS:
+            return listed
+        ambiguities.log_categories(column.name)
+        return None
     if isinstance(column.dtype, library("pandas", "pandas").ArrowDtype):
         return "pyarrow"
     return name if name in (*_NULLABLE_DTYPES, "object") or _is_untyped(column) else None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import replace
 from functools import reduce
@@ -21,13 +22,16 @@ from pabal.rows.column_types import (
     VARIANT,
     Columns,
     Field,
+    Kind,
     Type,
 )
-from pabal.rows.inference import type_of, widened_columns
+from pabal.rows.inference import MOST_DIGITS, type_of, widened_columns
 from pabal.rows.json_values import to_json
 from pabal.rows.layout import COLUMNS, IS_TEXT
 from pabal.rows.protobuf_types import message_fields, message_type
+from pabal.rows.python_data import as_data
 from pabal.rows.registry_formats import SCHEMA_IDS, Part
+from pabal.tables import ambiguities
 from pabal.tables.avro_texts import AvroTexts
 from pabal.tables.core_columns import read_json
 from pabal.tables.declarations import (
@@ -39,9 +43,9 @@ from pabal.tables.declarations import (
     lookalikes,
     mixed_types,
     rows_with,
+    unlimited_decimals,
 )
 from pabal.tables.decoding import RowDecoder
-from pabal.tables.encoding import as_data
 from pabal.tables.json_columns import JsonColumns, json_object, mask_of
 
 Form = Literal["plain", "objects", "deserialized"]
@@ -70,7 +74,15 @@ class PartColumns:
         self._plain = TEXT if part == "key" else NULL
         self._of_empty: Columns = {}  # The types of columns for as long as they have no values.
         registry = None if decoder.has_deserializer(part) else decoder.registry
-        self._avro = None if registry is None else AvroTexts(part, registry)
+        asked = decoder.fields if part == "value" else set()
+        self._avro = None if registry is None else AvroTexts(part, registry, decoder.topic, asked)
+        self._unlimited: set[str] = set()  # The columns of decimals without a precision.
+        self.most_digits = MOST_DIGITS  # With longer numbers, such a column is text.
+
+    @property
+    def is_deserialized(self) -> bool:
+        """Whether the records have a schema or a deserializer."""
+        return self._form == "deserialized"
 
     @property
     def types(self) -> Columns:
@@ -109,6 +121,7 @@ class PartColumns:
         declared: Columns = {}
         for own, _ in declarations_in(batch, headers):
             types = frame_columns(own)
+            self._unlimited |= unlimited_decimals(own)
             if COLUMNS not in dict(own):
                 types = {name: types[name] for name in types if self._may_occur(name, batch)}
                 weak = {n: kind for n, kind in types.items() if kind in (BOOLEAN, INTEGER, TEXT)}
@@ -136,10 +149,29 @@ class PartColumns:
         self, texts: Any, declared: Columns, declaring: dict[Lookalike, Any]
     ) -> _Result:
         columns, reasons = self._fields.read(texts, declared)
+        while self._take_decimals_as_text(reasons):
+            columns, reasons = self._fields.read(texts, declared)
         columns = {name: columns[name] for name in columns if self._fields.types[name] != NULL}
         learned = {name: one for name, one in columns.items() if self._fields.is_learned(name)}
         misfits = {row: f"does not fit the columns: {why}" for row, why in reasons.items()}
         return columns, mixed_types(learned, declaring) | misfits
+
+    def _learned(self, names: Iterable[str]) -> Columns:
+        """Return those of the columns that are read, and whose types the caller has not chosen."""
+        fields = self._fields
+        return {n: fields.types[n] for n in names if n in fields.types and fields.is_learned(n)}
+
+    def _take_decimals_as_text(self, reasons: dict[int, str]) -> bool:
+        """Change one column of decimals without a precision that no decimal type holds, if any."""
+        refusals = () if self._decoder.misfits.skips else set(reasons.values())
+        for name, kind in self._learned(sorted(self._unlimited)).items():
+            if digits := max(inner.precision for inner in kind.nested()):
+                is_text = digits > self.most_digits or name in map(self._fields.blamed, refusals)
+                ambiguities.log_decimals(self._decoder.topic, name, is_text=is_text)
+                if is_text:
+                    self._fields.types = self._fields.types | {name: _with(kind, "decimal", TEXT)}
+                    return True
+        return False
 
     def _read_deserialized(self, batch: Any, headers: Headers) -> _Result:
         groups = list(self._avro.read(self._with_ids(batch, headers))) if self._avro else []
@@ -153,8 +185,9 @@ class PartColumns:
             failures |= group.failures
         types: Columns = {}
         declaring: dict[Lookalike, Any] = {}
+        # With the 32 bits of a schema's integers, a sum in Polars would wrap around.
         for kind in [*(frame_type(group.type) for group in groups), *shown]:
-            types = widened_columns(types, kind.columns)
+            types = widened_columns(types, _with(kind, "integer", INTEGER).columns)
         declared = self._declared(batch, headers) if self._part == "value" else {}
         if declared.keys() & types:  # Otherwise the deserializer has made something else of them.
             declaring = declaring_rows(batch, headers)
@@ -164,6 +197,7 @@ class PartColumns:
                 mask = mask_of(rows, len(batch)) if isinstance(rows, list) else rows
                 declaring[field] = pc.or_(mask, declaring.get(field, False))
         columns, reasons = self._read_objects(texts, types, declaring)
+        ambiguities.log_schema_types(self._decoder.topic, self._learned(types.keys() - declared))
         return columns, reasons | {
             r: f"cannot be deserialized: {why}" for r, why in failures.items()
         }
@@ -230,6 +264,11 @@ class PartColumns:
                 )
         self._plain = BYTES
         return data.cast(pa.binary())
+
+
+def _with(whole: Type, kind: Kind, new: Type) -> Type:
+    """Return a type with ``new`` in the place of each type of a kind."""
+    return new if whole.kind == kind else whole.with_members(lambda inner: _with(inner, kind, new))
 
 
 def _completed(declared: Type, shown: Type) -> Type:

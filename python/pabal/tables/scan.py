@@ -20,13 +20,12 @@ from pabal._requests import Client
 from pabal.display import progress_line
 from pabal.errors import OffsetOutOfRangeError, PabalError
 from pabal.records import ArrowBatch, Record
-from pabal.search.filtering import Sieve
+from pabal.search.filtering import Sieve, fields_in
 from pabal.search.merging import Merge, Room
 from pabal.search.reader import Reader, Window
 from pabal.search.terms import Term
 from pabal.tables.bookmarks import Bookmark, checked_offsets
 from pabal.tables.decoding import RowDecoder
-from pabal.tables.key_choice import sieve_for
 from pabal.tables.newest import newest_offsets
 from pabal.tables.options import Condition, ReadOptions, check_options
 from pabal.tables.row import Row
@@ -43,6 +42,8 @@ class Scan:
 
     Attributes
     ----------
+    fields : set of str
+        The names that the filter or the chosen columns ask for.
     ranges : dict of int to range
         The offsets in each partition.
     offsets : OffsetSet or None
@@ -69,6 +70,7 @@ class Scan:
         self.topic = topic
         self.options = options
         self.where: Condition | Term = where
+        self.fields = fields_in(None if callable(where) else where)
         self.ranges: dict[int, range] = {}
         self.offsets: OffsetSet | None = None
         self.rest: dict[int, int] = {}
@@ -92,11 +94,15 @@ class Scan:
                 "the later records in between: pass an offset or a limit"
             )
 
+    def decoder(self) -> RowDecoder:
+        """Return a new decoder for the records."""
+        return RowDecoder(self.options, self.topic, self.fields)
+
     def rows(self, *, backwards: bool = False) -> Generator[Row, None, None]:
         """Yield the decoded records: by offset within a partition, by timestamp between them."""
         if backwards and self._bookmark.is_used:
             raise TypeError("tail() takes neither group nor positions: use read() or head()")
-        decoder, self.rest = RowDecoder(self.options), {}
+        decoder, self.rest = self.decoder(), {}
         with closing(self.records(backwards=backwards)) as records:
             test = self.where if callable(self.where) else None
             yield from islice(filter(test, decoder.rows(records)), self.limit)
@@ -182,18 +188,15 @@ class Scan:
     def _chosen(
         self, *, is_merged: bool = False, backwards: bool = False
     ) -> Generator[RecordList, None, None]:
-        sieve = sieve_for(self.topic, None if callable(self.where) else self.where, self.options)
+        sieve = self.decoder().sieve(None if callable(self.where) else self.where)
         if self._is_latest and self.offsets is None:
             self.offsets = self._latest_offsets()
         yield from self._pass(sieve, self.offsets, is_merged=is_merged, backwards=backwards)
 
     def _latest_offsets(self) -> OffsetSet:
-        options = self.options.copy()
-        if isinstance(key := options.get("key"), Mapping) and len(key) == 1:
-            (options["key"],) = key.values()  # Its tombstone may not name the field.
+        decoder = self.decoder()
         offsets, tie_count = newest_offsets(
-            lambda: self._pass(sieve_for(self.topic, None, options), None),
-            RowDecoder(self.options),
+            lambda: self._pass(decoder.sieve(None, ignores_names=True), None), decoder
         )
         if tie_count:
             self._warn(

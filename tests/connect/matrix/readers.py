@@ -68,9 +68,13 @@ def _parsed(value: Any, like: Any) -> Any:
     return type(like)(value)
 
 
-def _wrong_columns(table: pa.Table, names: list[str], convert: Any = pa.table) -> Faults:
+def _wrong_columns(
+    table: pa.Table, names: list[str], writer: str, convert: Any = pa.table
+) -> Faults:
     """Compares types too, with those that the same library makes of the samples."""
     typed = {name: SAMPLES[name].type for name in names if SAMPLES[name].type}
+    if writer in ("avro", "protobuf"):
+        typed["int32"] = pa.int64()  # Or a sum would overflow.
     wanted = convert(pa.schema(typed).empty_table()).schema
     types = dict(zip(table.schema.names, table.schema.types, strict=True))
     faults = {f.name: str(types.get(f.name)) for f in wanted if types.get(f.name) != f.type}
@@ -78,16 +82,18 @@ def _wrong_columns(table: pa.Table, names: list[str], convert: Any = pa.table) -
 
 
 def _arrow(bench: Bench, topic: pabal.Topic, names: list[str]) -> Faults:
-    return _wrong_columns(topic.to_arrow(), names)
+    return _wrong_columns(topic.to_arrow(), names, topic.name)
 
 
 def _held_rows(bench: Bench, topic: pabal.Topic, names: list[str]) -> Faults:
-    return _wrong_columns(topic.tail(3).to_arrow(), names)
+    return _wrong_columns(topic.tail(3).to_arrow(), names, topic.name)
 
 
 def _polars(bench: Bench, topic: pabal.Topic, names: list[str]) -> Faults:
     frame = topic.to_polars(latest=bool(bench.key))
-    return _wrong_columns(frame.to_arrow(), names, lambda table: pl.DataFrame(table).to_arrow())
+    return _wrong_columns(
+        frame.to_arrow(), names, topic.name, lambda table: pl.DataFrame(table).to_arrow()
+    )
 
 
 def _pandas(bench: Bench, topic: pabal.Topic, names: list[str]) -> Faults:
@@ -101,21 +107,23 @@ def _sql(bench: Bench, topic: pabal.Topic, names: list[str]) -> Faults:
         def query(source: object) -> pa.Table:
             return connection.sql("select * from source").to_arrow_table()
 
-        return _wrong_columns(query(topic), names, query)
+        return _wrong_columns(query(topic), names, topic.name, query)
 
 
 def _program(bench: Bench, topic: pabal.Topic, names: list[str]) -> Faults:
     app = pabal.Streams(f"reader-{topic.name}", servers=bench.cluster)
     app.stream(topic.name).with_columns(twice=col("id") * 2).to(f"{topic.name}-out")
     app.run(until="end")
-    return _wrong_columns(bench.cluster.topic(f"{topic.name}-out").to_arrow(), names)
+    return _wrong_columns(bench.cluster.topic(f"{topic.name}-out").to_arrow(), names, "program")
 
 
 def _by_key(bench: Bench, topic: pabal.Topic, names: list[str]) -> Faults:
     rows = []
     for row in rows_with(()):
         key = {name: row[name] for name in bench.key} if len(bench.key) > 1 else row["id"]
-        rows += topic.to_arrow(key=key).to_pylist()
+        rows += (found := topic.to_arrow(key=key)).to_pylist()
+        if [record.offset for record in topic.search(key=key)] != found["offset"].to_pylist():
+            return {"key": f"a search for {key} finds other records"}
     return wrong_values(rows, names)
 
 
