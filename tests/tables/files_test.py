@@ -153,3 +153,9 @@ def test_other_scripts_are_not_taken_for_korean(
     (path := tmp_path / "cities.csv").write_text(f"{words}\n1,2\n", encoding=encoding)
     with pytest.raises(ValueError, match=r"set encoding.*cp949"):
         topic.write(path)
+
+
+def test_times_of_day_are_text_without_a_warning(topic: Topic, tmp_path: Path) -> None:
+    (path := tmp_path / "a.csv").write_text("n,at\n1,9:30\n2,12:00:00.5\n")
+    topic.write(path)
+    assert [row["at"] for row in topic] == ["9:30", "12:00:00.5"]

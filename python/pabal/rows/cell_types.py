@@ -28,6 +28,7 @@ __all__ = ["Column"]
 
 # What a reader would take for a number or a date, perhaps with a unit or the name of a month.
 _FIGURE = re.compile(r"\W{0,2}\d[\W\d]*\w{0,3}|(\d+\W+\w{3,9}|\w{3,9} \d\d?,)\W\d{2,4}")
+_CLOCK = re.compile(r"\d\d?:\d\d(:\d\d([.,]\d+)?)?")  # No column of these is inferred as a time.
 _SHORTENED = re.compile(r"\d(?:[.,]\d{1,5})?E\+1\d")  # How Excel shows a long whole number.
 # Unlike 1,234 or the phone number 612 345 678, these can only be whole numbers.
 _CLEARLY_GROUPED = re.compile(r"['\N{RIGHT SINGLE QUOTATION MARK}\xa0\u202f]|,\d+,")
@@ -130,6 +131,7 @@ class Column:
         if not self._spellings:
             sample = sorted(values)[:: len(values) // 20 + 1]
             figures = [cell for cell in sample if _FIGURE.fullmatch(cell[:50]) or looks_like(cell)]
+            figures = [cell for cell in figures if not _CLOCK.fullmatch(cell)]
             if self._example or 3 * len(figures) >= len(sample):
                 closest = max(before, key=lambda one: sum(bool(one.fits(c)) for c in sample))
                 self._misfit = min(cell for cell in values if not closest.fits(cell))
