@@ -30,6 +30,7 @@ from google.protobuf import (
 )
 
 from pabal import Cluster, Topic
+from pabal.registry_client import RegistryClient
 from pabal.schemas import (
     AvroDeserializer,
     AvroSerializer,
@@ -175,6 +176,22 @@ def write_avro_for_another_schema(topic: Topic, url: str) -> Options:
     return {"value_deserializer": AvroDeserializer(schema, registry=url)}
 
 
+def write_rare_avro(topic: Topic, url: str) -> Options:
+    uuid = {"type": "fixed", "name": "Id", "size": 16, "logicalType": "uuid"}
+    schema = record("Rare", at=["null", {**INSTANT, "logicalType": "timestamp-nanos"}], id=uuid)
+    rows = [{"at": 10**18 + n, "id": UUID(int=n).bytes} for n in PAIR]
+    topic.write(rows, key="at", value_serializer=AvroSerializer(schema, registry=url))
+    return {}
+
+
+def write_renamed_avro(topic: Topic, url: str) -> Options:
+    schema = record("Renamed", unit_price="int")
+    schema["fields"][0]["pabal.name"] = "unit price"
+    rows = [{"unit_price": n} for n in PAIR]
+    topic.write(rows, keys=PAIR, value_serializer=AvroSerializer(schema, registry=url))
+    return {}
+
+
 def write_protobuf(topic: Topic, url: str) -> Options:
     topic.write(
         [order(n) for n in PAIR],
@@ -222,6 +239,8 @@ def comparisons(path: str, value: object) -> Iterator[str]:
         write_json_schema,
         write_avro,
         write_avro_for_another_schema,
+        write_rare_avro,
+        write_renamed_avro,
         write_protobuf,
         write_plain_protobuf,
         write_pickles,
@@ -263,6 +282,7 @@ def test_every_reader_finds_each_key_that_write_takes(topic: Topic) -> None:
     topic.write(range(len(KEYS)), keys=KEYS)
     for offset, key in enumerate(KEYS):
         assert_found(topic, [offset], key=key)
+    assert topic.count(key=float("nan")) == 0
 
 
 @pytest.mark.parametrize("key", [7, "7", {"id": 7}, '{"id":7}', b'{"id":7}'], ids=repr)
@@ -273,7 +293,7 @@ def test_the_key_of_change_data_needs_no_name(topic: Topic, key: object) -> None
     assert (topic.count(key=key), topic.count(key=key, latest=True)) == (2, 0)
 
 
-@pytest.mark.parametrize(("key", "stored"), [("é", "é"), ('{"city":"é"}', {"city": "é"})])
+@pytest.mark.parametrize(("key", "stored"), [("é7", "é7"), ('{"city":"é"}', {"city": "é"})])
 def test_a_text_is_found_with_the_quotes_and_escapes_of_json(
     topic: Topic, key: str, stored: object
 ) -> None:
@@ -290,6 +310,10 @@ def test_protobuf_is_also_found_by_its_own_json(cluster: Cluster, topic: Topic) 
 def test_a_stored_field_comes_before_that_of_a_deserializer(topic: Topic) -> None:
     topic.write([{"card": "1234"}, {"card": "5678"}], key="card")
     assert_found(topic, [1], where="card == '5678'", value_deserializer=lambda _: {"card": "*"})
+    topic.write({"cash": 1})
+    assert topic.read("card == '0'", value_deserializer=json.loads) == []
+    with pytest.warns(RuntimeWarning, match="did you mean 'card'"):
+        topic.read("crad == '0'", value_deserializer=json.loads)
 
 
 @pytest.mark.parametrize(
@@ -297,24 +321,25 @@ def test_a_stored_field_comes_before_that_of_a_deserializer(topic: Topic) -> Non
     [
         ("boolean", False, False),
         (["string", "null"], "USD", "USD"),
+        ({"type": "string", "logicalType": "uuid"}, "", ""),
         ("bytes", "\xff", b"\xff"),
         (MONEY, "\1", Decimal("0.01")),
         (INSTANT, 0, datetime.fromtimestamp(0, timezone.utc)),
         ({"type": "array", "items": DATE}, [0], [date(1970, 1, 1)]),
         ({"type": "map", "values": "int"}, {"a": 1}, {"a": 1}),
     ],
-    ids=["boolean", "union", "bytes", "decimal", "timestamp", "array", "map"],
+    ids=["boolean", "union", "invalid", "bytes", "decimal", "timestamp", "array", "map"],
 )
 def test_a_field_that_is_asked_for_has_its_default(
     cluster: Cluster, topic: Topic, kind: Any, default: Any, shown: Any
 ) -> None:
-    def schema(**added: Any) -> AvroSerializer:
+    def schema(**added: Any) -> dict[str, Any]:
         lines = {"type": "array", "items": ["null", with_defaults(record("Line"), **added)]}
-        whole = with_defaults(record("Order", lines=lines), **added)
-        return AvroSerializer(whole, registry=cluster.registry().url)
+        return with_defaults(record("Order", lines=lines), **added)
 
-    topic.write(written := {"lines": [{}]}, keys=["a"], value_serializer=schema())
-    schema(new=(kind, default)).for_topic(written, topic.name)  # Only the registry has it.
+    registry, written = RegistryClient(cluster.registry().url), {"lines": [{}]}
+    topic.write(written, keys=["a"], value_serializer=AvroSerializer(schema(), registry=registry))
+    registry.register(f"{topic.name}-value", schema(new=(kind, default)))
     wanted = {"lines": [{"new": shown}], "new": shown}
     where = " and ".join(comparisons("value", wanted))
     assert_found(topic, [0], where=where)

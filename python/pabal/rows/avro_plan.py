@@ -25,7 +25,7 @@ from pabal.rows.column_types import (
 )
 from pabal.rows.inference import widened
 from pabal.rows.integer_encodings import DAY, decimal_text, iso_time
-from pabal.rows.json_values import to_json
+from pabal.rows.json_values import from_json, to_json
 
 
 @dataclass(frozen=True)
@@ -39,7 +39,9 @@ class Default:
     def value(self) -> object:
         """The default as a row shows it."""
         schema, text = (Field("value", self.type),), f'{{"value":{self.json}}}'
-        return _core.Frame.decode("json", schema, [text.encode()]).column("value")[0]
+        with suppress(ValueError):  # Such as an empty text for a UUID.
+            return _core.Frame.decode("json", schema, [text.encode()]).column("value")[0]
+        return from_json(self.json)
 
 
 Defaults = Mapping[str, Mapping[str, Default]]  # By the names of a record and of its field.
@@ -130,6 +132,21 @@ class AvroPlan:
         """Return the names that only rows show, of columns whose own names Avro forbids."""
         members = [member for record in self._records.values() for member in record["fields"]]
         return {member["name"] for member in members} - set(map(own_name, members))
+
+    def unconverted_names(self) -> set[str]:
+        """Return the fields that `json` has as text, but rows as numbers or bytes."""
+
+        def is_unconverted(node: _Node) -> bool:
+            if node.kind == "choice":
+                return any(is_unconverted(self._nodes[child]) for child in node.children)
+            return node.kind in ("uuid", "period") or ("time" in node.kind and node.scale == 1)
+
+        return {
+            member["name"]
+            for index, record in self._records.items()
+            for member, child in zip(record["fields"], self._nodes[index].children, strict=True)
+            if is_unconverted(self._nodes[child])
+        }
 
     def add_defaults(self, value: Any, index: int = 0) -> None:
         """Give the ``added`` fields to a value that fastavro has read."""

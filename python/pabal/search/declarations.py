@@ -36,6 +36,7 @@ class Declarations:
         self._read = _names(terms, "member")
         self._watched = _names(terms, "watch", "if_field")
         self._outer_fields = _outer_fields(terms)
+        self._unquoted = _unquoted_fields(terms)
         self._subject = f"{topic}-value"
         is_needed = self._read or self._watched
         self._decoder = decoder if isinstance(decoder, Decoder) and is_needed else None
@@ -68,7 +69,8 @@ class Declarations:
         schema_id, data, prefix_bytes = frame
         plan = AvroDefaults(decoder.registry, self._subject, self._read).plan(schema_id)
         is_computed = self._is_deserialized and self._outer_fields - plan.type.columns.keys()
-        if not self._read or is_computed or self._read & plan.substitute_names():
+        of_rows = self._read & plan.substitute_names() or self._unquoted & plan.unconverted_names()
+        if not self._read or is_computed or of_rows:
             return plan.type, None, 0  # Python decodes the fields that only rows have.
         id_bytes = prefix_bytes if data == record.value else 0  # Else the id is in a header.
         return plan.type, plan.json_of_fields(self._outer_fields), id_bytes
@@ -93,6 +95,16 @@ def _outer_fields(terms: list[Term]) -> set[str]:
     ]
     are_fields = all(term._function == "member" for term in readers)
     return _names(readers, "member") if are_fields else set()
+
+
+def _unquoted_fields(terms: list[Term]) -> set[str]:
+    """Return the fields that the terms compare with a number or with bytes."""
+    found: set[str] = set()
+    for term in terms:
+        operands = list(term._arguments)
+        if term._function == "bytes" or _names(operands, "number"):
+            found |= _names(operands, "member")
+    return found
 
 
 def _names(terms: list[Term], *functions: str) -> set[str]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, NamedTuple
 
 from pabal import _core
@@ -12,7 +12,7 @@ from pabal.consumer import Consumer, poller_of
 from pabal.records import Record
 from pabal.search.field_paths import paths_into
 from pabal.search.number_keys import number_in
-from pabal.search.terms import VALUE, FilterError, Term, walk
+from pabal.search.terms import VALUE, FilterError, Term, any_of, call, parsed, walk
 from pabal.serializers import Deserializer, RegistryUnavailableError
 
 if TYPE_CHECKING:
@@ -50,13 +50,14 @@ class Sieve:
         self._filter: _core.FilteringSieve | None = None
         self._decoder: RecordDecoder | None = None
         self._views: dict[Part, PartView] = {}
-        self._is_deserialized = False  # Then Python has to see each record.
+        self._is_deserialized = False  # Then the core only drops what certainly fails.
+        self._taken_count = 0
         self._failure_count = 0
         self._failure = ""
         self._core = _core.RecordSieve()
         if where is None:
             return
-        self._condition = condition = condition_of(where)
+        condition = condition_of(where)
         terms = list(walk(condition))
         from pabal.rows.registry_formats import PARTS  # They load the formats.
         from pabal.search.declarations import HEADERS, Declarations
@@ -72,11 +73,14 @@ class Sieve:
         describe = Declarations(terms, topic, self._decoder, self._is_deserialized)
         is_decoded = self._decoder is not None or self._is_deserialized
         try:
-            self._filter = _core.FilteringSieve(condition, is_decoded, HEADERS, describe)
+            self._core = self._filter = _core.FilteringSieve(
+                condition, is_decoded, HEADERS, describe
+            )
+            if self._is_deserialized:
+                first = _unless_refuted(condition, self._views)
+                self._core = _core.FilteringSieve(first, is_decoded, HEADERS, describe)
         except ValueError as error:
             raise FilterError(str(error)) from None
-        if not self._is_deserialized:
-            self._core = self._filter
 
     def restrict(self, times: range, offsets: _core.OffsetSet | None = None) -> None:
         """Let `poll` judge only the records with these timestamps and offsets."""
@@ -95,6 +99,7 @@ class Sieve:
         for partition, count, size, first_timestamp, last_timestamp, taken in runs:
             self.read_count += count
             self.read_bytes += size
+            self._taken_count += len(taken)
             if self._is_deserialized or (self._filter and self._filter.encoded_count):
                 records = taken.select(list(map(self.matches, taken)))
             else:
@@ -155,24 +160,10 @@ class Sieve:
         """Return the findings about names that no record has, though some have a similar one."""
         return [note for note, has_similar in self._unseen().items() if has_similar]
 
-    def blindness(self, record_count: int) -> str:
-        """Return why none of so many records could have matched; nothing if some could."""
-        undecoded_count, incomparable_count, notes = self.findings()
-        if self._filter is None or not record_count:
-            return ""
-        if max(undecoded_count + incomparable_count, self._failure_count) >= record_count:
-            return notes[0]
-        unseen = (name for is_header, name, _ in self._filter.findings()[2] if not is_header)
-        name = _needed_field(self._condition, [name.decode(errors="replace") for name in unseen])
-        if name is None:
-            return ""
-        return (
-            f"No record has the field {name!r}: a text needs quotes, and a nested field its path. "
-            f'For an optional field, begin with "{name} is not None and".'
-        )
-
     def _unseen(self) -> dict[str, bool]:
-        if self._filter is None:
+        # A record that was dropped before its deserializer had all fields.
+        has_dropped = self._is_deserialized and self._taken_count < self.admitted_count
+        if self._filter is None or has_dropped:
             return {}
         notes = {}
         for is_header, name, others in self._filter.findings()[2]:
@@ -185,31 +176,12 @@ class Sieve:
         return notes
 
 
-def _needed_field(condition: Term, missing: list[str]) -> str | None:
-    """One of these fields without which no record can match, unless it is compared with None."""
-    terms = list(walk(condition))
-    # Each comparison of two fields asks whether both are None, which is not the user's question.
-    fallbacks = (term._arguments[1] for term in terms if term._function == "fill_null")
-    implied = {id(term) for fallback in fallbacks for term in walk(fallback)}
-    tests = (term for term in terms if term._function == "is_null" and id(term) not in implied)
-    optional = {_field(term) for test in tests for term in walk(test)}
-    needs: dict[int, str | None] = {}
-
-    def needed_by(term: Term) -> str | None:
-        if id(term) not in needs:
-            found = list(map(needed_by, term._arguments))
-            if (field := _field(term)) and field not in optional:
-                found += [name for name in missing if f".{name}".endswith(f".{field}")]
-            has_other_way = term._function == "any" and not all(found)
-            needs[id(term)] = None if has_other_way else next(filter(None, found), None)
-        return needs[id(term)]
-
-    return needed_by(condition)
-
-
-def _field(term: Term) -> str:
-    name = term._value if term._function == "member" else ""
-    return name if isinstance(name, str) else name.decode(errors="replace")
+def _unless_refuted(condition: Term, parts: Iterable[Part]) -> Term:
+    """Return what is false only if a record's JSON has all fields, and fails the condition."""
+    fields = [term for term in walk(condition) if term._function in ("member", "item")]
+    needed = [*fields, *(parsed(Term(part)) for part in parts)]
+    doubts = [condition, *(call("is_null", term) for term in needed)]
+    return any_of(call("maybe", doubt) for doubt in doubts)
 
 
 def _records(count: int) -> str:

@@ -154,7 +154,11 @@ def _may_spell(key: object) -> Term:
     plain = " ".join(str(part) for part in parts if type(part) in (int, str))
     plain = re.sub(r"\.(\d*?)0+\b", r".\1", plain)  # A decimal may have fewer zeros.
     words = re.findall("[A-Za-z0-9]+", plain)  # No writer escapes these.
-    spelled = _tests("contains", *sorted(words, key=len, reverse=True)[:3])
+    words = sorted(words, key=len, reverse=True)[:3]
+    spelled = _tests("contains", *words)
+    for word in words:
+        if re.fullmatch(r"\d{1,6}", word) and "." not in plain:  # Many longer numbers contain it.
+            spelled.append(call("matches", KEY, value=rf"(^|\D|\\u....){word}(\D|$)"))
     if type(key) in (int, str, bytes):
         spelled.insert(0, any_of(_tests("starts_with", "{", "[", '"')))
     ways = [all_of(spelled)]

@@ -17,7 +17,6 @@ from pabal.rows.inference import type_of
 from pabal.rows.json_values import from_json
 from pabal.rows.layout import IS_TEXT
 from pabal.rows.protobuf_types import message_fields
-from pabal.rows.python_data import as_data
 from pabal.rows.registry_formats import PARTS, Decoder, Encoded, Part, framed
 from pabal.search.filtering import Sieve
 from pabal.search.key_choice import KeySieve
@@ -99,7 +98,7 @@ class RowDecoder:
     def sieve(self, where: str | Expr | Term | None, *, ignores_names: bool = False) -> Sieve:
         """Return the sieve for a filter and the option ``key``, which finds what the rows show."""
         given = where, self.registry, self.topic, self._chosen
-        if as_data(self._key) is None:
+        if self._key is None:
             return Sieve(*given)
         return KeySieve(self._key, *given, ignores_names=ignores_names, needs_registry=True)
 
