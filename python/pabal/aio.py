@@ -60,7 +60,6 @@ from pabal.queues import client as queue_client
 from pabal.queues import queue as blocking_queue
 from pabal.queues.job import Job
 from pabal.queues.work import Poll, check_awaited, run_in_tasks
-from pabal.tracing import Sending
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
@@ -269,8 +268,8 @@ class Producer(_Client[blocking_producer.Producer]):
             "timestamp": timestamp,
             "headers": headers,
         }
-        if self._steps.is_traced:
-            with Sending(topic, headers) as span:
+        if self._steps.spans is not None:
+            with self._steps.spans.sending(topic, value, headers) as span:
                 options["headers"] = span.headers
                 sent = await sender.send_in_turn(topic, value, **options)
                 return sender.awaitable(span.until(sent))
@@ -313,11 +312,19 @@ class Producer(_Client[blocking_producer.Producer]):
         if self._is_closed:
             return self._blocking.begin_transaction(timeout)
         self._check_loop()
-        begun = self._pool.submit(self._blocking.begin_transaction, timeout)
+        limit = seconds(timeout, "timeout")
+        with self._steps.turns.taking(asyncio.current_task(), limit) as waits:
+            for turn in waits:
+                await asyncio.wait([asyncio.wrap_future(turn)], timeout=limit)
+            return await self._begin(limit)
+
+    async def _begin(self, limit: float) -> None:
+        self._sender.check_open()
+        begun = self._pool.submit(self._steps.begin, limit)
 
         def undo() -> None:
             if not begun.cancelled() and begun.exception() is None:
-                self._blocking.abort_transaction(ending.LONGEST)
+                self._steps.undo_begin()
 
         try:
             return await asyncio.wrap_future(begun)
@@ -443,6 +450,7 @@ class Transaction(Connected):
 
     async def __aenter__(self) -> Self:
         await self._producer.begin_transaction(self._timeout)
+        self._producer._steps.turns.enter_block()
         return self
 
     async def __aexit__(
@@ -575,10 +583,13 @@ class Consumer(_Client[blocking_consumer.Consumer]):
 
     async def run(
         self,
-        function: Callable[[Record], object],
+        function: Callable[[Any], object],
         *,
         concurrency: int = 1,
         order: Order = "key",
+        batch_size: int | None = None,
+        batch_wait: Duration = 0.0,
+        job_timeout: Duration | None = None,
         tries: int = 1,
         retry_delay: Duration | None = None,
         max_retry_delay: Duration | None = None,
@@ -594,6 +605,9 @@ class Consumer(_Client[blocking_consumer.Consumer]):
             function,
             concurrency=concurrency,
             order=order,
+            batch_size=batch_size,
+            batch_wait=batch_wait,
+            job_timeout=job_timeout,
             tries=tries,
             retry_delay=retry_delay,
             max_retry_delay=max_retry_delay,

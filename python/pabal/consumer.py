@@ -8,7 +8,6 @@ import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import closing
 from datetime import timedelta
-from functools import partial
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -36,7 +35,7 @@ from pabal._running.order import Order
 from pabal.descriptions import OffsetAndMetadata, TopicPartition
 from pabal.serializers import Deserializer, Format, deserializer_of, record_deserializer
 from pabal.settings import RebalanceListener
-from pabal.tracing import is_traced, traced
+from pabal.tracing import spans_of
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
@@ -135,7 +134,8 @@ class Consumer(Connected):
         }
         key_deserializer = deserializer_of(key_deserializer, "key_deserializer")
         value_deserializer = deserializer_of(value_deserializer, "value_deserializer")
-        wrap = partial(traced, group=self._group) if is_traced(tracing) else None
+        spans = spans_of(tracing, self._bootstrap, options["client_id"], self._group)
+        options["deserializes"] = key_deserializer is not None or value_deserializer is not None
         self._security = ClientSecurity(servers, given)
         options["credentials"] = self._security.credentials
         self._core = _core.Consumer(
@@ -145,7 +145,7 @@ class Consumer(Connected):
             record_deserializer(value_deserializer, "value"),
         )
         self._poller = Poller(self._core, options, listeners, start, "auto_offset_reset" in given)
-        self._runs = ConsumerRuns(self._poller, self._bootstrap, options, wrap)
+        self._runs = ConsumerRuns(self._poller, self._bootstrap, options, spans)
         self._meter = Meter(self._core.outages)
         self._polling = threading.RLock()
         self._earlier_error = sys.exc_info()[1]  # It says nothing about the work on the records.
@@ -578,6 +578,10 @@ class Consumer(Connected):
         ``partitions``, ``buffered_bytes``, ``errors_total`` and ``reconnections_total``. It sends
         no request.
 
+        During `run`, ``lag`` counts from the first unfinished records, the oldest of which was
+        taken ``oldest_unfinished_seconds`` ago. ``failed_calls`` has a total and a rate, and
+        counts among the errors.
+
         Examples
         --------
         >>> producer.send_many("orders", [b"tea", b"coffee"]).result()
@@ -588,18 +592,29 @@ class Consumer(Connected):
         (1, 1)
         """
         records, size, raised, buffered = self._core.totals()
-        lags, rebalances = self._poller.lags(), self._poller.rebalance_count
-        metrics = self._meter.read(records=records, bytes=size, rebalances=rebalances)
-        metrics["errors_total"] += raised
-        lag = sum(filter(None, lags.values()))
-        return {**metrics, "lag": lag, "partitions": len(lags), "buffered_bytes": buffered}
+        progress, rebalances = self._runs.progress, self._poller.rebalance_count
+        lags, failed = progress.lags(), progress.failed_count
+        metrics = self._meter.read(
+            records=records, bytes=size, rebalances=rebalances, failed_calls=failed
+        )
+        metrics["errors_total"] += raised + failed
+        return {
+            **metrics,
+            "lag": sum(filter(None, lags.values())),
+            "partitions": len(lags),
+            "buffered_bytes": buffered + progress.size_bytes,
+            "oldest_unfinished_seconds": progress.age(),
+        }
 
     def run(
         self,
-        function: Callable[[Record], object],
+        function: Callable[[Any], object],
         *,
         concurrency: int = 1,
         order: Order = "key",
+        batch_size: int | None = None,
+        batch_wait: Duration = 0.0,
+        job_timeout: Duration | None = None,
         tries: int = 1,
         retry_delay: Duration | None = None,
         max_retry_delay: Duration | None = None,
@@ -621,6 +636,13 @@ class Consumer(Connected):
             How many calls run at a time.
         order : {"key", "partition", None}
             Which records of a partition wait for each other: those with the same key, all or none.
+        batch_size : int, optional
+            Makes each call get a list of up to so many records of one partition.
+        batch_wait : str, timedelta or float
+            The seconds for which a batch that is not full waits for more records.
+        job_timeout : str, timedelta or float, optional
+            The seconds after which a call has failed. A task is cancelled; a thread cannot be
+            ended, but no longer counts.
         tries : int
             How often a record is tried. Its key waits meanwhile.
         retry_delay : str, timedelta or float, optional
@@ -646,6 +668,9 @@ class Consumer(Connected):
             function,
             concurrency=concurrency,
             order=order,
+            batch_size=batch_size,
+            batch_wait=batch_wait,
+            job_timeout=job_timeout,
             tries=tries,
             retry_delay=retry_delay,
             max_retry_delay=max_retry_delay,

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import _thread
+import threading
 import warnings
 import weakref
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from concurrent import futures
 from contextlib import suppress
 from contextvars import Context
 from datetime import datetime
@@ -30,10 +32,11 @@ from pabal._client.client_security import ClientSecurity
 from pabal._client.following import ProducerFollower
 from pabal._client.metrics import Meter
 from pabal._client.partitioners import check_partitioner, key_partitioner, serialized_keys
+from pabal._client.turns import TransactionBusyError, Turns
 from pabal._core import BulkDelivery, DeliveryFuture, RecordMetadata
 from pabal.serializers import Format, Serializer, serialized, serializer_of
 from pabal.settings import Partitioner, PartitionerName
-from pabal.tracing import Sending, is_traced
+from pabal.tracing import Spans, spans_of
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
@@ -127,7 +130,6 @@ class Producer(Connected):
         tracing: bool = False,
         **config: Unpack[ProducerSettings],
     ) -> None:
-        self._is_traced = is_traced(tracing)
         servers, given = located(bootstrap_servers, config)
         options = resolve("Producer", PRODUCER, given)
         acks = {"0": 0, "1": 1, "all": -1, "-1": -1}[str(options["acks"])]
@@ -160,13 +162,15 @@ class Producer(Connected):
         self._value_serializer = value_serializer
         self._serialize = _record_serializer(key_serializer, value_serializer)
         self._bootstrap = bootstrap_text(servers)
+        self._spans = spans_of(tracing, self._bootstrap, options["client_id"])
         self._closed = False
         self._max_block: float = options["max_block_ms"] / 1000
         self._is_overdue = False  # The last flush ran out of time.
         self._security = ClientSecurity(servers, given)
         options["credentials"] = self._security.credentials
         self._core = _core.Producer(self._bootstrap, options)
-        self._send = _in_span(self._core.send) if tracing else self._core.send
+        self._send = _in_span(self._core.send, self._spans) if self._spans else self._core.send
+        self._turns = Turns()
         self._transaction: _State = "none"
         self._has_lost_records = False  # In the current transaction.
         plain = key_serializer is None and value_serializer is None and self._partitioner is None
@@ -312,9 +316,9 @@ class Producer(Connected):
                 for key, value in zip(all_keys or [None] * len(all_values), all_values, strict=True)
             ]
         send = partial(self._core.send_many, topic, all_values, all_keys, chosen, times)
-        if not self._is_traced:
+        if self._spans is None:
             return send(headers=headers)
-        with Sending(topic, headers, len(all_values)) as span:
+        with self._spans.sending_many(topic, len(all_values), headers) as span:
             return send(headers=span.headers)
 
     def send_arrow(
@@ -367,6 +371,7 @@ class Producer(Connected):
         The end of the block commits the transaction; an exception aborts it. Consumers with
         ``isolation_level="read_committed"`` only return committed records. The first transaction
         fences older producers with the same ``transactional_id``, and aborts their open ones.
+        Threads that share the producer take turns: a transaction waits for the end of the open one.
 
         Parameters
         ----------
@@ -411,17 +416,30 @@ class Producer(Connected):
         ...     _ = till.send("orders", b"tea")
         ...     till.commit_transaction()
         """
+        limit = seconds(timeout, "timeout")
+        with self._turns.taking(threading.current_thread(), limit) as waits:
+            for turn in waits:
+                futures.wait([turn], min(limit, threading.TIMEOUT_MAX))
+            self._begin(limit)
+
+    def _begin(self, limit: float) -> None:
         if self._transactional_id is None:
             raise ValueError("a transaction needs a producer with a transactional_id")
         if self._transaction == "unknown":
-            raise RuntimeError(
+            raise TransactionBusyError(
                 "the outcome of the last transaction is unknown: call commit_transaction() again"
             )
         if self._transaction in _UNENDED:
-            raise RuntimeError("a transaction is already open: commit or abort it first")
+            raise TransactionBusyError(
+                "a transaction is already open: commit or abort it first; tasks that share a "
+                "producer need pabal.aio.Producer to take turns"
+            )
         if self._transaction == "none":
-            self._core.init_transactions(seconds(timeout, "timeout"))
+            self._core.init_transactions(limit)
         self._transaction, self._has_lost_records = "open", False
+
+    def _undo_begin(self) -> None:
+        self._transaction = "ready"  # The brokers hear of a transaction with its first record.
 
     def send_offsets(
         self,
@@ -463,6 +481,7 @@ class Producer(Connected):
         ...     consumer.committed(("orders", 0)).offset
         1
         """
+        self._turns.check_caller()
         if self._transaction != "open":
             raise RuntimeError("send_offsets() needs an open transaction")
         from pabal import errors
@@ -493,6 +512,7 @@ class Producer(Connected):
         """
         from pabal import errors
 
+        self._turns.check_caller()
         if self._transaction not in ("open", "unknown"):
             raise RuntimeError(
                 "the transaction failed and can only be aborted"
@@ -515,6 +535,7 @@ class Producer(Connected):
                 "call commit_transaction() again"
             ) from error
         self._transaction = "ready"
+        self._turns.end()
 
     def abort_transaction(self, timeout: Duration = 60.0) -> None:
         """Abort the open transaction.
@@ -526,6 +547,7 @@ class Producer(Connected):
         ...     _ = till.send("orders", b"tea")
         ...     till.abort_transaction()
         """
+        self._turns.check_caller()
         if self._transaction not in _UNENDED:
             raise RuntimeError("no transaction is open")
         limit = seconds(timeout, "timeout")
@@ -544,6 +566,7 @@ class Producer(Connected):
         self._flushed(limit)
         self._core.end_transaction(False, time_until(deadline))
         self._transaction = "ready"
+        self._turns.end()
 
     def _abort_unless_committed(self, limit: float) -> bool:
         """End a transaction whose commit got no answer, and return whether it is aborted."""
@@ -556,10 +579,14 @@ class Producer(Connected):
             self.commit_transaction(time_until(deadline))  # Succeeds only if the first one has.
             return False
         self._transaction = "ready"
+        self._turns.end()
         return True
 
     def _check_transaction(self) -> None:
-        if self._transactional_id is not None and self._transaction != "open":
+        if self._transactional_id is None:
+            return
+        self._turns.check_caller()
+        if self._transaction != "open":
             raise RuntimeError(
                 "a producer with a transactional_id can only send in a transaction: use "
                 "with producer.transaction(): ..."
@@ -753,9 +780,9 @@ class Producer(Connected):
 _OWN_SEND = Producer.send  # A subclass or a mock may replace it.
 
 
-def _in_span(send: Callable[..., DeliveryFuture]) -> Callable[..., DeliveryFuture]:
+def _in_span(send: Callable[..., DeliveryFuture], spans: Spans) -> Callable[..., DeliveryFuture]:
     def traced(topic: str, value: object, *, headers: object, **rest: object) -> DeliveryFuture:
-        with Sending(topic, headers) as span:
+        with spans.sending(topic, value, headers) as span:
             return span.until(send(topic, value, headers=span.headers, **rest))
 
     return traced
@@ -777,7 +804,10 @@ class ProducerSteps:
     """The steps of sending and closing, for an event loop, which runs only some in a thread."""
 
     def __init__(self, producer: Producer) -> None:
-        self.is_traced = producer._is_traced
+        self.spans = producer._spans
+        self.turns = producer._turns
+        self.begin = producer._begin
+        self.undo_begin = producer._undo_begin
         self.prepare = producer._prepared
         self.overdue = producer._overdue
         self.max_block = producer._max_block
@@ -802,6 +832,7 @@ class Transaction(Connected):
 
     def __enter__(self) -> Self:
         self._producer.begin_transaction(self._timeout)
+        self._producer._turns.enter_block()
         return self
 
     def __exit__(
@@ -810,6 +841,12 @@ class Transaction(Connected):
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
+        try:
+            self._end(kind, error)
+        finally:
+            self._producer._turns.exit_block()
+
+    def _end(self, kind: type[BaseException] | None, error: BaseException | None) -> None:
         if kind is None:
             try:
                 self._producer.commit_transaction(self._timeout)

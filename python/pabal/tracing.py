@@ -6,23 +6,29 @@ provider and propagators. Spans follow the semantic conventions for messaging an
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager
 from functools import cache
 from typing import TYPE_CHECKING, Any, Protocol
 
 from pabal import _core
-from pabal._base.arguments import flag, items
+from pabal._base.arguments import GroupName, flag, items, named
 from pabal._base.libraries import library
 from pabal._base.version import __version__
+from pabal._running.results import await_result, wait_for_result
 from pabal._running.work import is_async
 
 if TYPE_CHECKING:
-    from opentelemetry.trace import Span, Tracer
+    from opentelemetry.context import Context
+    from opentelemetry.trace import Link, Span, Tracer
 
     from pabal._core import DeliveryFuture
 
 __all__ = ["processing"]
+
+Attributes = dict[str, str | int]
+
+_TOMBSTONE = "messaging.kafka.message.tombstone"
 
 
 class Received(Protocol):
@@ -39,7 +45,7 @@ class Received(Protocol):
 
 
 @contextmanager
-def processing(record: Received, *, group: str | None = None) -> Iterator[Span]:
+def processing(record: Received, *, group: GroupName | None = None) -> Iterator[Span]:
     """Continue the sender's trace within the block. ``run`` does this with ``tracing=True``.
 
     The span ``process TOPIC`` is a child of the sender's, and has a link to it.
@@ -54,46 +60,51 @@ def processing(record: Received, *, group: str | None = None) -> Iterator[Span]:
     ...             print(record.value)
     b'tea'
     """
-    own = _tracer()
-    from opentelemetry import context, propagate, trace
-
-    carrier = {name: value.decode(errors="replace") for name, value in record.headers if value}
-    sender = propagate.extract(carrier)
-    origin = trace.get_current_span(sender).get_span_context()
-    attributes = _attributes("process", record.topic)
-    attributes["messaging.destination.partition.id"] = str(record.partition)
-    attributes["messaging.kafka.offset"] = record.offset
-    if group is not None:
-        attributes["messaging.consumer.group.name"] = group
-    token = context.attach(sender)  # With the sender's baggage.
-    try:
-        with own.start_as_current_span(
-            f"process {record.topic}",
-            kind=trace.SpanKind.CONSUMER,
-            attributes=attributes,
-            links=[trace.Link(origin)] if origin.is_valid else [],
-        ) as span:
-            try:
-                yield span
-            except Exception as error:
-                _note_error(span, error)
-                raise
-    finally:
-        context.detach(token)
+    with _processing(record, _of_group(named(group))) as span:
+        yield span
 
 
-def traced(function: Callable[[Any], Any], group: str | None) -> Callable[[Any], Any]:
-    """Return the function of a run, with each call within `processing`."""
+class Spans:
+    """Makes the spans of one client."""
 
-    def call(record: Received) -> object:
-        with processing(record, group=group):
-            return function(record)
+    def __init__(self, servers: str, client_id: str, group: str | None) -> None:
+        host, _, port = servers.split(",")[0].strip().rpartition(":")
+        self._client = _of_group(group) | {"messaging.client.id": client_id}
+        self._client["server.address"] = (host or port).strip("[]")
+        if host and port.isdecimal():
+            self._client["server.port"] = int(port)
 
-    async def awaited(record: Received) -> object:
-        with processing(record, group=group):
-            return await function(record)
+    def traced(self, function: Callable[[Any], Any]) -> Callable[[Any], Any]:
+        """Return the function of a run, with a span for each call."""
 
-    return awaited if is_async(function) else call
+        def call(given: Received | list[Received]) -> None:
+            with self._processing(given):
+                wait_for_result(function(given))
+
+        async def awaited(given: Received | list[Received]) -> None:
+            with self._processing(given):
+                await await_result(await function(given))
+
+        return awaited if is_async(function) else call
+
+    def note_unreadable(self, record: Received, error: Exception) -> None:
+        """Make a failed span for a record that cannot be deserialized."""
+        with self._processing(record) as span:
+            _note_error(span, error)
+
+    def sending(self, topic: str, value: object, headers: Any) -> Sending:
+        """Begin the span of one record."""
+        return Sending(topic, headers, self._client | ({_TOMBSTONE: True} if value is None else {}))
+
+    def sending_many(self, topic: str, count: int, headers: Any) -> Sending:
+        """Begin the span of several records."""
+        return Sending(topic, headers, self._client | {"messaging.batch.message_count": count})
+
+    def _processing(self, given: Received | list[Received]) -> AbstractContextManager[Span]:
+        if not isinstance(given, list):
+            return _processing(given, self._client)
+        attributes = self._client | {"messaging.batch.message_count": len(given)}
+        return _process_span(given[0], attributes, [_sender(record.headers) for record in given])
 
 
 class Sending:
@@ -102,19 +113,22 @@ class Sending:
     Attributes
     ----------
     headers : list of pairs
-        The given headers, in which the span's context replaces that of a copied record.
+        The given headers, in which the span's context replaces the one that it links to.
     """
 
-    def __init__(self, topic: str, headers: Any, count: int | None = None) -> None:
+    def __init__(self, topic: str, headers: Any, attributes: Attributes) -> None:
         from opentelemetry import propagate, trace
 
         pairs = headers.items() if isinstance(headers, Mapping) else headers
         given: list[Any] = [] if headers is None else items(pairs, "headers")
-        attributes = _attributes("send", topic)
-        if count is not None:
-            attributes["messaging.batch.message_count"] = count
+        origin = _sender(given)  # Such as that of a row in an outbox.
+        has_parent = trace.get_current_span().get_span_context().is_valid
         self._span = _tracer().start_span(
-            f"send {topic}", kind=trace.SpanKind.PRODUCER, attributes=attributes
+            f"send {topic}",
+            context=None if has_parent else origin,
+            kind=trace.SpanKind.PRODUCER,
+            attributes=_attributes("send", topic) | attributes,
+            links=_links([origin]),
         )
         carrier: dict[str, str] = {}
         propagate.inject(carrier, trace.set_span_in_context(self._span))
@@ -146,9 +160,67 @@ class Sending:
             self._span.end()
 
 
-def is_traced(tracing: bool) -> bool:
+def spans_of(tracing: bool, servers: str, client_id: str, group: str | None = None) -> Spans | None:
     """Check a client's argument ``tracing``, and that the extra is there if it is true."""
-    return flag(tracing, "tracing") and _tracer() is not None
+    return Spans(servers, client_id, group) if flag(tracing, "tracing") and _tracer() else None
+
+
+@contextmanager
+def _processing(record: Received, client: Attributes) -> Iterator[Span]:
+    _tracer()  # Names the extra if it is missing.
+    from opentelemetry import context
+
+    attributes = client | {"messaging.kafka.offset": record.offset}
+    if getattr(record, "value", b"") is None:
+        attributes[_TOMBSTONE] = True
+    token = context.attach(sender := _sender(record.headers))  # With the sender's baggage.
+    try:
+        with _process_span(record, attributes, [sender]) as span:
+            yield span
+    finally:
+        context.detach(token)
+
+
+@contextmanager
+def _process_span(first: Received, own: Attributes, senders: Sequence[Context]) -> Iterator[Span]:
+    from opentelemetry.trace import SpanKind
+
+    attributes = _attributes("process", first.topic) | own
+    attributes["messaging.destination.partition.id"] = str(first.partition)
+    with _tracer().start_as_current_span(
+        f"process {first.topic}",
+        kind=SpanKind.CONSUMER,
+        attributes=attributes,
+        links=_links(senders),
+    ) as span:
+        try:
+            yield span
+        except Exception as error:
+            _note_error(span, error)
+            raise
+
+
+def _sender(headers: Iterable[tuple[str, object]]) -> Context:
+    from opentelemetry import propagate
+
+    carrier = {
+        name: value if isinstance(value, str) else value.decode(errors="replace")
+        for name, value in headers
+        if isinstance(value, str | bytes) and value
+    }
+    return propagate.extract(carrier)
+
+
+def _links(senders: Sequence[Context]) -> list[Link]:
+    from opentelemetry import trace
+
+    origins = (trace.get_current_span(sender).get_span_context() for sender in senders)
+    distinct = {origin.span_id: origin for origin in origins if origin.is_valid}
+    return [trace.Link(origin) for origin in distinct.values()]
+
+
+def _of_group(group: str | None) -> Attributes:
+    return {} if group is None else {"messaging.consumer.group.name": group}
 
 
 @cache
@@ -160,7 +232,7 @@ def _tracer() -> Tracer:
     return trace.get_tracer("pabal", __version__)
 
 
-def _attributes(operation: str, topic: str) -> dict[str, str | int]:
+def _attributes(operation: str, topic: str) -> Attributes:
     return {
         "messaging.system": "kafka",
         "messaging.operation.name": operation,

@@ -24,3 +24,14 @@ def topic(cluster, producer):
     name = cluster.create_topic(fresh()).name
     producer.send_many(name, map(str, range(10)), keys=list("ab" * 5)).result()
     return name
+
+
+@pytest.fixture(params=["plain", "async"])
+def form(request):
+    def awaited(function):
+        async def call(record):
+            function(record)
+
+        return call
+
+    return awaited if request.param == "async" else lambda function: function

@@ -9,30 +9,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-import pabal
 from pabal import aio, errors
 from pabal._base.signals import handled_by
+from running.members import committed, member
 from support.clients_world import PATIENCE, eventually, fresh
-
-
-def member(cluster, topic, kind=pabal.Consumer, **settings):
-    return kind(cluster, topic, group=topic, since="earliest", **settings)
-
-
-def committed(cluster, topic):
-    with cluster.admin() as admin:
-        return sum(admin.list_group_offsets(topic).values())
-
-
-@pytest.fixture(params=["plain", "async"])
-def form(request):
-    def awaited(function):
-        async def call(record):
-            function(record)
-
-        return call
-
-    return awaited if request.param == "async" else lambda function: function
 
 
 def test_a_failure_stops_the_run_before_its_record(cluster, topic, form, caplog):

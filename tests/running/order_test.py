@@ -5,102 +5,152 @@ from types import SimpleNamespace
 
 import pytest
 
+from pabal._client.feed import Chunk
 from pabal._running.order import OrderedSchedule
 from support.seed import SEED
+
+HANDLED = ("sending", "finished")
 
 
 class History:
     """Keeps every record with its state, and finds the answers by searching them all."""
 
-    def __init__(self, seed, order):
+    def __init__(self, seed, order, size):
         self.random = random.Random(f"{SEED} {seed}")
-        self.order, self.concurrency = order, self.random.choice([1, 2, 5])
-        self.schedule = OrderedSchedule(order, self.concurrency)
-        self.records, self.running, self.delayed, self.sending = [], [], [], []
+        self.order, self.size, self.concurrency = order, size, self.random.choice([1, 2, 5])
+        self.schedule = OrderedSchedule(order, self.concurrency, size)
+        self.records, self.running, self.sending = [], [], []
 
-    def may_begin(self, record):
-        def precedes(earlier):
-            is_same_key = (
-                self.order == "key" and record.key is not None and earlier.key == record.key
-            )
-            is_ordered = self.order == "partition" or is_same_key
-            return earlier.partition == record.partition and is_ordered
-
-        return record.state == "waiting" and not any(
-            precedes(earlier) and earlier.state not in ("sending", "finished")
+    def before(self, record):
+        """Returns the records that this one has to wait for."""
+        has_key = self.order == "key" and record.key is not None
+        return [
+            earlier
             for earlier in self.records[: record.offset]
+            if earlier.partition == record.partition
+            and (self.order == "partition" or (has_key and earlier.key == record.key))
+        ]
+
+    def may_begin(self, record, batch=()):
+        return record.state == "waiting" and all(
+            earlier.state in HANDLED or earlier in batch for earlier in self.before(record)
         )
 
     def pick(self, items):
         return items.pop(self.random.randrange(len(items)))
 
     def add(self):
-        record = SimpleNamespace(topic="t", offset=len(self.records), value=None, state="waiting")
-        record.partition, record.key = (
-            self.random.randrange(2),
-            self.random.choice([None, b"", b"a"]),
-        )
-        self.records.append(record)
-        self.schedule.add([record])
+        partition, first = self.random.randrange(2), len(self.records)
+        for offset in range(first, first + self.random.randint(1, self.size)):
+            record = SimpleNamespace(offset=offset, timestamp=0, leader_epoch=0, state="waiting")
+            record.partition, record.key = partition, self.random.choice([None, b"", b"a"])
+            self.records.append(record)
+        self.schedule.add(Chunk(("t", partition), "id", self.records[first:], first), 0)
+
+    def can_begin(self):
+        for window in self.schedule.windows.values():
+            self.schedule.offer_batches(window, 0)
+        return self.schedule.can_begin()
 
     def begin(self):
+        if self.can_begin():
+            self.running.append(call := self.schedule.begin())
+            batch = call.item.records
+            assert all(self.may_begin(record, batch) for record in batch)
+            assert 0 < len(batch) <= self.size
+            mark(batch, "running")
+
+    def begin_oldest(self):
         oldest = next(filter(self.may_begin, self.records), None)
         is_possible = oldest is not None and len(self.running) < self.concurrency
-        assert self.schedule.can_begin() == is_possible
-        if is_possible:
-            self.running.append(self.schedule.begin())
-            assert self.running[-1].record is oldest
-            oldest.state = "running"
+        assert self.can_begin() == is_possible
+        self.begin()
+        assert not is_possible or oldest.state == "running"
+
+    def end(self, call, outcome, state):
+        call.outcome = outcome
+        mark(call.item.records, state)
+        for _ in range(2):  # A call that was given up ends once more.
+            self.schedule.end(call)
 
     def succeed(self):
         if self.running:
-            self.sending.append(item := self.pick(self.running))
-            item.state, item.record.state = "done", "sending"
-            self.schedule.end(item)
+            call = self.pick(self.running)
+            self.sending.append((call.item, call.item.records.copy()))
+            self.end(call, "done", "sending")
+            if self.size > 1:
+                self.acknowledge()
 
-    def delay(self):
+    def fail(self):
         if self.running:
-            self.delayed.append(item := self.pick(self.running))
-            item.state = item.record.state = "delayed"
-            self.schedule.end(item)
+            call = self.pick(self.running)
+            self.end(call, *(("split", "waiting") if call.item.count > 1 else ("delayed",) * 2))
 
     def retry(self):
-        if self.delayed:
-            self.schedule.retry(item := self.pick(self.delayed))
-            item.record.state = "waiting"
+        self.schedule.retry(0)
+        mark([record for record in self.records if record.state == "delayed"], "waiting")
 
     def acknowledge(self):
         if self.sending:
-            item = self.pick(self.sending)
-            item.is_finished, item.record.state = True, "finished"
+            item, records = self.pick(self.sending)
+            item.is_finished = True
+            mark(records, "finished")
+
+    def check_commits(self):
+        for (_, partition), window in self.schedule.windows.items():
+            own = [record for record in self.records if record.partition == partition]
+            first, ahead = window.advance(), window.finished() or ()
+            unfinished = [record.offset for record in own if record.state != "finished"]
+            assert ([first.offset] if first else []) == unfinished[:1]
+            for record in own:
+                may_skip = all(one.state == "finished" for one in [record, *self.before(record)])
+                assert may_skip == (
+                    not first or record.offset < first.offset or record.offset in ahead
+                )
 
     def play(self):
-        steps = [self.add, self.begin, self.succeed, self.acknowledge, self.delay, self.retry]
-        for step in self.random.choices(steps, [3, 4, 3, 3, 1, 1], k=120):
+        begin = self.begin_oldest if self.size == 1 else self.begin
+        steps = [self.add, begin, self.succeed, self.acknowledge, self.fail, self.retry]
+        for step in self.random.choices(steps, [4, 8, 6, 6, 3, 1], k=120):
             step()
-            assert self.schedule.advance() == {
-                ("t", record.partition): record.offset
-                for record in reversed(self.records)
-                if record.state != "finished"
-            }
+            self.check_commits()
+
+    def drain(self):
+        while self.running or self.sending or self.can_begin():
+            self.begin()
+            self.succeed()
+            self.acknowledge()
+        self.check_commits()
 
 
+def mark(records, state):
+    for record in records:
+        record.state = state
+
+
+@pytest.mark.parametrize("size", [1, 4])
 @pytest.mark.parametrize("order", ["key", "partition", None])
-def test_the_oldest_free_record_begins_and_a_clean_end_leaves_no_gap(order):
-    for seed in range(100):
-        history = History(seed, order)
+def test_only_free_records_begin_and_a_clean_end_leaves_no_gap(order, size):
+    for seed in range(30):
+        history = History(seed, order, size)
         history.play()
-        schedule = history.schedule
-        while history.delayed:
-            history.retry()
-        schedule.wind_down()
+        history.retry()
+        history.schedule.wind_down()
         history.add()
-        while history.running or history.sending or schedule.can_begin():
-            if schedule.can_begin():
-                history.running.append(schedule.begin())
-            history.succeed()
-            history.acknowledge()
-        schedule.advance()
+        history.drain()
         assert history.records[-1].state == "waiting", seed
-        assert schedule.drop(list(schedule.windows)) == 0, seed
-        assert schedule.size_bytes == 0, seed
+        assert not any(window.finished() for window in history.schedule.windows.values()), seed
+
+
+@pytest.mark.parametrize("size", [1, 4])
+@pytest.mark.parametrize("order", ["key", "partition", None])
+def test_a_retry_holds_up_only_the_records_that_follow_it_in_order(order, size):
+    for seed in range(30, 45):
+        history = History(seed, order, size)
+        history.play()
+        history.drain()
+        assert not any(map(history.may_begin, history.records)), seed
+        history.retry()
+        history.drain()
+        for window in history.schedule.windows.values():
+            assert (window.size_bytes, window.record_count, window.last_of_key) == (0, 0, {}), seed

@@ -51,6 +51,9 @@ def test_a_trace_and_its_baggage_pass_through_a_service(cluster, spans, kind):
         "messaging.destination.name": orders,
         "messaging.destination.partition.id": "0",
         "messaging.kafka.offset": 0,
+        "messaging.client.id": "pabal",
+        "server.address": "127.0.0.1",
+        "server.port": int(cluster.bootstrap_servers.rpartition(":")[2]),
     }
     assert (handled.attributes["messaging.consumer.group.name"], guests) == (orders, ["ann"])
     with cluster.consumer(bills) as reader:
@@ -81,3 +84,35 @@ def test_the_span_of_a_send_has_the_error_of_its_delivery(cluster, topic, spans)
     ):
         producer.send(topic, b"tea")
     assert spans()[f"send {topic}"].attributes["error.type"] == "TopicAuthorizationFailedError"
+
+
+@pytest.mark.parametrize("has_parent", [False, True])
+def test_a_context_in_the_given_headers_is_linked(cluster, topic, spans, has_parent):
+    relay = trace.get_tracer("test").start_span("relay") if has_parent else trace.INVALID_SPAN
+    with cluster.producer(tracing=True) as producer, trace.use_span(relay):
+        producer.send(topic, None, headers={"traceparent": f"00-{7:032x}-{8:016x}-01"})
+    sent = spans()[f"send {topic}"]
+    assert [link.context.span_id for link in sent.links] == [8]
+    assert sent.parent.span_id == (relay.context.span_id if has_parent else 8)
+    assert sent.attributes["messaging.kafka.message.tombstone"] is True
+
+
+@pytest.mark.parametrize("kind", ["consumer", "queue"])
+def test_an_unreadable_record_has_a_failed_span(cluster, topic, spans, kind):
+    settings = {"since": "earliest", "tracing": True, "key_deserializer": int}
+    with getattr(cluster, kind)(topic, group=topic, **settings) as reader:
+        reader.run(
+            print, until_empty=True, **({"dead_letters": True} if kind == "consumer" else {})
+        )
+    assert spans()[f"process {topic}"].attributes["error.type"] == "SerializationError"
+
+
+def test_the_span_of_a_batch_links_to_each_sender(cluster, spans):
+    orders = fresh()
+    with cluster.producer(tracing=True) as producer:
+        producer.send(orders, b"tea")
+        producer.send_many(orders, [b"cake", b"mate"])
+    with cluster.consumer(orders, since="earliest", tracing=True) as reader:
+        reader.run(len, batch_size=3, batch_wait="1h", until_empty=True)
+    handled = spans()[f"process {orders}"]
+    assert (len(handled.links), handled.attributes["messaging.batch.message_count"]) == (2, 3)

@@ -143,7 +143,10 @@ def commit(
     if poller.group is None:
         raise ValueError("commit() needs a consumer with a group_id")
     limit, waits = seconds(timeout, "timeout"), flag(wait, "wait")
-    positions = poller.positions() if offsets is None else positions_of(offsets)
+    if offsets is None:
+        positions = poller.commits.described(poller.positions())
+    else:
+        positions = positions_of(offsets)
     # Lost partitions have no positions any more; the core reports that as an error.
     if positions or (poller.has_lost_partitions() and not poller.in_listener):
         poller.finish_before(positions)

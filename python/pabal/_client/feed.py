@@ -4,41 +4,55 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
 from functools import partial
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
-from pabal import errors
+from pabal import _core, errors
+from pabal._base import greenlets
 from pabal._base.arguments import LOG_END
-from pabal._base.real_time import monotonic
+from pabal._base.real_time import is_readable_by, monotonic
+from pabal._client.finished_ahead import FinishedRanges
 from pabal._client.holders import Holder, ThreadWorker
 from pabal._client.offset_lookups import list_offsets
-from pabal._client.poller import Partition, Poller
-from pabal._client.steps import Steps, run_steps
+from pabal._client.poller import Partition, Poller, Taker
+from pabal._client.steps import Steps, call_plain, run_steps
 from pabal._core import Record
 
 if TYPE_CHECKING:
     import asyncio
 
-__all__ = ["Feed"]
+__all__ = ["Chunk", "Feed", "Taker"]
 
 T = TypeVar("T")
+
+
+class Chunk(NamedTuple):
+    """Records of one partition, in order, and their average size."""
+
+    partition: Partition
+    topic_id: str
+    records: list[Record]
+    record_bytes: int
 
 
 class Feed:
     """Takes records for one thread. No commit passes them before `finish`.
 
-    ``before_release`` gets ``"revoked"`` or ``"lost"`` and the partitions, before their last commit
-    and the user's listener. With a ``loop``, the listeners run as they do in `pabal.aio`.
+    With a ``loop``, the listeners run as they do in `pabal.aio`.
     """
 
     def __init__(
         self,
         poller: Poller,
-        before_release: Callable[[str, list[Partition]], None],
-        loop: asyncio.AbstractEventLoop | None = None,
+        taker: Taker,
+        loop: asyncio.AbstractEventLoop | None,
+        *,
+        until_empty: bool,
     ) -> None:
-        self._poller = poller
+        self.client = self._poller = poller
         self._core = poller.core
-        self._loop = loop
+        self._ahead = poller.commits.ahead
+        self._listen = call_plain if loop is None else partial(_listen_in, loop)
+        self._wait = _wait_as_greenlet if greenlets.are_threads() else _core.Consumer.wait
         self._holder = Holder()
         self._is_woken = False
         self._had_partitions_at = monotonic()
@@ -48,23 +62,30 @@ class Feed:
         poller.check_may_take("run")
         poller.end_read()
         poller.holders.ask_for_more(self._holder, ThreadWorker.current())
-        poller.before_release = before_release
+        poller.taker, self._ahead.of_run = taker, taker.finished
+        poller.start.is_bounded = until_empty
 
-    @property
-    def is_stopped(self) -> bool:
-        """Whether the consumer was stopped or closed."""
-        return self._poller.is_stopped
-
-    def take(self, timeout: float, most: int) -> list[Record]:
+    def take(self, timeout: float, most: int) -> list[Chunk]:
         """Poll for records that are not deserialized. With ``most=0``, only stay in the group."""
 
         def is_over() -> bool:
-            return self._is_woken or (most > 0 and self.is_stopped)
+            return self._is_woken or (most > 0 and self._poller.is_stopped)
 
-        take = partial(self._core.poll, most, self._holder.number, False)
-        records = self._run(self._poller.await_records(take, timeout, is_over))
+        if self.must_release():  # A poll that gets records does not look at that.
+            self._run(self._poller.rebalance())
+        take = partial(self._core.take_chunks, most, self._holder.number)
+        taken = self._run(self._poller.await_records(take, timeout, is_over))
         self._is_woken = False
-        return records
+        return [
+            Chunk(partition, topic_id, unfinished, size_bytes // len(records))
+            for partition, topic_id, records, size_bytes in taken
+            if (unfinished := self._ahead.unfinished(partition, topic_id, records))
+        ]
+
+    def must_release(self) -> bool:
+        """Whether the group is taking partitions away."""
+        rebalance = self._core.rebalance()
+        return rebalance is not None and rebalance[0] != "assigned"
 
     def wake(self) -> None:
         """End the current or the next wait of `take`. Any thread may call this."""
@@ -75,14 +96,23 @@ class Feed:
         """Finish all records that were taken, except those from these offsets on."""
         self._core.finish(self._holder.number, dict(unfinished))
 
-    def take_back(self, partitions: Collection[Partition] | None = None) -> None:
-        """Go back to the unfinished records, in these partitions or in all."""
-        if partitions is None:
-            self._core.take_back(self._holder.number)
-            return
+    def take_back(
+        self, partitions: Collection[Partition]
+    ) -> dict[Partition, FinishedRanges | None]:
+        """Go back to the first unfinished records, and return what a commit lists beyond them."""
+        listed = {}
         for topic, index, offset, _, _ in self._core.finished():
-            if (topic, index) in partitions:
-                self._core.rewind((topic, index), offset)
+            if (partition := (topic, index)) in partitions:
+                self._ahead.keep(partition)
+                self._core.rewind(partition, offset)
+                metadata = self._ahead.metadata(partition, offset)
+                listed[partition] = FinishedRanges.parse(offset, metadata)
+        return listed
+
+    def at_end(self) -> set[Partition]:
+        """Return the partitions that are paused, or have no more records as of their last fetch."""
+        lags = self._poller.lags()
+        return {partition for partition in lags if lags[partition] == 0}.union(self._core.paused())
 
     def is_caught_up(self) -> bool:
         """Whether there are partitions, and those that the user has not paused are all taken."""
@@ -110,17 +140,25 @@ class Feed:
         """Commit the finished records, and wait for the coordinator."""
         self._run(self._poller.commits.commit_finished(limit))
 
-    def close(self) -> None:
+    def close(self, *, has_failed: bool) -> None:
         """Leave the unfinished records to the consumer's other calls."""
-        self._poller.before_release = None
-        self.take_back()
+        self._poller.taker = self._ahead.of_run = None
+        self._poller.start.is_bounded = False
+        self._core.take_back(self._holder.number)
+        if has_failed:
+            self._poller.leave_unless_used()
         if not self._poller.is_closed:
             self.hold(set())
 
     def _run(self, steps: Steps[T]) -> T:
-        if self._loop is None:
-            return run_steps(self._core, steps)
-        return run_steps(self._core, steps, partial(_listen_in, self._loop))
+        return run_steps(self._core, steps, self._listen, self._wait)
+
+
+def _wait_as_greenlet(core: _core.Consumer, seen: int, seconds: float, /) -> None:
+    descriptor = core.descriptor()
+    core.set_alarm(seen)
+    is_readable_by(monotonic() + seconds, descriptor)
+    core.clear_descriptor()
 
 
 def _listen_in(loop: asyncio.AbstractEventLoop, listener: Callable[[], object]) -> None:

@@ -9,6 +9,7 @@ from typing import Any
 from pabal import _core, errors
 from pabal._base.arguments import INT32, mapping_of, offset, short_text, topic_partition, whole
 from pabal._base.real_time import monotonic, time_until
+from pabal._client.finished_ahead import PREFIX, FinishedAhead
 from pabal._client.start_offsets import StartOffsets
 from pabal._client.steps import LONGEST_WAIT, Steps, answer
 from pabal._client.work_sends import Marks, WorkSends
@@ -35,7 +36,8 @@ class OffsetCommits:
         self._interval = interval  # In seconds; None without automatic commits.
         self._timeout = timeout
         self._next = monotonic() + (interval or 0.0)
-        self._committed: dict[tuple[str, int], int] = {}
+        self.ahead = FinishedAhead(core)
+        self._committed: dict[tuple[str, int], tuple[int, str]] = {}  # With the metadata of a run.
         self._replacement_count = 0
         self.are_automatic = interval is not None
         # The commits that no caller waits for, and whether each is the user's.
@@ -151,6 +153,10 @@ class OffsetCommits:
         self._prepared.clear()
         yield from self._commit(positions, time_until(deadline))
 
+    def described(self, positions: list[Position]) -> list[Position]:
+        """Return the positions, with the records that a run has finished beyond them."""
+        return [(*row[:4], self.ahead.metadata(row[:2], row[2])) for row in positions]
+
     def forget(self, partitions: Iterable[tuple[str, int]]) -> None:
         """Note that other members may commit these partitions from now on."""
         for partition in partitions:
@@ -165,16 +171,32 @@ class OffsetCommits:
         self._remember(positions)
         try:
             yield from answer(self._core.commit(positions, limit))
-        except BaseException:
-            self._committed.clear()
-            raise
+        except BaseException as error:
+            is_of_run = any(row[4].startswith(PREFIX) for row in positions)
+            if not (self._note_failure(error) and is_of_run):
+                raise
+            yield from self._commit(self.described(positions), limit)
+
+    def _note_failure(self, error: BaseException) -> bool:
+        """Forget what was committed, and return whether the metadata of a run was the reason."""
+        has_metadata = any(metadata for _, metadata in tuple(self._committed.values()))
+        self._committed.clear()
+        if not (has_metadata and isinstance(error, errors.OffsetMetadataTooLargeError)):
+            return False
+        self.ahead.is_refused = True
+        self._core.outages.report(
+            "run() cannot commit which later records are finished, so they may be handled again: "
+            "set offset.metadata.max.bytes to 4096 or more on the brokers"
+        )
+        return True
 
     def _begin(self, positions: list[Position], limit: float, *, is_users: bool) -> None:
         self._running.append((self._core.commit(positions, limit), is_users))
         self._remember(positions)
 
     def _remember(self, positions: list[Position]) -> None:
-        self._committed.update({(topic, partition): at for topic, partition, at, _, _ in positions})
+        for topic, index, at, _, metadata in positions:
+            self._committed[topic, index] = at, metadata if metadata.startswith(PREFIX) else ""
 
     def _collect(self) -> None:
         """Take the outcomes of the commits that no caller waits for."""
@@ -189,7 +211,7 @@ class OffsetCommits:
             try:
                 call.result()
             except errors.KafkaError as error:
-                self._committed.clear()
+                self._note_failure(error)
                 self._report(error)
                 if is_users:
                     self._error = error
@@ -207,7 +229,8 @@ class OffsetCommits:
             self._replacement_count = count
             self._committed.clear()  # A recreated topic has no committed offsets.
             self._prepared.clear()
-        new = [row for row in self._core.finished() if self._committed.get(row[:2]) != row[2]]
+        finished = self.described(self._core.finished())
+        new = [row for row in finished if self._committed.get(row[:2]) != (row[2], row[4])]
         # Until an assignment is carried out, a listener or a read may still choose where to begin.
         kind, partitions = self._core.rebalance() or ("", [])
         undecided = self._start.moving.union(partitions if kind == "assigned" else [])

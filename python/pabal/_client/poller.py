@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any, Protocol, TypeVar
 
 from pabal import _core, errors
 from pabal._base import ending
@@ -20,6 +20,7 @@ from pabal._base.blocking import WouldBlock, without_blocking
 from pabal._base.duration import Duration, seconds
 from pabal._base.positions import Bound
 from pabal._base.real_time import monotonic, time_until
+from pabal._client.finished_ahead import FinishedRanges
 from pabal._client.following import ConsumerFollower
 from pabal._client.holders import POLLS, Holder, Holders, Worker
 from pabal._client.offset_commits import OffsetCommits, Position, positions_of
@@ -63,6 +64,19 @@ def _listed(arguments: Sequence[Any]) -> list[Partition]:
     return topic_partitions(entries if is_list else arguments)
 
 
+class Taker(Protocol):
+    """The run that takes a consumer's records through a feed."""
+
+    def finished(self, partition: Partition) -> FinishedRanges | None:
+        """Return the finished offsets after a partition's first unfinished record."""
+
+    def may_release(self, kind: str, partitions: list[Partition]) -> bool:
+        """Return whether the work on partitions that are "revoked" or "lost" has ended."""
+
+    def release(self, partitions: list[Partition]) -> None:
+        """Forget them, before their last commit and the user's listener."""
+
+
 class Poller:
     """The state that the blocking consumer, the one for asyncio, reads and feeds share."""
 
@@ -97,8 +111,8 @@ class Poller:
         self.held: set[Partition] = set()  # Paused for a feed, not by the user.
         self.rebalance_count = 0
         self.on_truncation: Callable[[str], None] = lambda _: None
-        # Set while a feed takes the records.
-        self.before_release: Callable[[str, list[Partition]], None] | None = None
+        self.taker: Taker | None = None
+        self._is_about_to_leave = False
         self._listeners = listeners
         self._listener_call: object = None
         self._is_rebalancing = False
@@ -159,7 +173,7 @@ class Poller:
         if got:
             return got
         with self._unless_closed():
-            while not (got or (self.is_stopped and self.before_release is None)):
+            while not (got or (self.is_stopped and self.taker is None)):
                 if (yield from self.rebalance()):
                     yield from self.start.place(self.call_seconds)
                 elif is_over() or not (left := time_until(deadline)):
@@ -174,6 +188,8 @@ class Poller:
         """Commit and follow topics if it is time to, and then take what is fetched."""
         self.follow()
         self.start.keep_up()
+        if self.taker is not None and self.group is not None:
+            yield from self.commits.ahead.load(LONGEST_END)
         if self.commits.are_automatic and not self.is_closed:
             self.commits.keep_up()
         if self.subscription.must_match_again():
@@ -214,7 +230,7 @@ class Poller:
         """Refuse a call that would wait for its own rebalance, or take records from a feed."""
         if self.in_listener:
             raise RuntimeError(f"{method}() cannot be called in a rebalance listener")
-        if self.before_release is not None:
+        if self.taker is not None:
             raise RuntimeError(f"{method}() cannot be called while run() takes the records")
 
     @contextmanager
@@ -226,7 +242,12 @@ class Poller:
         yield
         after = set(self.core.assignment())
         self.commits.forget(before - after)
-        self.start.add(after - before)
+        self.commits.ahead.forget(before - after)
+        self._note_new(after - before)
+
+    def _note_new(self, partitions: Iterable[Partition]) -> None:
+        self.commits.ahead.has_new_partitions = True
+        self.start.add(partitions)
 
     def end_read(self) -> None:
         """Remove the stops of the last read, as a ``break`` does not tell it to."""
@@ -258,6 +279,15 @@ class Poller:
         self.core.seek(partition, at, reset_to)
         self.core.finish_before(partition, at)
         self.start.discard([partition])
+        self.commits.ahead.clear(partition)
+        if self._is_about_to_leave:
+            self._is_about_to_leave = False
+            self.core.expect_poll(math.inf)
+
+    def leave_unless_used(self) -> None:
+        """Leave the group until the next poll, unless the program polls or seeks soon."""
+        self._is_about_to_leave = True
+        self.core.expect_poll(ending.LONGEST)
 
     def finish_before(self, positions: list[Position]) -> None:
         """Note that the user has declared the records before these positions finished."""
@@ -302,6 +332,17 @@ class Poller:
         """Return the same for all partitions."""
         return {partition: self._lag_of(state) for partition, state in self.core.states().items()}
 
+    def lags_of_finished(self, ends: Mapping[Partition, int]) -> dict[Partition, int | None]:
+        """Return the lags of the first unfinished records. ``ends`` may be newer than a fetch."""
+        states = self.core.states()
+        lags: dict[Partition, int | None] = dict.fromkeys(states)
+        with self._unless_closed():
+            for topic, index, at, _, _ in self.core.finished():
+                if (state := states.get(partition := (topic, index))) is not None:
+                    fetched = self._lag_of((at, *state[1:])) or 0
+                    lags[partition] = max(fetched, ends.get(partition, 0) - at)
+        return lags
+
     def _lag_of(self, state: tuple[int, int, int, int]) -> int | None:
         position, end, stable, _ = state
         if position < 0 or end < 0:
@@ -310,7 +351,7 @@ class Poller:
 
     def positions(self) -> list[Position]:
         """Return what a commit of the user covers by default: all that was handed out to them."""
-        if self.before_release is not None:
+        if self.taker is not None:
             return self.core.finished()
         return [(*position, "") for position in self.core.positions()]
 
@@ -330,7 +371,7 @@ class Poller:
                 "the consumer commits its offsets itself: create it with enable_auto_commit=False "
                 "to commit them with transactions"
             )
-        if offsets is None and self.before_release is not None and not self.in_listener:
+        if offsets is None and self.taker is not None and not self.in_listener:
             raise ValueError(
                 "send_offsets() needs offsets during run(), whose current record is unfinished: "
                 'use order="partition", and pass '
@@ -353,7 +394,9 @@ class Poller:
 
     def rebalance(self) -> Steps[bool]:
         """Carry out a rebalance; False if there is none, or another task is doing that."""
-        if self._is_rebalancing or self.is_closed or self.core.rebalance() is None:
+        if self._is_rebalancing or self.is_closed or (due := self.core.rebalance()) is None:
+            return False
+        if self.taker is not None and due[0] != "assigned" and not self.taker.may_release(*due):
             return False
         yield Uninterrupted(self._rebalance())
         self._raise_rebalance_error()
@@ -370,11 +413,11 @@ class Poller:
             names = ", ".join(f"{topic}-{index}" for topic, index in partitions)
             _log.getChild("client").info("group %s: %s %s", self.group, kind, names)
             if kind == "assigned":
-                self.start.add(partitions)
+                self._note_new(partitions)
                 new = yield from self.follower.start_new(partitions, self.call_seconds)
                 self.start.discard(new)
-            elif self.before_release is not None:
-                self.before_release(kind, partitions)
+            elif self.taker is not None:
+                self.taker.release(partitions)
             if kind == "revoked":
                 yield from self.commits.commit_last(partitions, LONGEST_END)
             yield from self._notify(kind, partitions)
@@ -385,6 +428,8 @@ class Poller:
             self.rebalance_count += 1
             self.held.difference_update(partitions)
             self.commits.forget(partitions)
+            if kind != "assigned":
+                self.commits.ahead.forget(partitions)
             self.core.rebalance_done()
 
     def _raise_rebalance_error(self) -> None:

@@ -13,7 +13,7 @@ from typing import NamedTuple, TypeVar
 
 from pabal import _core
 
-__all__ = ["LONGEST_WAIT", "Listen", "Steps", "Uninterrupted", "answer", "run_steps"]
+__all__ = ["LONGEST_WAIT", "Listen", "Steps", "Uninterrupted", "answer", "call_plain", "run_steps"]
 
 T = TypeVar("T")
 
@@ -45,7 +45,8 @@ def answer(call: _core.PendingCall[T]) -> Steps[T]:
     return call.result()
 
 
-def _call_plain(listener: Callable[[], object]) -> None:
+def call_plain(listener: Callable[[], object]) -> None:
+    """Call a listener outside an event loop."""
     if inspect.iscoroutine(result := listener()):
         result.close()
         raise TypeError(
@@ -57,7 +58,8 @@ def _call_plain(listener: Callable[[], object]) -> None:
 def run_steps(
     core: _core.Consumer,
     steps: Steps[T],
-    listen: Callable[[Callable[[], object]], None] = _call_plain,
+    listen: Callable[[Callable[[], object]], None] = call_plain,
+    wait: Callable[[_core.Consumer, int, float], None] = _core.Consumer.wait,
 ) -> T:
     """Carry out a call in this thread."""
     try:
@@ -68,9 +70,9 @@ def run_steps(
                 if isinstance(need, Listen):
                     listen(need.call)
                 elif isinstance(need, Uninterrupted):
-                    run_steps(core, need.steps, listen)
+                    run_steps(core, need.steps, listen, wait)
                 else:
-                    core.wait(seen, need)
+                    wait(core, seen, need)
                 seen = core.changes()
             except BaseException as error:
                 need = steps.throw(error)

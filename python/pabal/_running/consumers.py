@@ -3,38 +3,42 @@
 from __future__ import annotations
 
 import signal
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from pabal._base.duration import Duration
+from pabal._base.arguments import INT32, whole
+from pabal._base.duration import Duration, seconds
 from pabal._client.feed import Feed
 from pabal._client.poller import Poller
 from pabal._client.steps import Steps
 from pabal._running.failures import LetterWriter, Retries
 from pabal._running.order import Order
-from pabal._running.records import Plan, RecordWork
+from pabal._running.plan import Plan, Spans
+from pabal._running.progress import Progress
+from pabal._running.records import RecordWork
 from pabal._running.runs import NewWork, Runs
-from pabal._running.work import Function, check_run
+from pabal._running.work import Function, check_run, time_limit
 
 if TYPE_CHECKING:
     import asyncio
 
 
 class ConsumerRuns:
-    """The runs of one consumer. ``wrap`` is applied to each function."""
+    """The runs of one consumer."""
 
     def __init__(
         self,
         poller: Poller,
         servers: str,
         options: Mapping[str, Any],
-        wrap: Callable[[Function], Function] | None,
+        spans: Spans | None,
     ) -> None:
+        self.progress = Progress(poller)
         self._poller = poller
         self._servers = servers
         self._options = options
-        self._wrap = wrap
+        self._spans = spans
         self._runs = Runs(on_sigterm=poller.stop)
 
     def plan(
@@ -43,6 +47,9 @@ class ConsumerRuns:
         *,
         concurrency: int,
         order: Order,
+        batch_size: int | None,
+        batch_wait: Duration,
+        job_timeout: Duration | None,
         tries: int,
         retry_delay: Duration | None,
         max_retry_delay: Duration | None,
@@ -53,14 +60,30 @@ class ConsumerRuns:
         check_run(function, concurrency, until_empty)
         if order not in ("key", "partition", None):
             raise ValueError(f'order must be "key", "partition" or None, not {order!r}')
+        wait = seconds(batch_wait, "batch_wait")
+        if batch_size is not None:
+            batch_size = whole(batch_size, "batch_size", 1, INT32)
+        elif wait:
+            raise ValueError("batch_wait has no effect without batches: pass batch_size too")
         retries = Retries.of(tries, retry_delay, max_retry_delay)
         letters = None
         if dead_letters is not False:
             letters = LetterWriter(self._servers, self._options, dead_letters)
         if self._poller.is_closed:
             raise RuntimeError("the consumer is closed")
-        call = function if self._wrap is None else self._wrap(function)
-        return Plan(call, concurrency, order, until_empty, retries, letters, self._options)
+        return Plan(
+            function=function if self._spans is None else self._spans.traced(function),
+            concurrency=concurrency,
+            order=order,
+            batch_size=batch_size,
+            batch_wait=wait,
+            job_timeout=time_limit(job_timeout),
+            until_empty=until_empty,
+            retries=retries,
+            letters=letters,
+            spans=self._spans,
+            options=self._options,
+        )
 
     def run(self, plan: Plan) -> None:
         """Carry a run out."""
@@ -80,4 +103,5 @@ class ConsumerRuns:
             yield from self._runs.ending(limit)
 
     def _work(self, plan: Plan, loop: asyncio.AbstractEventLoop | None) -> NewWork:
-        return partial(RecordWork, partial(Feed, self._poller, loop=loop), plan)
+        feed = partial(Feed, self._poller, loop=loop, until_empty=plan.until_empty)
+        return partial(RecordWork, feed, plan, self.progress)

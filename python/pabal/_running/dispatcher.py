@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextvars import copy_context
 from typing import Generic, Protocol, TypeVar
 
-from pabal._base import ending
+from pabal._base import ending, greenlets
 from pabal._base.real_time import monotonic
 from pabal._running.work import SLICE_SECONDS, Control, Work
 
@@ -75,6 +75,7 @@ class Dispatcher(Generic[T]):
         self._has_idle_worker = threading.Event()
         self.work = work(self)
         self._schedule = self.work.schedule
+        self._client = self.work.client
         self.workers = workers(self)
 
     def start(self, on_end: Callable[[], object] = lambda: None) -> None:
@@ -117,7 +118,7 @@ class Dispatcher(Generic[T]):
 
     def goes_on(self) -> bool:
         """Return whether the run still takes work."""
-        return not (self._is_stopped or self.work.is_stopped)
+        return not (self._is_stopped or self._client.is_stopped)
 
     def fail(self, error: BaseException) -> None:
         """End the run, which raises the first such error."""
@@ -166,7 +167,7 @@ class Dispatcher(Generic[T]):
             self.start_worker()
 
     def _can_begin(self) -> bool:
-        if (self._is_stopped or self.work.is_stopped) and not self._is_wound_down:
+        if (self._is_stopped or self._client.is_stopped) and not self._is_wound_down:
             self._is_wound_down = True
             self._schedule.wind_down()
         return not self.is_abandoned and self._schedule.can_begin()
@@ -185,7 +186,7 @@ class Dispatcher(Generic[T]):
                     self.fail(error)
                 self.wait(SLICE_SECONDS)
             self.start_worker()
-            time.sleep(0)  # Under gevent, no other greenlet runs during a native wait.
+            greenlets.give_way()
         for close in (self.workers.close, self.work.close):
             try:
                 close()

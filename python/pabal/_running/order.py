@@ -1,133 +1,132 @@
-"""Which records of a consumer's run may begin, and up to where each partition is finished.
+"""Which records of a consumer's run may begin.
 
 It has no thread and no clock. The oldest record that may begin goes first, which keeps the finished
-records close together: a commit is one offset, so it cannot cover those behind an unfinished one.
+records close together.
+
+The batches of a partition take turns, so that no key needs a look. A failed batch is split into
+single records. While some of those wait for a retry, later records of their keys line up singly.
 """
 
 from __future__ import annotations
 
 import math
-from collections import deque
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from heapq import heappop, heappush
+from itertools import groupby
 from typing import Literal
 
+from pabal._client.feed import Chunk
+from pabal._client.offset_lookups import Partition
 from pabal._core import Record
+from pabal._running.window import Item, Window
 
 Order = Literal["key", "partition"] | None
-Partition = tuple[str, int]
 
-_ITEM_BYTES = 400  # The objects around a record's value.
-
-
-class Item:
-    """A record within a run."""
-
-    def __init__(self, record: Record, number: int, window: Window, key: object) -> None:
-        self.record = record
-        self.number = number  # In the order of arrival, which a seek does not change.
-        self.window = window
-        self.key = key  # None if it need not wait for any other record.
-        self.size = _ITEM_BYTES + len(record.value or b"")
-        self.next: Item | None = None  # The next record of its key.
-        self.tries = 0
-        self.is_readable = False  # The deserializers have accepted it.
-        # The outcome of its last call. It stays "failed" unless the call is concluded.
-        self.state: Literal["failed", "delayed", "done"] = "failed"
-        self.is_finished = False  # It is done, and its sends are acknowledged.
+_RECORD_BYTES = 400  # The objects around a record.
 
 
-class Window:
-    """The records of one partition, from the first unfinished one on."""
+class Call:
+    """One try of an item. A call that was given up may still run beside the next one."""
 
-    def __init__(self) -> None:
-        self.items: deque[Item] = deque()
-        self.last_of_key: dict[object, Item] = {}
-        self.last_begun = -1
-        self.limit = math.inf  # No record begins from this number on.
+    outcome: Literal["failed", "delayed", "split", "done"] = "failed"
+    retry_at = 0.0
+    is_unreadable = False  # A deserializer has failed.
+
+    def __init__(self, item: Item) -> None:
+        self.item = item
 
 
 class OrderedSchedule:
-    """The `Schedule` of a consumer.
+    """The `Schedule` of a consumer."""
 
-    Attributes
-    ----------
-    size_bytes : int
-        About how much memory the records take.
-    """
-
-    def __init__(self, order: Order, concurrency: int) -> None:
-        self.running: set[Item] = set()
+    def __init__(self, order: Order, concurrency: int, batch_size: int = 1) -> None:
+        self.running: set[Call] = set()
         self.windows: dict[Partition, Window] = {}
-        self.size_bytes = 0
         self._order = order
         self._concurrency = concurrency
+        self._batch_size = batch_size
         self._count = 0
         self._ready: list[tuple[int, Item]] = []  # A heap.
-        self._delayed: set[Item] = set()
+        self._delayed: list[tuple[float, int, Item]] = []  # A heap.
         self._is_wound_down = False
 
-    def add(self, records: Iterable[Record]) -> None:
-        """Take records, which are in order within each partition."""
-        by_key, key = self._order == "key", self._order
-        for record in records:
-            partition = (record.topic, record.partition)
-            if (window := self.windows.get(partition)) is None:
-                window = self.windows[partition] = Window()
-                if self._is_wound_down:
-                    window.limit = 0
-            item = Item(record, self._count, window, record.key if by_key else key)
-            self._count += 1
-            self.size_bytes += item.size
-            window.items.append(item)
-            if (previous := window.last_of_key.get(item.key)) is None:
-                heappush(self._ready, (item.number, item))
-            else:
-                previous.next = item
-            if item.key is not None:
-                window.last_of_key[item.key] = item
+    def add(self, chunk: Chunk, now: float) -> None:
+        """Take records."""
+        window, records = self._window(chunk.partition), chunk.records
+        window.note(chunk, self._count)
+        each = _RECORD_BYTES + chunk.record_bytes
+        window.size_bytes += each * len(records)
+        if self._batch_size > 1:
+            self._add_to_batches(window, records, each, now)
+            return
+        numbered = enumerate(records, self._count)
+        items = [Item(window, [record], number, each, now) for number, record in numbered]
+        self._count += len(items)
+        window.items += items
+        self._line_up(window, items)
+
+    def offer_batches(self, window: Window, taken_by: float) -> None:
+        """Line up the batches whose turn it is, if they are full or were begun by this time."""
+        batches = window.batches
+        while batches and (self._order is None or not window.active_count):
+            is_growing = len(batches) == 1 and batches[0].count < self._batch_size
+            if is_growing and batches[0].taken_at > taken_by:
+                return
+            if window.last_of_key and self._order == "partition":
+                return
+            if window.last_of_key and batches[0].count > 1:
+                self._single_out_waiting_keys(window)
+            self._line_up(window, [batches.popleft()])
 
     def is_hungry(self) -> bool:
         """Return whether the workers are about to run out of records."""
         return len(self._ready) + len(self.running) < 2 * self._concurrency
 
     def can_begin(self) -> bool:
-        """Return whether `begin` would return a record."""
+        """Return whether `begin` would return a call."""
         ready = self._ready
         while ready and ready[0][0] >= ready[0][1].window.limit:
             heappop(ready)
         return bool(ready) and len(self.running) < self._concurrency
 
-    def begin(self) -> Item:
-        """Return the oldest record that may begin."""
+    def begin(self) -> Call:
+        """Return a call for the oldest item that may begin."""
         number, item = heappop(self._ready)
-        item.state = "failed"
-        item.window.last_begun = max(item.window.last_begun, number)
-        self.running.add(item)
-        return item
+        if number >= item.window.begun_end:
+            item.window.begun_end = number + item.count
+        self.running.add(call := Call(item))
+        return call
 
-    def end(self, item: Item) -> None:
+    def end(self, call: Call, /) -> None:
         """Note that a call has ended. Its key goes on only if the record is done."""
-        self.running.discard(item)
-        if item.state == "done":
+        if call not in self.running:
+            return
+        self.running.remove(call)
+        item = call.item
+        window = item.window
+        window.active_count -= 1
+        if call.outcome == "done":
+            window.size_bytes -= item.size_bytes
+            item.records.clear()
             if item.next is None:
-                item.window.last_of_key.pop(item.key, None)
+                window.last_of_key.pop(item.key, None)
             else:
-                heappush(self._ready, (item.next.number, item.next))
+                self._make_ready(item.next)
                 item.next = None
-        elif item.state == "delayed" and item.window.limit == math.inf:
-            self._delayed.add(item)
+        elif call.outcome == "split":
+            self._line_up(window, window.split(item, ([record] for record in item.records)))
+        elif call.outcome == "delayed" and window.limit == math.inf:
+            heappush(self._delayed, (call.retry_at, item.number, item))
         else:
             self.cut(item)
 
-    def retry(self, item: Item) -> None:
-        """Let a delayed record begin again."""
-        if item in self._delayed:
-            self._delayed.remove(item)
-            heappush(self._ready, (item.number, item))
+    def retry(self, now: float) -> None:
+        """Let the records begin again whose delay is over."""
+        while self._delayed and self._delayed[0][0] <= now:
+            self._make_ready(heappop(self._delayed)[2])
 
     def cut(self, item: Item) -> None:
-        """Note that a record stays unfinished, so that later ones of its partition would repeat."""
+        """Note that a record stays unfinished, so that no later one helps the commit's offset."""
         item.window.limit = min(item.window.limit, item.number)
 
     def wind_down(self) -> None:
@@ -136,44 +135,75 @@ class OrderedSchedule:
         self.close_gaps(self.windows)
 
     def close_gaps(self, partitions: Iterable[Partition]) -> None:
-        """Begin only records that a later one has overtaken, so that a commit can cover both."""
-        for window in self._of(partitions):
-            window.limit = min(window.limit, window.last_begun + 1)
-        for item in [item for item in self._delayed if item.window.limit != math.inf]:
-            self._delayed.remove(item)
-            self.cut(item)
+        """Begin only records that a later one has overtaken, so that one offset can cover both."""
+        for window in map(self._window, partitions):
+            window.limit = min(window.limit, window.begun_end)
+        delayed, self._delayed = self._delayed, []
+        for retry_at, number, item in delayed:
+            if item.window.limit == math.inf:
+                heappush(self._delayed, (retry_at, number, item))
+            else:
+                self.cut(item)
 
     def halt(self, partitions: Iterable[Partition]) -> None:
         """Begin no more records of these partitions."""
-        for window in self._of(partitions):
+        for window in map(self._window, partitions):
             window.limit = 0
 
-    def is_busy_with(self, partitions: Iterable[Partition]) -> bool:
+    def is_busy_with(self, partitions: Collection[Partition]) -> bool:
         """Return whether a record of these partitions runs, or waits only for a worker."""
-        windows = set(self._of(partitions))
-        ready = (item for number, item in self._ready if number < item.window.limit)
-        return any(item.window in windows for item in (*self.running, *ready))
+        items = [item for number, item in self._ready if number < item.window.limit]
+        items += [call.item for call in self.running]
+        return any(item.window.partition in partitions for item in items)
 
-    def advance(self) -> dict[Partition, int]:
-        """Forget the records before each first unfinished one, and return the offsets of those."""
-        unfinished = {}
-        for partition, window in self.windows.items():
-            items = window.items
-            while items and items[0].is_finished:
-                self.size_bytes -= items.popleft().size
-            if items:
-                unfinished[partition] = items[0].record.offset
-        return unfinished
-
-    def drop(self, partitions: list[Partition]) -> int:
-        """Forget partitions, and return how many of their records were done in vain."""
+    def drop(self, partitions: Collection[Partition]) -> list[Window]:
+        """Forget partitions, and return their windows."""
         self.halt(partitions)
         self.close_gaps(partitions)
-        items = [item for window in self._of(partitions) for item in window.items]
-        self.size_bytes -= sum(item.size for item in items)
-        for partition in partitions:
-            self.windows.pop(partition, None)
-        return sum(item.state == "done" for item in items)
+        return [self.windows.pop(partition) for partition in partitions]
 
-    def _of(self, partitions: Iterable[Partition]) -> list[Window]:
-        return [self.windows[partition] for partition in partitions if partition in self.windows]
+    def _window(self, partition: Partition) -> Window:
+        if (window := self.windows.get(partition)) is None:
+            window = self.windows[partition] = Window(partition)
+            if self._is_wound_down:
+                window.limit = 0
+        return window
+
+    def _add_to_batches(self, window: Window, records: list[Record], each: int, now: float) -> None:
+        size, added = self._batch_size, 0
+        if window.batches and (last := window.batches[-1]).number >= window.rises_from:
+            # Each batch has `size` numbers, of which its last part may use the rest.
+            added = min(-(last.number + last.count) % size, len(records))
+            last.records += records[:added]
+            last.count += added
+            last.size_bytes += added * each
+        for start in range(added, len(records), size):
+            part = records[start : start + size]
+            window.batches.append(Item(window, part, self._count, each * len(part), now))
+            window.items.append(window.batches[-1])
+            self._count += size
+
+    def _single_out_waiting_keys(self, window: Window) -> None:
+        batch = window.batches[0]
+        parts: list[list[Record]] = []
+        for waits, group in groupby(batch.records, lambda record: record.key in window.last_of_key):
+            records = list(group)
+            parts += [[record] for record in records] if waits else [records]
+        if len(parts) > 1:
+            window.batches.extendleft(reversed(window.split(window.batches.popleft(), parts)))
+
+    def _line_up(self, window: Window, items: list[Item]) -> None:
+        order, last_of_key = self._order, window.last_of_key
+        for item in items:
+            if item.count == 1:
+                item.key = item.records[0].key if order == "key" else order
+            if (previous := last_of_key.get(item.key)) is None:
+                self._make_ready(item)
+            else:
+                previous.next = item
+            if item.key is not None:
+                last_of_key[item.key] = item
+
+    def _make_ready(self, item: Item) -> None:
+        item.window.active_count += 1
+        heappush(self._ready, (item.number, item))

@@ -1,92 +1,101 @@
-"""A consumer within a run: it takes records, follows their sends, and says what is finished."""
+"""A consumer within a run: it takes records, says what is finished, and hands partitions over."""
 
 from __future__ import annotations
 
 import logging
 import math
-from collections import deque
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection
 from contextlib import ExitStack
-from heapq import heappop, heappush
-from typing import Any, NamedTuple
+from dataclasses import dataclass, field
 
 from pabal import errors
 from pabal._base import ending
 from pabal._base.plurals import counted
-from pabal._base.real_time import monotonic
-from pabal._client.feed import Feed
-from pabal._core import Record, Sends
-from pabal._running.failures import LetterWriter, Retries, reason_of
-from pabal._running.order import Item, Order, OrderedSchedule, Partition
-from pabal._running.work import SLICE_SECONDS, Control, Function, ends_run
-from pabal.serializers import RegistryUnavailableError, SerializationError
+from pabal._base.real_time import is_true_by, monotonic, time_until
+from pabal._client.feed import Feed, Taker
+from pabal._client.finished_ahead import FinishedRanges, has_room
+from pabal._client.offset_lookups import Partition
+from pabal._running.calls import Calls
+from pabal._running.order import OrderedSchedule
+from pabal._running.plan import Plan
+from pabal._running.progress import Progress
+from pabal._running.window import Window
+from pabal._running.work import SLICE_SECONDS, Blocking, Control
 
 # How far a partition may run ahead of its first unfinished record, besides the running ones.
 _WINDOW_RECORDS = 2_000
-_MOST_BYTES = 32 << 20  # Of all partitions.
-# For how long an ending still begins overtaken records. Kubernetes kills after 30 seconds.
-_GAP_SECONDS = 10.0
+_POLL_RECORDS = 500  # By so many it may exceed that.
+# Above the first size, only partitions with less than their share get records; then none does.
+_SHARED_BYTES, _MOST_BYTES = 32 << 20, 128 << 20
+# For how long an ending still begins overtaken records: briefly if its commit lists them anyway.
+_BRIEF_GAP_SECONDS, _GAP_SECONDS = 2.0, 10.0
+# Of the group's time limit: to hear of the rebalance, for the last sends, and for the commit.
+_RESERVED_SECONDS = 15.0
 _SENDS_SECONDS = 0.005  # Between two looks at unacknowledged sends.
-_REGISTRY_SECONDS = 1.0
 
 _log = logging.getLogger("pabal")
 
 
-class Plan(NamedTuple):
-    """The checked arguments of `pabal.Consumer.run`, and the consumer's settings."""
+@dataclass
+class _Handover:
+    """Partitions that the group takes away. The run goes on with the others meanwhile."""
 
-    function: Function
-    concurrency: int
-    order: Order
-    until_empty: bool
-    retries: Retries
-    letters: LetterWriter | None
-    options: Mapping[str, Any]
+    partitions: set[Partition] = field(default_factory=set)
+    began_at: float = field(default_factory=monotonic)
+    idle_since: float = math.inf  # When their last call ended.
 
 
 class RecordWork:
-    """The `Work` of a consumer."""
+    """The `Work` of a consumer, and the `Taker` of its records."""
 
-    has_time_limit = False
-    prepare_blocks = False
+    needs_own_tasks = False
 
     def __init__(
-        self,
-        feed: Callable[[Callable[[str, list[Partition]], None]], Feed],
-        plan: Plan,
-        run: Control,
+        self, feed: Callable[[Taker], Feed], plan: Plan, progress: Progress, run: Control
     ) -> None:
-        self.schedule = OrderedSchedule(plan.order, plan.concurrency)
+        self.schedule = OrderedSchedule(plan.order, plan.concurrency, plan.batch_size or 1)
+        self.prepare_blocks: Blocking = "for a schema" if plan.options["deserializes"] else "never"
         self._plan = plan
+        self._progress = progress
         self._run = run
-        self._feed = feed(self._release)
-        # A failed send can be tried again only if no later record of its key has begun.
-        self._awaits_sends = plan.retries.tries > 1 or plan.letters is not None
-        self._sending: deque[tuple[Item, Sends]] = deque()
-        self._retries: list[tuple[float, int, Item]] = []  # A heap, under the run's lock.
-        self._seen_running: dict[Item, float] = {}
+        self._feed = feed(self)
+        self.client = self._feed.client
+        self.calls = Calls(plan, self._feed, self.schedule, progress, run)
+        self._handover: _Handover | None = None
         self._stopped_at = math.inf
-
-    @property
-    def is_stopped(self) -> bool:
-        """Whether the user has stopped or closed the consumer."""
-        return self._feed.is_stopped
+        size, interval = plan.batch_size or 1, plan.poll_interval
+        call_count = plan.concurrency if size == 1 or plan.order is None else 2
+        self._window_records = _WINDOW_RECORDS + call_count * size
+        self._poll_records = max(size, min(plan.options["max_poll_records"], _POLL_RECORDS))
+        self._gap_seconds = min(_BRIEF_GAP_SECONDS if plan.commits else _GAP_SECONDS, interval / 2)
+        self._patience = max(interval - _RESERVED_SECONDS, interval * 0.75)
 
     def step(self) -> bool:
         """Take records if there is room, and return False if all are finished."""
-        schedule, options = self.schedule, self._plan.options
+        schedule, run = self.schedule, self._run
+        if self._handover is not None and not self._feed.must_release():
+            self.release([])  # The user has unsubscribed.
+        if not run.goes_on():
+            self._wind_down()
         is_idle = not self._settle()
         if self._plan.until_empty and is_idle and self._feed.is_caught_up():
             return False
-        window = _WINDOW_RECORDS + self._plan.concurrency
-        with self._run.lock:
-            has_room = schedule.is_hungry() and schedule.size_bytes < _MOST_BYTES
-            full = {name for name, own in schedule.windows.items() if len(own.items) >= window}
+        with run.lock:
+            full = {
+                window.partition for window in schedule.windows.values() if self._is_full(window)
+            }
+        next_batch_at = self._offer_batches(full)
+        run.start_worker()
         self._feed.hold(full)
-        most = options["max_poll_records"] if has_room and self._run.goes_on() else 0
-        records = self._feed.take(_SENDS_SECONDS if self._sending else SLICE_SECONDS, most)
-        with self._run.lock:
-            schedule.add(records)
+        wants_more = schedule.is_hungry() and self._progress.size_bytes < _MOST_BYTES
+        pause = _SENDS_SECONDS if self.calls.sending else SLICE_SECONDS
+        chunks = self._feed.take(
+            min(pause, time_until(next_batch_at)),
+            self._poll_records if wants_more and run.goes_on() else 0,
+        )
+        with run.lock:
+            for chunk in chunks:
+                schedule.add(chunk, monotonic())
         return True
 
     def wake(self) -> None:
@@ -96,163 +105,105 @@ class RecordWork:
     def close(self) -> None:
         """Commit what is finished, and go back to the rest."""
         with ExitStack() as closing:
-            closing.callback(self._feed.close)
+            closing.callback(lambda: self._feed.close(has_failed=bool(self._run.errors)))
+            closing.callback(self._progress.note, math.inf, 0)
             if self._plan.letters is not None:
                 closing.callback(self._plan.letters.close)
-            self._let_go(list(self.schedule.windows), ending.LONGEST)
+            partitions = set(self.schedule.windows)
+            is_true_by(monotonic() + ending.LONGEST, lambda: self.calls.are_delivered(partitions))
+            self._let_go(partitions)
             self._commit()
 
-    def prepare(self, item: Item) -> Record:
-        """Deserialize the record."""
-        item.is_readable = False
-        record = self._feed.deserialized(item.record)
-        item.is_readable = True
-        return record
-
-    def conclude_blocks(self, error: BaseException | None, sends: Sends | None) -> bool:
-        """Return whether there may be sends or a dead letter to wait for."""
-        return self._awaits_sends and (sends is not None or isinstance(error, Exception))
-
-    def conclude(self, item: Item, error: BaseException | None, sends: Sends | None) -> None:
-        """Finish the record, have it tried again, write its dead letter, or end the run."""
-        if error is None and sends is not None:
-            if not self._awaits_sends:
-                item.state = "done"
-                self._sending.append((item, sends))
-                return
-            if not self._have_ended(sends, item):
-                return
-            error = sends.take_error()
-        if error is None:
-            item.state, item.is_finished = "done", True
-        elif isinstance(error, RegistryUnavailableError) and not item.is_readable:
-            self._feed.report(f"run() waits for the schema registry: {error}")
-            self._delay(item, _REGISTRY_SECONDS)
-        elif not ends_run(error):
-            self._try_failed(item, error)
-        elif error not in self._run.errors and not self._run.is_abandoned:
-            self._run.fail(error)  # A cancellation from within the function.
-
-    def _try_failed(self, item: Item, error: BaseException) -> None:
-        item.tries += 1
-        retries, letters, reason = self._plan.retries, self._plan.letters, reason_of(error)
-        is_hopeless = isinstance(error, SerializationError) and not item.is_readable
-        if item.tries < retries.tries and not is_hopeless:
-            _log.warning(
-                "%s failed on try %d of %d: %s",
-                *(_name(item), item.tries, retries.tries, reason),
-                exc_info=error,
-            )
-            self._delay(item, retries.delay_after(item.tries))
-        elif letters is None:
-            self._stop_at(item, error)
-        else:
-            self._write_letter(letters, item, error)
-
-    def _write_letter(self, letters: LetterWriter, item: Item, error: BaseException) -> None:
-        reason = reason_of(error)
-        try:
-            sends = letters.send(item.record, item.tries, reason)
-            if not self._have_ended(sends, item):
-                return
-            refusal = sends.take_error()
-        except Exception as failure:
-            refusal = failure
-        if refusal is None:
-            message = "%s is now a dead letter in %s: %s"
-            _log.error(message, _name(item), letters.topic, reason, exc_info=error)
-            item.state, item.is_finished = "done", True
-        else:
-            refusal.__cause__ = error
-            self._stop_at(item, refusal)
-
-    def _stop_at(self, item: Item, error: BaseException) -> None:
-        _log.error("run() stops before %s, which has failed: %s", _name(item), reason_of(error))
-        item.state = "failed"
+    def finished(self, partition: Partition) -> FinishedRanges | None:
+        """Return the finished offsets after a partition's first unfinished record."""
         with self._run.lock:
-            self.schedule.cut(item)
-        self._run.fail(error)
+            window = self.schedule.windows.get(partition)
+            return None if window is None else window.finished()
 
-    def _delay(self, item: Item, seconds: float) -> None:
-        item.state = "delayed"
+    def may_release(self, kind: str, partitions: list[Partition]) -> bool:
+        """Take the next step of a handover, and return whether the partitions' work has ended."""
+        handover = self._handover = self._handover or _Handover()
+        leaving, now = handover.partitions, monotonic()
+        self._limit_calls(leaving, handover.began_at, "the group takes its partition away")
         with self._run.lock:
-            heappush(self._retries, (monotonic() + seconds, item.number, item))
-
-    def _have_ended(self, sends: Sends, item: Item) -> bool:
-        """Wait for sends; for a bounded time once the partition is about to be given up."""
-        deadline = math.inf
-        while not sends.wait(SLICE_SECONDS):
-            if item.window.limit != math.inf:
-                deadline = min(deadline, monotonic() + ending.LONGEST)
-            if monotonic() > deadline:
-                _log.warning("%s stays unfinished: its sends are not acknowledged", _name(item))
+            if not leaving.issuperset(partitions):
+                leaving.update(partitions)
+                self.schedule.close_gaps(partitions)
+            if kind == "lost" or now > handover.began_at + self._gap_seconds:
+                self.schedule.halt(leaving)
+            if self.schedule.is_busy_with(leaving):
                 return False
-        return True
+        handover.idle_since = min(handover.idle_since, now)
+        is_late = kind == "lost" or now > handover.idle_since + ending.LONGEST
+        return is_late or self.calls.are_delivered(leaving)
+
+    def release(self, partitions: list[Partition]) -> None:
+        """End a handover."""
+        handover, self._handover = self._handover or _Handover(), None
+        self._let_go(handover.partitions.union(partitions))
+
+    def _wind_down(self) -> None:
+        self._stopped_at = min(self._stopped_at, monotonic())
+        if monotonic() > self._stopped_at + self._gap_seconds:
+            with self._run.lock:
+                self.schedule.halt(self.schedule.windows)
+        if self._run.errors:
+            self._limit_calls(self.schedule.windows, self._stopped_at, "the run has failed")
+
+    def _limit_calls(self, partitions: Collection[Partition], since: float, reason: str) -> None:
+        """Give up the calls that the group cannot wait for, and those that have hung for long."""
+        is_late = monotonic() > since + self._patience
+        calls = self.calls.longer_than(0 if is_late else self._plan.poll_interval)
+        own = [call for call in calls if call.item.window.partition in partitions]
+        self.calls.give_up(own, reason)
 
     def _settle(self) -> bool:
         """Tell the consumer what is finished, and return whether anything is not."""
-        self._follow_sends()
-        schedule, now = self.schedule, monotonic()
-        if not self._run.goes_on():
-            self._stopped_at = min(self._stopped_at, now)
+        self.calls.watch()
         with self._run.lock:
-            retries = self._retries
-            while retries and retries[0][0] <= now and retries[0][2] not in schedule.running:
-                schedule.retry(heappop(retries)[2])
-            if now > self._stopped_at + _GAP_SECONDS:
-                schedule.halt(schedule.windows)
-            unfinished = schedule.advance()
-            seen = {item: self._seen_running.get(item, now) for item in schedule.running}
-        self._feed.finish(unfinished)
-        self._run.start_worker()
-        self._seen_running = seen
-        for item, since in seen.items():
-            if now - since > self._plan.options["max_poll_interval_ms"] / 1000:
-                seen[item] = now
-                message = "%s has run for longer than max_poll_interval_ms, and holds up commits"
-                _log.warning(message, _name(item))
-        return bool(unfinished)
+            self.schedule.retry(monotonic())
+            firsts = list(filter(None, map(Window.advance, self.schedule.windows.values())))
+        self._feed.finish({item.window.partition: item.offset for item in firsts})
+        self._progress.note(
+            min((item.taken_at for item in firsts), default=math.inf),
+            sum(item.window.size_bytes for item in firsts),
+        )
+        return bool(firsts)
 
-    def _follow_sends(self) -> None:
-        """One unacknowledged record holds its partition up, so the later ones need no look."""
-        waiting, held_up = [], set()
-        for _ in range(len(self._sending)):
-            item, sends = entry = self._sending.popleft()
-            if item.window in held_up or not sends.wait(0):
-                held_up.add(item.window)
-                waiting.append(entry)
-            elif (error := sends.take_error()) is None:
-                item.is_finished = True
-            elif item.number < item.window.limit:
-                self._stop_at(item, error)
-        self._sending.extendleft(reversed(waiting))
+    def _is_full(self, window: Window) -> bool:
+        if not (items := window.items):
+            return False
+        if window.record_count >= self._window_records or window.limit != math.inf:
+            return True
+        if self._plan.commits and not has_room(len(items), window.end - items[0].offset):
+            return True
+        share = _SHARED_BYTES / len(self.schedule.windows)
+        return self._progress.size_bytes >= _SHARED_BYTES and window.size_bytes >= share
 
-    def _release(self, kind: str, partitions: list[Partition]) -> None:
-        """Finish the work on partitions that the group takes away. The others go on meanwhile."""
-        is_lost = kind == "lost"
-        patience = min(_GAP_SECONDS, self._plan.options["max_poll_interval_ms"] / 2000)
-        deadline = monotonic() + (0 if is_lost else patience)
-        while not self._run.is_abandoned:
-            with self._run.lock:
-                self.schedule.close_gaps(partitions)
-                if monotonic() >= deadline:
-                    self.schedule.halt(partitions)
-                if not self.schedule.is_busy_with(partitions):
-                    break
-            self._settle()
-            self._run.wait(_SENDS_SECONDS)
-        self._let_go(partitions, 0 if is_lost else ending.LONGEST)
+    def _offer_batches(self, full: set[Partition]) -> float:
+        """Line up the batches that are due, and return when the next one is."""
+        if self._plan.batch_size is None:
+            return math.inf
+        now, wait = monotonic(), self._plan.batch_wait
+        cannot_grow = full | self._feed.at_end() if wait and self._plan.until_empty else full
+        with self._run.lock:
+            windows = [window for window in self.schedule.windows.values() if window.batches]
+            for window in windows:
+                taken_by = now if window.partition in cannot_grow else now - wait
+                self.schedule.offer_batches(window, taken_by)
+            times = [window.batches[0].taken_at + wait for window in windows if window.batches]
+        return min((time for time in times if time > now), default=math.inf)
 
-    def _let_go(self, partitions: list[Partition], limit: float) -> None:
-        windows = {self.schedule.windows.get(partition) for partition in partitions}
-        deadline = monotonic() + limit
-        for item, sends in self._sending.copy():
-            if item.window in windows:
-                sends.wait(max(0.0, deadline - monotonic()))
+    def _let_go(self, partitions: set[Partition]) -> None:
         self._settle()
-        self._feed.take_back(partitions)
+        kept = self._feed.take_back(partitions)
         with self._run.lock:
-            repeated_count = self.schedule.drop(partitions)
+            repeated_count = sum(
+                item.count
+                for window in self.schedule.drop(partitions)
+                for item in window.items
+                if not item.records and item.offset not in (kept.get(window.partition) or ())
+            )
         if repeated_count:
             _log.warning(
                 "%s will be handled again, because an earlier one is unfinished or a send is not "
@@ -261,12 +212,8 @@ class RecordWork:
             )
 
     def _commit(self) -> None:
-        if self._plan.options["group_id"] is not None and self._plan.options["enable_auto_commit"]:
+        if self._plan.commits:
             try:
                 self._feed.commit_finished(ending.LONGEST)
             except (errors.KafkaError, TimeoutError) as error:
                 self._feed.report(f"run() cannot commit, so records may be handled again: {error}")
-
-
-def _name(item: Item) -> str:
-    return f"the record {item.record.topic}-{item.record.partition} at offset {item.record.offset}"

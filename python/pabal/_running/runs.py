@@ -11,7 +11,7 @@ from contextvars import ContextVar
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from pabal._base import ending
+from pabal._base import ending, greenlets
 from pabal._base.signals import handled_by
 from pabal._running.dispatcher import Dispatcher, Workers
 from pabal._running.threads import Threads
@@ -55,8 +55,8 @@ class Runs:
             try:
                 run.start()
                 stop.follow(run)
-                while not run.has_ended.wait(SLICE_SECONDS):  # Another thread may get a signal.
-                    pass
+                while not greenlets.wait_for(run.has_ended.wait, SLICE_SECONDS):
+                    pass  # In slices, because another thread may get a signal.
             except BaseException as error:  # From a second signal, or the program's own handler.
                 run.end(0 if stop.signals else ending.limit_after(error))
                 _report(run.errors)

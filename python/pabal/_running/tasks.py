@@ -6,20 +6,20 @@ import asyncio
 import threading
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from contextvars import copy_context
+from contextvars import Context, copy_context
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any, Literal, TypeVar
 
+from pabal._base.blocking import WouldBlock, without_blocking
 from pabal._base.real_time import monotonic
+from pabal._client.turns import run_worker
 from pabal._core import Sends, current_sends
 from pabal._running.daemon_threads import DaemonThreads
 from pabal._running.dispatcher import Dispatcher
-from pabal._running.work import check_result, ends_run
+from pabal._running.results import await_result
+from pabal._running.work import TURN_SECONDS, ends_run
 
 T = TypeVar("T")
-
-# After this time, a worker whose function never suspends lets the loop's other tasks run.
-_TURN_SECONDS = 0.002
 
 
 class Tasks:
@@ -36,7 +36,7 @@ class Tasks:
         self._context = copy_context()
         self._threads = DaemonThreads()
         self._workers: set[asyncio.Task[None]] = set()
-        self._calls: dict[object, asyncio.Task[None]] = {}
+        self._calls: dict[object, asyncio.Task[Any] | None] = {}  # Those that can be cancelled.
         self._closed = asyncio.Event()
         if loop is None:
             is_ready = threading.Event()
@@ -53,8 +53,7 @@ class Tasks:
 
     def cancel(self, item: object) -> None:
         """Cancel the item's task."""
-        if (task := self._calls.get(item)) is not None:
-            self._loop.call_soon_threadsafe(task.cancel)
+        self._loop.call_soon_threadsafe(self._cancel, item)
 
     def cancel_all(self) -> list[asyncio.Task[None]]:
         """Cancel the running calls, and return their tasks. The caller is in the event loop."""
@@ -68,6 +67,10 @@ class Tasks:
         with suppress(RuntimeError):  # The loop is closed.
             self._loop.call_soon_threadsafe(self._close)
 
+    def _cancel(self, item: object) -> None:
+        if (task := self._calls.pop(item, None)) is not None:
+            task.cancel()
+
     def _close(self) -> None:
         self.cancel_all()
         self._threads.close()
@@ -78,8 +81,8 @@ class Tasks:
         is_ready.set()
         await self._closed.wait()
 
-    def _add_worker(self) -> None:
-        worker = self._loop.create_task(self._work())
+    def _add_worker(self, ended: object = None) -> None:
+        worker = self._loop.create_task(self._work(ended))
         self._workers.add(worker)
         worker.add_done_callback(self._remove_worker)
 
@@ -88,51 +91,81 @@ class Tasks:
         if worker.cancelled():  # As `asyncio.run` does with all tasks at its end.
             self._run.abandon()
 
-    async def _work(self) -> None:
-        run, item = self._run, None
-        turn_ends = monotonic() + _TURN_SECONDS
-        current_sends.set(Sends())
+    async def _work(self, item: object) -> None:
+        """A task costs more than a quick call, so it goes on until a call leaves a trace in it."""
+        run, task = self._run, asyncio.current_task()
+        turn_ends = monotonic() + TURN_SECONDS
+        run_worker.set(object())
+        current_sends.set(sends := Sends())
+        context = copy_context()
         while (item := run.next(item)) is not None:
-            if run.work.has_time_limit:
-                current_sends.set(Sends())
-                self._calls[item] = self._loop.create_task(self._call(item))
-                try:
-                    await self._calls[item]
-                except asyncio.CancelledError as error:  # Before the call has begun.
-                    run.work.conclude(item, error, None)
-                del self._calls[item]
-            else:
-                await self._call(item)
-                if monotonic() > turn_ends:
-                    await asyncio.sleep(0)
-                    turn_ends = monotonic() + _TURN_SECONDS
-
-    async def _call(self, item: object) -> None:
-        run, work = self._run, self._run.work
-        failure: BaseException | None = None
-        sends = current_sends.get()
-        try:
-            if work.prepare_blocks:
-                argument = await self._in_thread(partial(work.prepare, item))
-            else:
-                argument = work.prepare(item)
-            if argument is None:
+            if run.work.needs_own_tasks:
+                await self._call_in_own_task(item)
+                continue
+            self._calls[item] = task
+            ending = await self._call(item, sends)
+            if ending == "cancelled" or _has_changed(context):
+                self._context.copy().run(self._add_worker, item)
                 return
+            if ending == "sent":
+                current_sends.set(sends := Sends())
+                context = copy_context()
+            if monotonic() > turn_ends:
+                await asyncio.sleep(0)
+                turn_ends = monotonic() + TURN_SECONDS
+
+    async def _call_in_own_task(self, item: object) -> None:
+        current_sends.set(sends := Sends())
+        task = self._calls[item] = self._loop.create_task(self._call(item, sends))
+        try:
+            await task
+        except asyncio.CancelledError as error:  # Before the call has begun.
+            self._run.work.calls.conclude(item, error, None)
+
+    async def _call(self, item: object, sends: Sends) -> Literal["cancelled", "sent", None]:
+        run, calls = self._run, self._run.work.calls
+        failure: BaseException | None = None
+        try:
+            if run.work.prepare_blocks == "never":
+                argument = calls.prepare(item)
+            else:
+                argument = await self._prepare(partial(calls.prepare, item))
+            if argument is None:
+                return None
             if (result := await self._function(argument)) is not None:
-                check_result(result)
+                await await_result(result)
         except BaseException as error:
             failure = error
             if ends_run(error) and not isinstance(error, asyncio.CancelledError):
                 run.fail(error)
-        if (sent := sends or None) is not None:
-            current_sends.set(Sends())
+        finally:
+            was_cancelled = self._calls.pop(item, None) is None
+        sent = sends or None
         try:
-            if work.conclude_blocks(failure, sent):
-                await self._in_thread(partial(work.conclude, item, failure, sent))
+            if calls.conclude_blocks(failure, sent):
+                await self._in_thread(partial(calls.conclude, item, failure, sent))
             else:
-                work.conclude(item, failure, sent)
+                calls.conclude(item, failure, sent)
         except Exception as error:
             run.fail(error)
+        if was_cancelled:
+            return "cancelled"
+        return None if sent is None else "sent"
+
+    async def _prepare(self, prepare: Callable[[], object]) -> object:
+        if self._run.work.prepare_blocks == "always":
+            return await self._in_thread(prepare)
+        try:
+            return without_blocking(prepare)
+        except WouldBlock:
+            return await self._in_thread(prepare)
 
     def _in_thread(self, call: Callable[[], T]) -> asyncio.Future[T]:
         return asyncio.wrap_future(self._threads.submit(call))
+
+
+def _has_changed(context: Context) -> bool:
+    try:
+        return copy_context() != context
+    except Exception:  # A new value, such as an array, cannot be compared with the old one.
+        return True

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import queue
 import threading
 from contextvars import copy_context
-from queue import SimpleQueue
 from typing import Any
 
+from pabal._base import greenlets
+from pabal._base.real_time import monotonic
+from pabal._client.turns import run_worker
 from pabal._core import Sends, current_sends
 from pabal._running.dispatcher import Dispatcher
-from pabal._running.work import Function, check_result, ends_run
+from pabal._running.results import wait_for_result
+from pabal._running.work import TURN_SECONDS, Function, ends_run
 
 
 class Threads:
@@ -20,7 +24,8 @@ class Threads:
         self._most = concurrency
         self._run = run
         self._context = copy_context()
-        self._calls: SimpleQueue[bool] = SimpleQueue()  # False ends a thread.
+        # gevent may have replaced this class since the import.
+        self._calls: queue.SimpleQueue[bool] = queue.SimpleQueue()  # False ends a thread.
         self._counting = threading.Lock()
         self._idle_count = 0  # Less the calls that no thread has taken yet.
         self._count = 0
@@ -56,24 +61,32 @@ class Threads:
         self._calls.put(False)
 
     def _work(self) -> None:
-        run, work, function = self._run, self._run.work, self._function
-        item = None
+        run, item, is_greenlet = self._run, None, greenlets.are_threads()
+        turn_ends = monotonic() + TURN_SECONDS
+        run_worker.set(object())
         current_sends.set(sends := Sends())
         while (item := run.next(item)) is not None:
-            failure = None
-            try:
-                if (argument := work.prepare(item)) is None:
-                    continue
-                if (result := function(argument)) is not None:
-                    check_result(result)
-            except BaseException as error:
-                failure = error
-                if ends_run(error):
-                    run.fail(error)
-            sent = sends or None
-            if sent is not None or current_sends.get() is not sends:
+            if copy_context().run(self._call, item, sends):
                 current_sends.set(sends := Sends())
-            try:
-                work.conclude(item, failure, sent)
-            except BaseException as error:
+            if is_greenlet and monotonic() > turn_ends:
+                greenlets.give_way()
+                turn_ends = monotonic() + TURN_SECONDS
+
+    def _call(self, item: object, sends: Sends) -> bool:
+        """Make a call, and return whether it has sent records."""
+        run, calls, failure = self._run, self._run.work.calls, None
+        try:
+            if (argument := calls.prepare(item)) is None:
+                return False
+            if (result := self._function(argument)) is not None:
+                wait_for_result(result)
+        except BaseException as error:
+            failure = error
+            if ends_run(error):
                 run.fail(error)
+        sent = sends or None
+        try:
+            calls.conclude(item, failure, sent)
+        except BaseException as error:
+            run.fail(error)
+        return sent is not None

@@ -3,18 +3,32 @@
 from __future__ import annotations
 
 import inspect
+import math
 from collections.abc import Callable, Iterable
 from contextlib import AbstractContextManager
-from typing import Any, Protocol, TypeVar
+from typing import Any, Literal, Protocol, TypeVar
 
 from pabal._base.arguments import INT32, flag, whole
+from pabal._base.duration import Duration, seconds
+from pabal._client.turns import TransactionBusyError
 from pabal._core import Sends
 
 T = TypeVar("T")
+Given = TypeVar("Given", contravariant=True)
+Blocking = Literal["never", "for a schema", "always"]
 Function = Callable[[Any], object]
 
 #: The longest wait of a run before it looks at its clocks and flags again, in seconds.
 SLICE_SECONDS = 0.05
+#: After this time, a worker whose function never waits lets other tasks or greenlets run.
+TURN_SECONDS = 0.002
+
+# Python has no class for these errors. Its pools end before the exit stops the runs.
+_SHUTDOWN_MESSAGES = (
+    "cannot schedule new futures after",
+    "can't create new thread at interpreter shutdown",
+    "can't register atexit after shutdown",
+)
 
 
 class Schedule(Protocol[T]):
@@ -30,7 +44,7 @@ class Schedule(Protocol[T]):
     def begin(self) -> T:
         """Return the next item, which is running from now on."""
 
-    def end(self, item: T) -> None:
+    def end(self, item: T, /) -> None:
         """Note that an item no longer runs. It may have been ended before."""
 
     def wind_down(self) -> None:
@@ -68,6 +82,25 @@ class Control(Protocol):
         """Cancel the tasks of these items. A thread cannot be ended, but no longer counts."""
 
 
+class Stoppable(Protocol):
+    """A client that the user may have stopped or closed."""
+
+    is_stopped: bool
+
+
+class Calling(Protocol[Given]):
+    """What a worker does before and after each call."""
+
+    def prepare(self, item: Given, /) -> object | None:
+        """Return the function's argument, or None to leave the call out."""
+
+    def conclude_blocks(self, error: BaseException | None, sends: Sends | None) -> bool:
+        """Return whether `conclude` must stay out of an event loop."""
+
+    def conclude(self, item: Given, /, error: BaseException | None, sends: Sends | None) -> None:
+        """Take the outcome of a call, and the records that it has sent."""
+
+
 class Work(Protocol[T]):
     """A consumer or a queue within one run."""
 
@@ -76,16 +109,20 @@ class Work(Protocol[T]):
         """The items that were taken."""
 
     @property
-    def is_stopped(self) -> bool:
-        """Whether the user has stopped or closed the client."""
+    def calls(self) -> Calling[T]:
+        """The workers' part."""
 
     @property
-    def has_time_limit(self) -> bool:
-        """Whether single items may be given up, so that each needs a task of its own."""
+    def client(self) -> Stoppable:
+        """The consumer or the queue."""
 
     @property
-    def prepare_blocks(self) -> bool:
-        """Whether `prepare` must stay out of an event loop."""
+    def needs_own_tasks(self) -> bool:
+        """Whether each call of a coroutine function gets a new task."""
+
+    @property
+    def prepare_blocks(self) -> Blocking:
+        """When `Calling.prepare` must stay out of an event loop."""
 
     def step(self) -> bool:
         """Settle what has ended, and wait briefly for more. Return False if the run is complete."""
@@ -95,15 +132,6 @@ class Work(Protocol[T]):
 
     def close(self) -> None:
         """Settle what is finished, and give the rest back."""
-
-    def prepare(self, item: T) -> object | None:
-        """Return the function's argument, or None to leave the call out. A worker calls it."""
-
-    def conclude_blocks(self, error: BaseException | None, sends: Sends | None) -> bool:
-        """Return whether `conclude` must stay out of an event loop."""
-
-    def conclude(self, item: T, error: BaseException | None, sends: Sends | None) -> None:
-        """Take the outcome of a call, and the records that it has sent. A worker calls it."""
 
 
 class NotRunError(TypeError):
@@ -125,19 +153,20 @@ def is_async(function: object) -> bool:
     return any(map(inspect.iscoroutinefunction, (function, type(function).__call__)))
 
 
-def check_result(result: object) -> None:
-    """Raise `NotRunError` for a coroutine or a generator."""
-    if inspect.iscoroutine(result):
-        result.close()
-        raise NotRunError(
-            "function returned a coroutine, which did not run: await it in an async def"
-        )
-    if inspect.isgenerator(result) or inspect.isasyncgen(result):
-        raise NotRunError(
-            "function returned a generator, which did not run: iterate over it in the function"
-        )
+def time_limit(job_timeout: Duration | None) -> float:
+    """Return the seconds that a call may take."""
+    limit = math.inf if job_timeout is None else seconds(job_timeout, "job_timeout")
+    if limit == 0:
+        raise ValueError("job_timeout must be more than 0, or None for no limit")
+    return limit
 
 
 def ends_run(error: BaseException) -> bool:
     """Return whether an error is no fault of its item, so that no retry or dead letter helps."""
-    return not isinstance(error, Exception) or isinstance(error, NotRunError)
+    if not isinstance(error, Exception) or isinstance(error, NotRunError | TransactionBusyError):
+        return True
+    causes = (error, error.__cause__, error.__context__)
+    return any(
+        type(cause) is RuntimeError and str(cause).startswith(_SHUTDOWN_MESSAGES)
+        for cause in causes
+    )

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import logging
-import math
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
@@ -13,7 +12,7 @@ from itertools import count
 from typing import Any
 
 from pabal import _core
-from pabal._base import ending
+from pabal._base import ending, greenlets
 from pabal._base.arguments import (
     INT32,
     GroupName,
@@ -31,6 +30,7 @@ from pabal._client.client_config import QUEUE, bootstrap_text, resolve
 from pabal._client.client_security import ClientSecurity
 from pabal._client.metrics import Meter
 from pabal._running.runs import Runs
+from pabal._running.work import time_limit
 from pabal.internal_topics.clients import Clients
 from pabal.queues import group_settings, redriving
 from pabal.queues.held_jobs import HeldJobs
@@ -46,7 +46,7 @@ from pabal.serializers import (
     record_deserializer,
 )
 from pabal.settings import QueueArguments, QueueSettings, Setting
-from pabal.tracing import is_traced
+from pabal.tracing import spans_of
 
 LONGEST_END = ending.LONGEST
 BRIEF_END = 0.5  # Seconds that leaving the group gets in any case.
@@ -86,7 +86,6 @@ class QueueClient:
         tracing: bool = False,
         **config: Any,
     ) -> None:
-        self.is_traced = is_traced(tracing)
         servers, config = located(servers, config)
         self.bootstrap = bootstrap_text(servers)
         self.topics = list(dict.fromkeys(topic_names(topics)))
@@ -101,9 +100,7 @@ class QueueClient:
         )
         if dead_letters and self._wishes[DEAD_LETTER_TOPIC].value in self.topics:
             raise ValueError("dead_letters must not be one of the queue's own topics")
-        limit = math.inf if job_timeout is None else seconds(job_timeout, "job_timeout")
-        if limit == 0:
-            raise ValueError("job_timeout must be more than 0, or None for no limit")
+        limit = time_limit(job_timeout)
         key_deserializer = deserializer_of(key_deserializer, "key_deserializer")
         value_deserializer = deserializer_of(value_deserializer, "value_deserializer")
         self._read_key = record_deserializer(key_deserializer, "key")
@@ -112,6 +109,7 @@ class QueueClient:
         # The core's limit is for a frozen interpreter. It leaves time to wait for a turn.
         longest_hold = 2 * limit + (_LONGEST_OUTAGE if self.deserializes else 0)
         options = resolve("Queue", _NAMES, config)
+        self.spans = spans_of(tracing, self.bootstrap, options["client_id"], self.group)
         self._call_seconds: float = options["default_api_timeout_ms"] / 1000
         shared = {name: one for name, one in config.items() if name != "allow_auto_create_topics"}
         self._clients = partial(Clients, servers, shared)
@@ -194,7 +192,8 @@ class QueueClient:
             return []
         jobs = self.jobs.take_kept(most)
         while not jobs:  # A delivery is no new job if this worker has begun it already.
-            deliveries = self._core.poll(max(time_until(deadline), _SHORTEST_POLL), most, is_wanted)
+            poll = partial(self._core.poll, max(time_until(deadline), _SHORTEST_POLL), most)
+            deliveries = greenlets.poll_aside(poll, is_wanted) if is_run else poll(is_wanted)
             jobs = self.jobs.add(deliveries, is_run)
             if not (deliveries and time_until(deadline) and is_wanted()):
                 break
@@ -250,6 +249,8 @@ class QueueClient:
             if self._read_value is not None:
                 job.value = self._read_value(value, *place)
         except SerializationError as error:
+            if self.spans is not None:
+                self.spans.note_unreadable(job, error)
             job.reject(str(error))
 
     def _log_warnings(self) -> None:

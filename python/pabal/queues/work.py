@@ -7,14 +7,22 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
+from pabal._base import greenlets
 from pabal._base.real_time import monotonic
 from pabal._core import Sends
-from pabal._running.work import SLICE_SECONDS, Control, NotRunError, check_run, is_async
+from pabal._running.work import (
+    SLICE_SECONDS,
+    Blocking,
+    Control,
+    NotRunError,
+    check_run,
+    ends_run,
+    is_async,
+)
 from pabal.queues.backlog import Backlog
 from pabal.queues.client import BRIEF_END, QueueClient
 from pabal.queues.job import Job
 from pabal.queues.schedule import Schedule
-from pabal.tracing import traced
 
 POLL_SECONDS = 1.0
 
@@ -30,7 +38,7 @@ def run_in_threads(
     if is_async(function):
         raise TypeError("function is a coroutine function: use pabal.aio.Queue")
     queue.check_open()
-    call = traced(function, queue.group) if queue.is_traced else function
+    call = function if queue.spans is None else queue.spans.traced(function)
     queue.runs.run(partial(JobWork, queue, concurrency, until_empty), call, concurrency)
 
 
@@ -47,7 +55,7 @@ async def run_in_tasks(
     queue: QueueClient, function: Callable[[Job], Any], concurrency: int, until_empty: bool
 ) -> None:
     """See `pabal.aio.Queue.run`."""
-    call = traced(function, queue.group) if queue.is_traced else function
+    call = function if queue.spans is None else queue.spans.traced(function)
     work = partial(JobWork, queue, concurrency, until_empty)
     await queue.runs.run_in_loop(work, call, concurrency)
 
@@ -55,23 +63,19 @@ async def run_in_tasks(
 class JobWork:
     """The `Work` of a queue."""
 
-    has_time_limit = True
+    needs_own_tasks = True
 
     def __init__(
         self, queue: QueueClient, concurrency: int, until_empty: bool, run: Control
     ) -> None:
         self.schedule = Schedule(queue.jobs, concurrency)
-        self.prepare_blocks = queue.deserializes
-        self._queue = queue
+        self.calls = self
+        self.prepare_blocks: Blocking = "always" if queue.deserializes else "never"
+        self.client = self._queue = queue
         self._backlog = Backlog(queue) if until_empty else None
         self._run = run
         self._checked_at = monotonic()
         self._starved_seconds = 0.0  # Since then, in which no job ran because of a fetch.
-
-    @property
-    def is_stopped(self) -> bool:
-        """Whether the user has stopped or closed the queue."""
-        return self._queue.is_stopped
 
     def step(self) -> bool:
         """Take jobs if there is room, and return False if the group has finished all."""
@@ -114,7 +118,7 @@ class JobWork:
         if self._run.errors:  # Such as SystemExit, after which the function is not called again.
             self._queue.hand_back([item])
             return None
-        if not self.prepare_blocks:
+        if not self._queue.deserializes:
             return item if self._queue.jobs.restart(item) else None
         try:
             return item if self._queue.prepare(item, self._run.goes_on) else None
@@ -129,7 +133,7 @@ class JobWork:
     def conclude(self, item: Job, error: BaseException | None, sends: Sends | None) -> None:
         """Accept the job once its sends are acknowledged, or release it."""
         if error is None and sends is not None:
-            while not sends.wait(SLICE_SECONDS):
+            while not greenlets.wait_for(sends.wait, SLICE_SECONDS):
                 if not self._queue.jobs.is_open(item):
                     return
             error = sends.take_error()
@@ -137,6 +141,8 @@ class JobWork:
             item.__exit__(None, None, None)
         elif isinstance(error, NotRunError):
             item.fail(f"its {error}")
+        elif isinstance(error, Exception) and ends_run(error):
+            self._queue.jobs.give_back([item])
         elif "asyncio" in sys.modules and isinstance(error, sys.modules["asyncio"].CancelledError):
             item.fail("its task was cancelled")
         else:

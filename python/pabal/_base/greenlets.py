@@ -1,0 +1,63 @@
+"""Waits that let other greenlets work. Under gevent, a wait in native code stops them all."""
+
+from __future__ import annotations
+
+import sys
+import threading
+from collections.abc import Callable
+from typing import TypeVar
+
+from pabal._base.real_time import is_true_by, monotonic
+
+__all__ = ["are_threads", "give_way", "poll_aside", "wait_for"]
+
+T = TypeVar("T")
+
+_SLICE_SECONDS = 0.05
+
+
+def _is_patched(module: str) -> bool:
+    monkey = sys.modules.get("gevent.monkey")
+    return monkey is not None and bool(monkey.is_module_patched(module))
+
+
+def are_threads() -> bool:
+    """Return whether gevent has replaced threads with greenlets."""
+    return _is_patched("threading")
+
+
+def give_way() -> None:
+    """Let gevent serve its sockets and timers, which a sleep of zero does not."""
+    if are_threads():
+        sys.modules["gevent"].sleep(1e-6)
+
+
+def wait_for(wait: Callable[[float], bool], seconds: float) -> bool:
+    """Return ``wait(seconds)``, for a wait that gevent may know nothing of."""
+    if _is_patched("time"):
+        return is_true_by(monotonic() + seconds, lambda: wait(0))
+    return wait(seconds)
+
+
+def poll_aside(poll: Callable[[Callable[[], bool]], T], goes_on: Callable[[], bool]) -> T:
+    """Return ``poll(goes_on)``. Under gevent, a real thread polls, and ``goes_on`` stays here."""
+    if not are_threads():
+        return poll(goes_on)
+    is_over = threading.Event()
+    polled = sys.modules["gevent"].get_hub().threadpool.spawn(_outcome, poll, is_over)
+    try:
+        while not polled.ready() and goes_on():
+            polled.wait(_SLICE_SECONDS)
+    finally:
+        is_over.set()
+    outcome: T | Exception = polled.get()
+    if isinstance(outcome, Exception):
+        raise outcome
+    return outcome
+
+
+def _outcome(poll: Callable[[Callable[[], bool]], T], is_over: threading.Event) -> T | Exception:
+    try:
+        return poll(lambda: not is_over.is_set())
+    except Exception as error:  # gevent would print it.
+        return error

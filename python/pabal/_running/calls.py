@@ -1,0 +1,199 @@
+"""The calls of a consumer's run: their arguments, their time, their sends and their outcomes."""
+
+from __future__ import annotations
+
+import logging
+import math
+from collections import deque
+from collections.abc import Collection
+
+from pabal._base import ending, greenlets
+from pabal._base.real_time import monotonic
+from pabal._client.feed import Feed
+from pabal._client.offset_lookups import Partition
+from pabal._core import Record, Sends
+from pabal._running.failures import LetterWriter, reason_of
+from pabal._running.order import Call, OrderedSchedule
+from pabal._running.plan import Plan
+from pabal._running.progress import Progress
+from pabal._running.window import Item
+from pabal._running.work import SLICE_SECONDS, Control, ends_run
+from pabal.serializers import RegistryUnavailableError, SerializationError
+
+_REGISTRY_SECONDS = 1.0
+
+_log = logging.getLogger("pabal")
+
+
+class Calls:
+    """Workers prepare and conclude the calls, and the dispatcher watches them."""
+
+    def __init__(
+        self, plan: Plan, feed: Feed, schedule: OrderedSchedule, progress: Progress, run: Control
+    ) -> None:
+        self.sending: deque[tuple[Item, Sends]] = deque()
+        self._plan = plan
+        self._feed = feed
+        self._schedule = schedule
+        self._progress = progress
+        self._run = run
+        self._deserializes: bool = plan.options["deserializes"]
+        self._has_batches = plan.batch_size is not None
+        self._survives_failures = plan.retries.tries > 1 or plan.letters is not None
+        # A failed send can be tried again only if no later record of its key has begun.
+        self._awaits_sends = self._survives_failures or self._has_batches
+        # The thread that removes a call from here decides its outcome.
+        self._began_at: dict[Call, float] = {}
+        self._warned_at: dict[Call, float] = {}
+
+    def prepare(self, call: Call, /) -> Record | list[Record]:
+        """Begin the call's time, and deserialize its records."""
+        self._began_at[call] = monotonic()
+        item = call.item
+        if item.has_timed_out:  # A worker has to fail it, because a dead letter takes time.
+            item.has_timed_out = False
+            raise TimeoutError(f"it ran longer than job_timeout, {self._plan.job_timeout:g} s")
+        if not self._deserializes:
+            return item.records.copy() if self._has_batches else item.records[0]
+        try:
+            records = list(map(self._feed.deserialized, item.records))
+        except Exception as error:
+            call.is_unreadable = True
+            if self._plan.spans is not None and item.count == 1:
+                self._plan.spans.note_unreadable(item.records[0], error)
+            raise
+        return records if self._has_batches else records[0]
+
+    def conclude_blocks(self, error: BaseException | None, sends: Sends | None) -> bool:
+        """Return whether there may be sends or a dead letter to wait for."""
+        return self._awaits_sends and (sends is not None or isinstance(error, Exception))
+
+    def conclude(self, call: Call, /, error: BaseException | None, sends: Sends | None) -> None:
+        """Finish the item, have it tried again, write its dead letter, or end the run."""
+        if self._began_at.pop(call, None) is None:
+            return  # It was given up.
+        item = call.item
+        if error is None and sends is not None:
+            if not self._awaits_sends:
+                call.outcome = "done"
+                self.sending.append((item, sends))
+                return
+            if not self._have_ended(sends, item):
+                return
+            error = sends.take_error()
+        if error is None:
+            call.outcome, item.is_finished = "done", True
+        elif not ends_run(error):
+            self._fail(call, error)
+        elif error not in self._run.errors and not self._run.is_abandoned:
+            self._run.fail(error)  # A cancellation from within the function.
+
+    def watch(self) -> None:
+        """Follow the sends, fail the calls that exceed ``job_timeout``, and warn of long ones."""
+        self._follow_sends()
+        now, warned_at = monotonic(), {}
+        for call in self.longer_than(self._plan.job_timeout):
+            if self._began_at.pop(call, None) is not None:
+                call.outcome, call.item.has_timed_out = "delayed", True
+                self.give_up([call], "it has exceeded job_timeout")
+        for call in self.longer_than(self._plan.poll_interval):
+            warned_at[call] = self._warned_at.get(call, -math.inf)
+            if now - warned_at[call] > self._plan.poll_interval:
+                warned_at[call] = now
+                message = "%s has run for longer than max_poll_interval_ms, and holds up commits"
+                _log.warning(message, str(call.item))
+        self._warned_at = warned_at
+
+    def longer_than(self, seconds: float) -> list[Call]:
+        """Return the calls whose function has been running for so long."""
+        latest = monotonic() - seconds
+        return [call for call, began in self._began_at.copy().items() if began <= latest]
+
+    def give_up(self, calls: list[Call], reason: str) -> None:
+        """Ignore the outcomes of these calls, and cancel those that are tasks."""
+        for call in calls:
+            self._began_at.pop(call, None)
+            _log.warning("run() no longer waits for %s, because %s", str(call.item), reason)
+        self._run.give_up(calls)
+
+    def are_delivered(self, partitions: Collection[Partition]) -> bool:
+        """Hurry the sends for these partitions, and return whether they have all ended."""
+        own = [sends for item, sends in self.sending.copy() if item.window.partition in partitions]
+        return not [sends for sends in own if not sends.wait(0)]
+
+    def _fail(self, call: Call, error: BaseException) -> None:
+        item, retries, reason = call.item, self._plan.retries, reason_of(error)
+        self._count_failure()
+        if item.count > 1 and (self._survives_failures or call.is_unreadable):
+            _log.warning("%s failed, so its records are tried one by one: %s", str(item), reason)
+            call.outcome = "split"
+            return
+        if call.is_unreadable and isinstance(error, RegistryUnavailableError):
+            self._feed.report(f"run() waits for the schema registry: {error}")
+            call.outcome, call.retry_at = "delayed", monotonic() + _REGISTRY_SECONDS
+            return
+        item.tries += 1
+        is_hopeless = call.is_unreadable and isinstance(error, SerializationError)
+        if item.tries < retries.tries and not is_hopeless:
+            message = "%s failed on try %d of %d: %s"
+            _log.warning(message, str(item), item.tries, retries.tries, reason, exc_info=error)
+            call.outcome, call.retry_at = "delayed", monotonic() + retries.delay_after(item.tries)
+        elif self._plan.letters is None:
+            self._stop_at(item, error)
+        else:
+            self._write_letter(self._plan.letters, call, error)
+
+    def _write_letter(self, letters: LetterWriter, call: Call, error: BaseException) -> None:
+        item, reason = call.item, reason_of(error)
+        try:
+            sends = letters.send(item.records[0], item.tries, reason)
+            if not self._have_ended(sends, item):
+                return
+            refusal = sends.take_error()
+        except Exception as failure:
+            refusal = failure
+        if refusal is None:
+            message = "%s is now a dead letter in %s: %s"
+            _log.error(message, str(item), letters.topic, reason, exc_info=error)
+            call.outcome, item.is_finished = "done", True
+        else:
+            refusal.__cause__ = error
+            self._stop_at(item, refusal)
+
+    def _count_failure(self) -> None:
+        with self._run.lock:
+            self._progress.failed_count += 1
+
+    def _stop_at(self, item: Item, error: BaseException) -> None:
+        _log.error("run() stops before %s, which has failed: %s", str(item), reason_of(error))
+        with self._run.lock:
+            item.window.has_failed = True
+            self._schedule.cut(item)
+        self._run.fail(error)
+
+    def _have_ended(self, sends: Sends, item: Item) -> bool:
+        """Wait for sends; for a bounded time once the partition is about to be given up."""
+        deadline = math.inf
+        while not greenlets.wait_for(sends.wait, SLICE_SECONDS):
+            if item.window.limit != math.inf:
+                deadline = min(deadline, monotonic() + ending.LONGEST)
+            if monotonic() > deadline:
+                _log.warning("%s stays unfinished: its sends are not acknowledged", str(item))
+                return False
+        return True
+
+    def _follow_sends(self) -> None:
+        """One unacknowledged record holds its partition up, so the later ones need no look."""
+        waiting, held_up = [], set()
+        for _ in range(len(self.sending)):
+            item, sends = entry = self.sending.popleft()
+            if item.window in held_up or not sends.wait(0):
+                held_up.add(item.window)
+                waiting.append(entry)
+            elif (error := sends.take_error()) is None:
+                item.is_finished = True
+            else:
+                self._count_failure()
+                if item.number < item.window.limit:
+                    self._stop_at(item, error)
+        self.sending.extendleft(reversed(waiting))

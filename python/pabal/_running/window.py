@@ -1,0 +1,96 @@
+"""The records that a consumer's run has taken from one partition."""
+
+from __future__ import annotations
+
+import math
+from collections import deque
+from collections.abc import Iterable
+
+from pabal._client.feed import Chunk
+from pabal._client.finished_ahead import FinishedRanges, Stamp
+from pabal._client.offset_lookups import Partition
+from pabal._core import Record
+
+
+class Item:
+    """What one call gets: a record, or a batch of consecutive ones."""
+
+    def __init__(
+        self, window: Window, records: list[Record], number: int, size_bytes: int, taken_at: float
+    ) -> None:
+        self.window = window
+        self.records = records  # Empty once they are handled.
+        self.offset = records[0].offset
+        self.count = len(records)
+        self.number = number  # In the order of arrival, which a seek does not change.
+        self.size_bytes = size_bytes
+        self.taken_at = taken_at
+        self.key: object = None  # None if it need not wait for any other record.
+        self.next: Item | None = None  # The next record of its key.
+        self.tries = 0
+        self.has_timed_out = False  # Its last call has, and that has not counted as a try yet.
+        self.is_finished = False  # It is handled, and its sends are acknowledged.
+
+    def __str__(self) -> str:
+        subject = "the record" if self.count == 1 else f"the batch of {self.count} records in"
+        return "{} {}-{} at offset {}".format(subject, *self.window.partition, self.offset)
+
+
+class Window:
+    """The records of one partition, from the first unfinished one on."""
+
+    def __init__(self, partition: Partition) -> None:
+        self.partition = partition
+        self.items: deque[Item] = deque()
+        self.batches: deque[Item] = deque()  # The last items, whose turn has not come.
+        self.last_of_key: dict[object, Item] = {}
+        self.record_count = 0
+        self.size_bytes = 0  # Of the records that are not handled.
+        self.active_count = 0  # The items that run, or wait only for a worker.
+        self.begun_end = 0  # No record has begun from this number on.
+        self.limit = math.inf  # None begins from this number on.
+        self.has_failed = False  # One of its records has stopped the run.
+        self.end = 0  # The offset after the last record.
+        self.rises_from = 0  # The number from which offsets rise, within one topic.
+        self._stamp = Stamp("", -1, -1)
+
+    def note(self, chunk: Chunk, number: int) -> None:
+        """Note records that are about to be added with this number."""
+        records, stamp = chunk.records, Stamp.of(chunk.topic_id, chunk.records)
+        if records[0].offset < self.end or stamp.topic_id != self._stamp.topic_id:
+            self.rises_from, self._stamp = number, stamp
+        self._stamp = self._stamp.joined(stamp)
+        self.end = records[-1].offset + 1
+        self.record_count += len(records)
+
+    def split(self, batch: Item, parts: Iterable[list[Record]]) -> list[Item]:
+        """Replace a batch with its parts, and return them."""
+        each, rest = divmod(batch.size_bytes, batch.count)
+        self.size_bytes -= rest
+        items, number = [], batch.number
+        for records in parts:
+            items.append(Item(self, records, number, each * len(records), batch.taken_at))
+            number += len(records)
+        others, index = list(self.items), self.items.index(batch)
+        self.items = deque(others[:index] + items + others[index + 1 :])
+        return items
+
+    def advance(self) -> Item | None:
+        """Forget the items before the first unfinished one, and return that."""
+        items = self.items
+        while items and items[0].is_finished:
+            self.record_count -= items.popleft().count
+        return items[0] if items else None
+
+    def finished(self) -> FinishedRanges | None:
+        """Return the offsets that the next run may skip."""
+        items = [item for item in self.items if item.number >= self.rises_from]
+        stops = [item.offset for item in items[1:]] + [self.end]
+        ranges, open_keys = [], set()
+        for item, stop in zip(items, stops, strict=False):
+            if not item.is_finished:
+                open_keys.add(item.key)
+            # A key that has to repeat a record also repeats the later ones, to end with its last.
+            elif item.key is None or item.key not in open_keys:
+                ranges.append(range(item.offset, stop))
+        return FinishedRanges(self._stamp, ranges) if ranges and not self.has_failed else None
