@@ -22,6 +22,8 @@ ENDINGS = [signal.SIGINT, signal.SIGUSR1, signal.SIGUSR2]
 class Deployments(ExitStack):
     """A topic that gets records all the time, its copy, and the services in between."""
 
+    program = "service.py"
+
     def __init__(self, servers, folder, draw, *, is_clean):
         super().__init__()
         self.servers, self.folder, self.draw, self.is_clean = servers, folder, draw, is_clean
@@ -43,7 +45,7 @@ class Deployments(ExitStack):
         calls = self.folder / fresh()
         arguments = [self.servers, self.topic, form, self.protocol, str(self.draw.random())]
         service = subprocess.Popen(
-            [sys.executable, Path(__file__).with_name("service.py"), *arguments],
+            [sys.executable, Path(__file__).with_name(self.program), *arguments],
             stdout=self.enter_context(calls.open("wb")),
             env=os.environ | {"FLAKY": "" if self.is_clean else "yes"},
         )
@@ -76,6 +78,35 @@ class Deployments(ExitStack):
             assert first_copies == sorted(first_copies), key
         if self.is_clean:
             assert [copy for copy, count in copies.items() if count > 1] == []
+
+
+class Troubles(Deployments):
+    """Partition 0 also gets large records that hang, fail or crawl. The others must go on."""
+
+    program = "troubled_service.py"
+
+    def plant(self):
+        troubles = [("hangs", 2), ("fails", 20), ("crawls", 40), ("overtakes", 40)]
+        keys = [key for key, count in troubles for _ in range(count)]
+        for key in self.draw.sample(keys, len(keys)):
+            self.send(key, 0, self.draw.choice([0, 50_000]))
+
+    def send(self, key, partition, size=0):
+        value = str(len(self.sent)).ljust(size)
+        self.sent.append(self.producer.send(self.topic, value, key=key, partition=partition))
+
+    def feed(self):
+        if self.draw.random() < 0.3:
+            partition = self.draw.randrange(PARTITIONS)
+            self.send(f"{partition}-{self.draw.randrange(5)}", partition)
+
+    def await_other_partitions(self):
+        count = sum(future.result().partition != 0 for future in self.sent)
+        eventually(
+            lambda: sum((self.committed() | {(self.topic, 0): 0}).values()) == count,
+            "they wait",
+            60,
+        )
 
 
 def deploy(servers, folder, seed, endings):
@@ -117,3 +148,24 @@ def test_no_ending_loses_a_record_or_the_order_of_a_key(distant, tmp_path, seed)
 @pytest.mark.parametrize("endings", [[signal.SIGTERM] * 2, [signal.SIGKILL, *ENDINGS]])
 def test_the_same_holds_with_kills_and_on_kafka(servers, tmp_path, endings):
     deploy(servers, tmp_path, 0, endings)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", SEEDS)
+def test_bad_records_stop_no_other_partition_and_cause_no_repeat(
+    servers, tmp_path, seed, monkeypatch
+):
+    draw, trouble = random.Random(f"{SEED} {seed}"), tmp_path / "trouble"
+    monkeypatch.setenv("TROUBLE", str(trouble))
+    trouble.touch()
+    with Troubles(servers, tmp_path, draw, is_clean=True) as world:
+        for form in draw.sample(["threads", "tasks"] * 2, 3):
+            world.plant()
+            world.start(form)
+            world.await_other_partitions()
+            if len(world.services) > 1:
+                world.end(signal.SIGTERM)
+        trouble.unlink()
+        eventually(lambda: sum(world.committed().values()) == len(world.sent), "some are left", 60)
+        world.end(signal.SIGTERM)
+        world.check()
