@@ -23,7 +23,7 @@ from pabal.cluster.client_settings import Library, Settings, login_of, settings_
 from pabal.cluster.remote_broker import RemoteBroker
 from pabal.cluster.waiting import wait_for_brokers
 from pabal.descriptions import BrokerNode
-from pabal.errors import PabalError
+from pabal.errors import PabalError, TopicAuthorizationFailedError
 from pabal.producer import Producer
 
 if TYPE_CHECKING:
@@ -138,7 +138,10 @@ class Connection(Backend):
 
     def _await_topic(self, name: str, topic_id: str | None) -> None:
         def is_applied(admin: Admin) -> bool:
-            topic = _requests.topics.describe_each(client_of(admin), [name]).found.get(name)
+            described = _requests.topics.describe_each(client_of(admin), [name])
+            if isinstance(described.errors.get(name), TopicAuthorizationFailedError):
+                return True  # The right to create a topic does not include describing it.
+            topic = described.found.get(name)
             return (None if topic is None else topic.id) == topic_id
 
         with suppress(PabalError):  # The change itself has succeeded.
