@@ -54,6 +54,7 @@ GUESSES = {
     "'orders' in cluster": '"orders" in cluster.topics()',
     "iter(cluster)": "not iterable",
     "admin.groups": "did you mean list_groups?",
+    "pabal.Cluster.connect(cluster, user='ann')": "did you mean username?",
     "cluster.get_topic": "did you mean topic?",
     "cluster.schema_registry": "cluster.registry().url",
     "group.wait_for_lag": "group.wait_until_committed()",

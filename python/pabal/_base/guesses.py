@@ -57,8 +57,8 @@ def did_you_mean(name: str, known: Iterable[str], likeness: float = 0.6) -> str:
 def hint(owner: str, name: str, known: Collection[str]) -> str:
     """Return the end of the message for an attribute or keyword that ``owner`` does not have.
 
-    Besides the `habits`, it corrects only a typo or a missing word. A name that is merely similar
-    usually means something else.
+    Besides the `habits`, it corrects only a typo or a shortened name. A name that is merely
+    similar usually means something else.
 
     Examples
     --------
@@ -75,7 +75,7 @@ def hint(owner: str, name: str, known: Collection[str]) -> str:
     if name.startswith("get_") and (plain := name.removeprefix("get_")) in known:
         return f"; did you mean {plain}?"
     others, words = set(known) - {name}, set(name.split("_"))
-    longer = [other for other in others if words <= set(other.split("_"))]
+    longer = [other for other in others if other.startswith(name) or words <= {*other.split("_")}]
     misspelled = [other for other in others if _differences(name, other) <= _MOST_TYPOS]
     return did_you_mean(name, longer) or did_you_mean(name, misspelled)
 
