@@ -71,7 +71,7 @@ class Sources:
 
 
 class Edits:
-    """Compares a release, unpacked in `old`, with the work tree. `changed` names their differences."""
+    """Compares a release, unpacked in `old`, with the work tree, in the `changed` files."""
 
     def __init__(self, old: Path, new: Path, changed: Iterable[str]) -> None:
         self._old, self._new = old, new
@@ -91,7 +91,9 @@ class Edits:
 
     def docstrings(self) -> dict[str, dict[str, str]]:
         """Returns the public docstrings whose examples are gone, by module and name."""
-        files = [file for file in self._changed if file.parts[0] == "python" and file.suffix == ".py"]
+        files = [
+            file for file in self._changed if file.parts[0] == "python" and file.suffix == ".py"
+        ]
         kept = {examples_of(text) for file in files for _, text in docstrings_of(self._new, file)}
         found: dict[str, dict[str, str]] = defaultdict(dict)
         for file in files:
@@ -112,7 +114,9 @@ class Edits:
     def _differs(self, file: PurePath, name: str) -> bool:
         if file not in self._changed:
             return False
-        before, after = (side.definitions(file).get(name, []) for side in (self._before, self._after))
+        before, after = (
+            side.definitions(file).get(name, []) for side in (self._before, self._after)
+        )
         match before, after:
             case [ast.ClassDef() as old], [ast.ClassDef() as new]:  # New methods change no test.
                 return not parts_of(old) <= parts_of(new)

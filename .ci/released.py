@@ -36,14 +36,18 @@ def main() -> int:
     options = parser.parse_args()
     root = Path.cwd()
     if not has_commit(root, options.release):
-        raise SystemExit(f"this clone lacks the release {options.release}; run `git fetch --unshallow`")
+        raise SystemExit(
+            f"this clone lacks the release {options.release}; run `git fetch --unshallow`"
+        )
     excuses = read_excuses(root / MAY_FAIL)
     with tempfile.TemporaryDirectory(prefix="pabal-released-") as folder:
         old = Path(folder)
         archive = subprocess.check_output(["git", "archive", options.release])
         subprocess.run(["tar", "-x", "-C", old], input=archive, check=True)
         changes = changes_since(root, options.release)
-        edits = Edits(old, root, (name for change in changes for name in (change.before, change.path)))
+        edits = Edits(
+            old, root, (name for change in changes for name in (change.before, change.path))
+        )
         if not (tests := edited_tests(old, edits)):
             print(f"No test has been edited since {options.release}.")
             return 0

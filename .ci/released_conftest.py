@@ -27,7 +27,9 @@ def pytest_collection_modifyitems(
     return (yield)
 
 
-def pytest_pycollect_makemodule(module_path: Path, parent: pytest.Collector) -> pytest.Module | None:
+def pytest_pycollect_makemodule(
+    module_path: Path, parent: pytest.Collector
+) -> pytest.Module | None:
     is_excused = excuse_of(str(module_path.relative_to(parent.config.rootpath)))
     return ExcusedModule.from_parent(parent, path=module_path) if is_excused else None
 

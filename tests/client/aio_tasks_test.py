@@ -147,11 +147,12 @@ async def test_repeated_cancellations_let_a_block_end(cluster: pabal.Cluster, to
 async def test_sends_count_if_another_task_takes_the_records(
     cluster: pabal.Cluster, topic: str, polls: bool
 ) -> None:
+    producer = cluster.aio.producer()
     async with cluster.aio.consumer(topic, group=topic, since="earliest") as consumer:
         await asyncio.ensure_future(consumer.poll(20) if polls else anext(aiter(consumer)))
-        with pytest.raises(errors.MessageTooLargeError):
-            async with cluster.aio.producer() as producer:
-                await producer.send(topic, bytes(9000))
+        await producer.send(topic, bytes(9000))
+    with pytest.raises(errors.MessageTooLargeError):
+        await producer.close()
     with cluster.admin() as admin:
         assert not any(admin.list_group_offsets(topic).values())
 

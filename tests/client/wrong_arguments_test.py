@@ -56,7 +56,7 @@ ON_CONSUMER: list[tuple[Callable[[Any], object], type[Exception], str]] = [
     (lambda c: c.offsets_for_times({("odd", 0): "t"}), TypeError, "a time must be a datetime or"),
     (lambda c: c.seek_to_time("yesterday"), TypeError, "not str: 'yesterday'"),
     (lambda c: c.seek_to_time(datetime.min), ValueError, "a time must not be before 1970"),
-    (lambda c: c.pause([("odd", 0)]), TypeError, "a partition must be a pair like .* not list"),
+    (lambda c: c.pause(["odd"]), TypeError, "a partition must be a pair like .* not list"),
     (lambda c: c.pause(("z", 0)), ValueError, "z-0 is not assigned"),
     (lambda c: c.position("odd"), TypeError, "a partition must be a pair"),
     (lambda c: c.lag("odd"), TypeError, "a partition must be a pair"),

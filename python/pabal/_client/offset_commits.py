@@ -30,7 +30,9 @@ class OffsetCommits:
     An automatic commit covers the finished records, once the sends of their work are acknowledged.
     """
 
-    def __init__(self, core: _core.Consumer, interval: float | None, timeout: float, start: StartOffsets) -> None:
+    def __init__(
+        self, core: _core.Consumer, interval: float | None, timeout: float, start: StartOffsets
+    ) -> None:
         self._core = core
         self._start = start
         self._interval = interval  # In seconds; None without automatic commits.
