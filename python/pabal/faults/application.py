@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from pabal._base.arguments import Connected, items
+from pabal._base.arguments import Connected, GroupName, items
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.real_time import is_true_by, monotonic
@@ -113,7 +113,7 @@ class Application(Connected):
         """
         self._supervisor.stop(0)
 
-    def crash(self, groups: Iterable[str] | None = None) -> bool:
+    def crash(self, groups: Iterable[GroupName] | None = None) -> bool:
         """Kill the application with SIGKILL and start it again; return False if it had ended.
 
         Its members are removed and its transactions aborted, so the new process waits for neither.

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from types import TracebackType
 from typing import TYPE_CHECKING, NamedTuple
 
-from pabal._base.arguments import Connected, whole
+from pabal._base.arguments import Connected, id_of, named, whole
 from pabal._base.duration import Duration, seconds
 from pabal._base.plurals import counted
 from pabal._base.real_time import is_true_by, monotonic
@@ -46,8 +46,9 @@ def call_text(method: str, *arguments: object, **options: object) -> str:
     >>> call_text("fail", "Produce", times=3, topic=None)
     "fail('Produce', times=3)"
     """
-    given = {name: one for name, one in options.items() if one is not None}
-    words = [*map(repr, arguments), *(f"{name}={value!r}" for name, value in given.items())]
+    given = {name: id_of(named(one)) for name, one in options.items() if one is not None}
+    words = [repr(named(argument)) for argument in arguments]
+    words += [f"{name}={value!r}" for name, value in given.items()]
     return f"{method}({', '.join(words)})"
 
 

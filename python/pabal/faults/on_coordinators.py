@@ -10,7 +10,7 @@ from contextlib import closing
 from typing import Protocol
 
 from pabal import _requests, errors
-from pabal._base.arguments import INT32, text, topic_name, whole
+from pabal._base.arguments import INT32, GroupName, TopicName, named, text, topic_name, whole
 from pabal._base.duration import Duration, seconds
 from pabal._base.real_time import attempts, is_true_by, monotonic, time_until
 from pabal.descriptions import GroupDescription, PartitionState, TopicPartition
@@ -38,7 +38,7 @@ class _Crashing(Protocol):
     def start(self, *, timeout: Duration) -> None: ...
 
 
-def rebalance(target: FaultTarget, group: str, timeout: Duration) -> None:
+def rebalance(target: FaultTarget, group: GroupName, timeout: Duration) -> None:
     """Start a rebalance: the members give up their partitions, and are assigned them again."""
     deadline = monotonic() + seconds(timeout, "timeout")
     for found in _groups(target, group, deadline):
@@ -50,7 +50,7 @@ def rebalance(target: FaultTarget, group: str, timeout: Duration) -> None:
 
 
 def expel(
-    target: FaultTarget, group: str, client_id: str | None = None, *, timeout: Duration
+    target: FaultTarget, group: GroupName, client_id: str | None = None, *, timeout: Duration
 ) -> int:
     """Throw members out of a group, as if their sessions had timed out, and return how many."""
     deadline = monotonic() + seconds(timeout, "timeout")
@@ -63,7 +63,8 @@ def expel(
     if not count:
         known = sorted({one.client_id for found in groups for one in found.members})
         raise ValueError(
-            f"group {group} has no member with the client id {client_id}, only {', '.join(known)}"
+            f"group {named(group)} has no member with the client id {client_id}, "
+            f"only {', '.join(known)}"
         )
     target.fault_table.note(call_text("expel", group, client_id=client_id))
     return count
@@ -91,7 +92,7 @@ def time_out_transaction(target: FaultTarget, transactional_id: str, timeout: Du
 
 def move_coordinator(
     target: FaultTarget,
-    group: str | None = None,
+    group: GroupName | None = None,
     transactional_id: str | None = None,
     *,
     timeout: Duration,
@@ -114,7 +115,7 @@ def move_coordinator(
     return leaders[0]
 
 
-def move_leader(target: FaultTarget, topic: str, partition: int, timeout: Duration) -> int:
+def move_leader(target: FaultTarget, topic: TopicName, partition: int, timeout: Duration) -> int:
     """Make another in-sync replica the preferred leader of a partition; return its id."""
     deadline = monotonic() + seconds(timeout, "timeout")
     index = whole(partition, "partition", 0, INT32)
@@ -126,7 +127,7 @@ def move_leader(target: FaultTarget, topic: str, partition: int, timeout: Durati
 def crash_leader(
     target: FaultTarget,
     broker: Callable[[int], _Crashing],
-    topic: str,
+    topic: TopicName,
     partition: int,
     timeout: Duration,
 ) -> Fault:
@@ -172,7 +173,7 @@ def crash_leader(
     return cut
 
 
-def _topic(target: FaultTarget, name: str, deadline: float) -> str:
+def _topic(target: FaultTarget, name: TopicName, deadline: float) -> str:
     """The topic with this name, or the only one that a pattern selects."""
     if not (isinstance(name, str) and name.endswith("*")):
         return topic_name(name)
@@ -225,7 +226,7 @@ def _move(target: FaultTarget, topic: str, index: int, deadline: float) -> int:
 
 
 def _groups(
-    target: FaultTarget, name: str, deadline: float, is_live: bool = True
+    target: FaultTarget, name: GroupName, deadline: float, is_live: bool = True
 ) -> list[GroupDescription]:
     """The groups that a pattern selects; with ``is_live``, those with members."""
     admin = target.admin().within(time_until(deadline))
@@ -235,7 +236,7 @@ def _groups(
     found = [_requests.groups.describe(admin, one) for one in known if is_selected(one, by=wanted)]
     if not found:
         what = "has members" if is_live else "exists"
-        raise ValueError(f"no group {name} {what}{_only(known)}")
+        raise ValueError(f"no group {wanted} {what}{_only(known)}")
     return found
 
 

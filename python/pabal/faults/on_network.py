@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from itertools import product
 
-from pabal._base.arguments import items
+from pabal._base.arguments import BrokerId, items
 from pabal._base.duration import Duration, seconds
 from pabal.faults.fault import Fault, call_text
 from pabal.faults.target import FaultTarget, client_fields, known_broker
@@ -16,7 +16,7 @@ __all__ = ["cut_clients", "delay", "delay_clients", "disconnect", "partition"]
 def disconnect(
     target: FaultTarget,
     client_id: str | None = None,
-    broker: int | None = None,
+    broker: BrokerId | None = None,
     *,
     timeout: Duration,
 ) -> int:
@@ -27,7 +27,7 @@ def disconnect(
 
 
 def cut_clients(
-    target: FaultTarget, client_id: str | None = None, broker: int | None = None
+    target: FaultTarget, client_id: str | None = None, broker: BrokerId | None = None
 ) -> Fault:
     """Cut the line between clients and brokers, as behind a pulled cable."""
     text = call_text("cut_clients", client_id=client_id, broker=broker)
@@ -35,7 +35,10 @@ def cut_clients(
 
 
 def delay_clients(
-    target: FaultTarget, duration: Duration, client_id: str | None = None, broker: int | None = None
+    target: FaultTarget,
+    duration: Duration,
+    client_id: str | None = None,
+    broker: BrokerId | None = None,
 ) -> Fault:
     """Delay requests and responses by ``duration`` seconds each, selected as in `disconnect`."""
     delay = seconds(duration, "duration")
@@ -45,7 +48,10 @@ def delay_clients(
 
 
 def partition(
-    target: FaultTarget, one: Collection[int], other: Collection[int], one_way: bool = False
+    target: FaultTarget,
+    one: Collection[BrokerId],
+    other: Collection[BrokerId],
+    one_way: bool = False,
 ) -> Fault:
     """Cut the network between two sets of brokers."""
     senders, receivers = _broker_ids(target, one), _broker_ids(target, other)
@@ -64,8 +70,8 @@ def partition(
 def delay(
     target: FaultTarget,
     duration: Duration,
-    one: Collection[int] | None = None,
-    other: Collection[int] | None = None,
+    one: Collection[BrokerId] | None = None,
+    other: Collection[BrokerId] | None = None,
     one_way: bool = False,
 ) -> Fault:
     """Delay the traffic between brokers."""
@@ -77,5 +83,5 @@ def delay(
     return target.fault_table.add("delay_brokers", text, {"delay": delay, **row})
 
 
-def _broker_ids(target: FaultTarget, brokers: Collection[int]) -> list[int]:
+def _broker_ids(target: FaultTarget, brokers: Collection[BrokerId]) -> list[int]:
     return [known_broker(target, broker) for broker in items(brokers, "brokers")]

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypedDict
 
 from pabal import errors
-from pabal._base.arguments import INT32, flag, topic_name, whole
+from pabal._base.arguments import INT32, BrokerId, GroupName, TopicName, flag, topic_name, whole
 from pabal._base.duration import Duration, seconds
 from pabal._base.real_time import is_true_by
 from pabal.faults.background import Background
@@ -48,12 +48,12 @@ _UNTIL_THE_END = 1e9  # Seconds of a delay that only the end of its fault ends.
 class Selection(TypedDict, total=False):
     """The arguments that select requests; see `pabal.Cluster.fail`."""
 
-    topic: str | None
+    topic: TopicName | None
     partition: int | None
-    group: str | None
+    group: GroupName | None
     transactional_id: str | None
     client_id: str | None
-    broker: int | None
+    broker: BrokerId | None
     skip: int | None
     from_records: bool | None
 
@@ -165,7 +165,7 @@ def _acting(target: FaultTarget, fault: Fault, do: Callable[[], object]) -> Faul
     return fault
 
 
-def fill_disk(target: FaultTarget, broker: int | None = None) -> Fault:
+def fill_disk(target: FaultTarget, broker: BrokerId | None = None) -> Fault:
     """Let one broker or all answer as with a full disk: they refuse records and commits."""
     clients = client_fields(target, None, broker)
     rows = [
@@ -234,8 +234,8 @@ def _subjects(kind: RequestKind, selection: Selection) -> dict[str, Any]:
             f"{kind.name} requests cannot be selected by {name}: use {', '.join(possible)}"
         )
     topic = pattern(given.get("topic"), "topic")
-    if topic not in (None, "*"):
-        topic_name(given["topic"].removesuffix("*") + "x" * given["topic"].endswith("*"))
+    if topic and topic != "*":
+        topic_name(topic.removesuffix("*") + "x" * topic.endswith("*"))
     partition = given.get("partition")
     return {
         "topic": topic,

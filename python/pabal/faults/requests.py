@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pabal import errors
+from pabal._base.arguments import BrokerId, GroupName, TopicName
 from pabal._base.notices import warn
 from pabal._base.plurals import counted
 from pabal.display import html_table, printable, text_table
@@ -225,11 +226,11 @@ def _distinct(names: Iterable[str]) -> tuple[str, ...]:
 def select_requests(
     target: FaultTarget,
     names: Iterable[str],
-    topic: str | None = None,
-    group: str | None = None,
+    topic: TopicName | None = None,
+    group: GroupName | None = None,
     transactional_id: str | None = None,
     client_id: str | None = None,
-    broker: int | None = None,
+    broker: BrokerId | None = None,
 ) -> Requests:
     """Return the logged requests that match, as `pabal.Cluster.requests` describes."""
     wanted = {request_kind(name).name for name in names}

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Protocol
 
-from pabal._base.arguments import INT32, text, whole
+from pabal._base.arguments import INT32, BrokerId, GroupName, TopicName, id_of, text, whole
 from pabal._base.local_clusters import OWN_CLIENT_ID
 from pabal._requests import Client
 
@@ -22,7 +22,7 @@ __all__ = [
 ]
 
 
-def pattern(value: str | None, name: str) -> str | None:
+def pattern(value: TopicName | GroupName | None, name: str) -> str | None:
     """Return a name that selects something, or a prefix that ends in ``*``, or None.
 
     Examples
@@ -32,9 +32,10 @@ def pattern(value: str | None, name: str) -> str | None:
       ...
     ValueError: group must not be empty; leave it out to select all
     """
-    if value is not None and not text(value, name):
+    given = None if value is None else text(value, name)
+    if given == "":
         raise ValueError(f"{name} must not be empty; leave it out to select all")
-    return value
+    return given
 
 
 def is_selected(name: str | None, by: str | None) -> bool:
@@ -70,9 +71,9 @@ class FaultTarget(Protocol):
         ...
 
 
-def known_broker(target: FaultTarget, broker: int) -> int:
+def known_broker(target: FaultTarget, broker: BrokerId) -> int:
     """Return the id if the cluster has such a broker."""
-    wanted = whole(broker, "a broker's id", -INT32, INT32)
+    wanted = whole(id_of(broker), "a broker's id", -INT32, INT32)
     ids = [one.id for one in target.brokers]
     if wanted in ids:
         return wanted
@@ -84,7 +85,7 @@ def known_broker(target: FaultTarget, broker: int) -> int:
 
 
 def client_fields(
-    target: FaultTarget, client_id: str | None, broker: int | None
+    target: FaultTarget, client_id: str | None, broker: BrokerId | None
 ) -> dict[str, object]:
     """The fields of a fault that select connections."""
     return {
