@@ -18,18 +18,17 @@ Pytest loads the plugin if pabal is installed. A cluster starts when the first t
 ``pabal_async_cluster_factory``   the same as a coroutine, for async tests
 ================================  ==========================================================
 
-``@pytest.mark.pabal(config=…, isolation=…, brokers=…, racks=…, port=…, fresh=…)`` sets the options
-of a test's clusters; tests with equal options share ``pabal_cluster``. The ini options
-``pabal_config``, ``pabal_isolation``, ``pabal_brokers``, ``pabal_port`` and ``pabal_fresh`` set the
-defaults. ``@pytest.mark.pabal_topic(partitions=…, config=…)`` sets the options of ``pabal_topic``,
-and ``@pytest.mark.pabal_security(…)`` the `pabal.Security` of ``pabal_secure_cluster``. In a test
-without these two fixtures, the markers apply to the factories.
+A fixture's marker has its name. ``@pytest.mark.pabal_cluster(brokers=…, config=…, fresh=…)`` sets
+the options of a test's clusters; tests with equal options share ``pabal_cluster``. Ini options such
+as ``pabal_brokers`` set the defaults. ``@pytest.mark.pabal_topic(partitions=…, config=…)`` sets the
+options of ``pabal_topic``, and ``@pytest.mark.pabal_secure_cluster(…)`` its `pabal.Security`. In a
+test without these two fixtures, the markers apply to the factories.
 
-The ini option ``pabal_env`` names environment variables that get the address of ``pabal_cluster``
-before any module of the application is imported.
+With the ini option ``pabal_port`` or ``pabal_env``, every test has the cluster without a fixture.
+The latter names environment variables that get its address before the application is imported.
 
-``@pytest.mark.pabal(like_kafka=True)``, the ini option ``pabal_like_kafka`` and
-``--pabal-like-kafka`` give the clusters Kafka's answers and defaults.
+``like_kafka=True``, the ini option ``pabal_like_kafka`` and ``--pabal-like-kafka`` give the
+clusters Kafka's answers and defaults.
 
 Before each test, ``pabal_cluster`` gets its brokers, network, clock and settings back as the
 fixtures of wider scope left them, and the open transactions of tests' producers are aborted. With
@@ -58,6 +57,7 @@ import pytest
 
 if TYPE_CHECKING:
     import os
+    from datetime import timedelta
 
     from pluggy import Result
 
@@ -104,6 +104,8 @@ class TopicFactory(Protocol):
         partitions: int | None = None,
         replication_factor: int | None = None,
         config: Mapping[str, object] | None = None,
+        retention: str | timedelta | None = None,
+        compact: bool | None = None,
     ) -> Topic:
         """Create a topic that is deleted after the test; by default with a unique name."""
         ...
@@ -142,6 +144,8 @@ class AsyncTopicFactory(Protocol):
         partitions: int | None = None,
         replication_factor: int | None = None,
         config: Mapping[str, object] | None = None,
+        retention: str | timedelta | None = None,
+        compact: bool | None = None,
     ) -> Topic:
         """Create a topic as `TopicFactory` does, without blocking the event loop."""
         ...
@@ -236,12 +240,14 @@ def pytest_configure(config: pytest.Config) -> None:
     from pabal._base.crashes import keep_standard_error
     from pabal.fixtures.fault_search import FaultSearch
     from pabal.fixtures.forgotten_awaits import ForgottenAwaits
-    from pabal.fixtures.options import MARKERS
+    from pabal.fixtures.options import EARLIER_MARKERS, MARKERS
     from pabal.fixtures.sharing import SharedClusters
 
     keep_standard_error()  # Pytest does not capture during this hook.
     for name, (arguments, purpose) in MARKERS.items():
         config.addinivalue_line("markers", f"{name}({'=, '.join(arguments)}=): {purpose}")
+    for earlier, name in EARLIER_MARKERS.items():
+        config.addinivalue_line("markers", f"{earlier}: the earlier name of {name}")
     pytest_load_initial_conftests(config)  # Pytest skips it if a conftest.py loads this plugin.
     early = cast("EarlyCluster | None", config.pluginmanager.get_plugin(_EARLY))
     config.pluginmanager.register(SharedClusters(config, early), _SHARING)
@@ -327,18 +333,18 @@ def _overridden(defaults: Mapping[str, Any], **given: Any) -> dict[str, Any]:
 def _security(request: pytest.FixtureRequest) -> Security:
     from pabal.cluster import Security
 
-    given = _marked(request, "pabal_security")
+    given = _marked(request, "pabal_secure_cluster")
     has_sasl = any("SASL" in str(one) for one in given.get("listeners") or ["SASL"])
     if given.get("mutual_tls") or (has_sasl and given.get("mechanism", True)):
         given.setdefault("users", ["alice", "bob"])
     return Security(**given)
 
 
-def _refuse_parameter(request: pytest.FixtureRequest, marker: str) -> None:
+def _refuse_parameter(request: pytest.FixtureRequest) -> None:
     if hasattr(request, "param"):
         pytest.fail(
             f"{request.fixturename} takes no parameter: "
-            f"use pytest.param(..., marks=pytest.mark.{marker}(...))",
+            f"use pytest.param(..., marks=pytest.mark.{request.fixturename}(...))",
             pytrace=False,
         )
 
@@ -360,7 +366,7 @@ def pabal_cluster(request: pytest.FixtureRequest) -> Cluster:
     It starts when the first test uses it. Its brokers, clock and settings are restored before each
     test; ``--pabal-fresh`` also removes the topics, records and groups of earlier tests.
     """
-    _refuse_parameter(request, "pabal")
+    _refuse_parameter(request)
     return _shared(request.config).cluster()
 
 
@@ -383,6 +389,8 @@ def pabal_topic_factory(
         partitions: int | None = None,
         replication_factor: int | None = None,
         config: Mapping[str, object] | None = None,
+        retention: str | timedelta | None = None,
+        compact: bool | None = None,
     ) -> Topic:
         from pabal.errors import TopicAlreadyExistsError
 
@@ -401,6 +409,8 @@ def pabal_topic_factory(
                 partitions=partitions,
                 replication_factor=replication_factor,
                 config=config,
+                retention=retention,
+                compact=compact,
             ),
         )
         used.topics[topic.name] = pabal_cluster
@@ -414,7 +424,7 @@ def pabal_topic_factory(
 @pytest.fixture
 def pabal_topic(request: pytest.FixtureRequest, pabal_topic_factory: TopicFactory) -> Topic:
     """A `pabal.Topic` for one test, with a unique name, ``pabal_topic.name``."""
-    _refuse_parameter(request, "pabal_topic")
+    _refuse_parameter(request)
     return pabal_topic_factory(**_marked(request, "pabal_topic"))
 
 
@@ -526,8 +536,9 @@ def pabal_cluster_factory(request: pytest.FixtureRequest) -> Iterator[ClusterFac
         like_kafka: bool | None = None,
     ) -> Cluster:
         from pabal.cluster.cluster import Cluster, parts_of
+        from pabal.fixtures.options import markers_of
 
-        is_marked = request.node.get_closest_marker("pabal_security")
+        is_marked = markers_of(request.node, "pabal_secure_cluster")
         if security is None and is_marked and "pabal_secure_cluster" not in request.fixturenames:
             security = _security(request)
         if port is None:
@@ -569,7 +580,7 @@ def pabal_secure_cluster(
 
     Connect with its ``client_settings("alice")``, and give rights with its ``allow``.
     """
-    _refuse_parameter(request, "pabal_security")
+    _refuse_parameter(request)
     return pabal_cluster_factory(security=_security(request))
 
 
@@ -583,6 +594,8 @@ def pabal_async_topic_factory(pabal_topic_factory: TopicFactory) -> AsyncTopicFa
         partitions: int | None = None,
         replication_factor: int | None = None,
         config: Mapping[str, object] | None = None,
+        retention: str | timedelta | None = None,
+        compact: bool | None = None,
     ) -> Topic:
         import asyncio
 
@@ -592,6 +605,8 @@ def pabal_async_topic_factory(pabal_topic_factory: TopicFactory) -> AsyncTopicFa
             partitions=partitions,
             replication_factor=replication_factor,
             config=config,
+            retention=retention,
+            compact=compact,
         )
 
     return create
