@@ -48,8 +48,7 @@ from __future__ import annotations
 import re
 import uuid
 from collections.abc import Generator, Iterable, Iterator, Mapping
-from contextlib import nullcontext
-from dataclasses import dataclass, field
+from contextlib import nullcontext, suppress
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, cast
 from weakref import WeakKeyDictionary
 
@@ -62,6 +61,7 @@ if TYPE_CHECKING:
     from pluggy import Result
 
     from pabal.cluster import Cluster, Security, Topic
+    from pabal.cluster.autopsy import Start
     from pabal.cluster.broker import Isolation
     from pabal.cluster.layout import Ports
     from pabal.connect.worker import Worker
@@ -178,17 +178,9 @@ class LinkedClusters(NamedTuple):
     link: Link
 
 
-@dataclass
-class _Used:
-    """The topics and clusters that one test created, for its report."""
-
-    topics: dict[str, Cluster] = field(default_factory=dict)
-    clusters: list[Cluster] = field(default_factory=list)
-
-
 # Pytest loads this plugin into every project of an environment, so it uses only what pytest 6.2 and
 # pluggy 1.0 offer: no stash, and hook wrappers of the older style.
-_used_by: WeakKeyDictionary[pytest.Item, _Used] = WeakKeyDictionary()
+_clusters_of: WeakKeyDictionary[pytest.Item, list[Cluster]] = WeakKeyDictionary()
 _SHARING = "pabal-shared-clusters"  # The name of the plugin `SharedClusters`.
 _EARLY = "pabal-early-cluster"  # The name of the plugin `EarlyCluster`.
 
@@ -213,7 +205,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         default=[],
     )
     parser.addini("pabal_brokers", "number of brokers of pabal's clusters", default="1")
-    parser.addini("pabal_port", "port of pabal_cluster; by default a free one", default="")
+    parser.addini("pabal_port", "fixed port at which every test has pabal_cluster", default="")
     fresh = "remove the topics, records and groups of earlier tests from pabal_cluster"
     parser.addini("pabal_fresh", fresh, type="bool", default=False)
     group = parser.getgroup("pabal")
@@ -228,11 +220,15 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 @pytest.hookimpl(tryfirst=True)  # In this hook, pytest-django imports the project's settings.
 def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
-    """Start the cluster of ``pabal_env``."""
-    if early_config.getini("pabal_env") and not early_config.pluginmanager.has_plugin(_EARLY):
+    """Start the cluster of ``pabal_env`` or ``pabal_port``."""
+    from pabal.fixtures.options import starts_early
+
+    if starts_early(early_config) and not early_config.pluginmanager.has_plugin(_EARLY):
+        from pabal.errors import PabalError
         from pabal.fixtures.early_cluster import EarlyCluster
 
-        early_config.pluginmanager.register(EarlyCluster(early_config), _EARLY)
+        with suppress(PabalError, ValueError):  # Such as a port in use. Each test reports it.
+            early_config.pluginmanager.register(EarlyCluster(early_config), _EARLY)
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -265,26 +261,32 @@ def pytest_runtest_makereport(
     if outcome.excinfo is not None:
         return
     report = outcome.get_result()
-    applications = _applications(item)
-    if applications is not None:
-        applications.add_to(report)
-    if report.failed:
-        _hint_at_fixture(report.longrepr)
-        used = _used_by.get(item, _Used())
-        clusters = list(used.clusters)
-        request = getattr(item, "_request", item)  # It also knows the calls of getfixturevalue.
-        if _shared(item.config).is_used_by(getattr(request, "fixturenames", ())):
-            shared = _shared(item.config).current()
-            if shared is not None:
-                clusters.insert(0, shared)
-        if clusters:
-            from pabal.cluster.autopsy import autopsy
-            from pabal.fixtures.failure_pages import save_pictures
-            from pabal.fixtures.fault_runs import is_unreported
+    try:
+        if applications := _applications(item):
+            applications.add_to(report)
+        if report.failed:
+            _hint_at_fixture(report.longrepr)
+            _add_clusters(item, report)
+    except (Exception, pytest.fail.Exception) as error:  # It would end the whole run.
+        report.sections.append(("pabal", f"the report is incomplete: {error!r}"))
 
-            texts = [autopsy(cluster, own=used.topics) for cluster in clusters]
-            pictures = [] if is_unreported(item) else save_pictures(item, clusters)
-            report.sections.append(("pabal", "\n\n".join(texts + pictures)))
+
+def _add_clusters(item: pytest.Item, report: pytest.TestReport) -> None:
+    own, shared = _clusters_of.get(item, []), _shared(item.config).used_by(item)
+    if not own and not shared:
+        return
+    # pytest-timeout does this after a failure, too, but only once the report is made.
+    if cancel_timer := getattr(item.config.hook, "pytest_timeout_cancel_timer", None):
+        cancel_timer(item=item)
+    from pabal.cluster.autopsy import autopsy
+    from pabal.fixtures.failure_pages import save_pictures
+    from pabal.fixtures.fault_runs import is_unreported
+
+    starts: dict[Cluster, Start | None] = {shared.cluster: shared.start} if shared else {}
+    starts.update(dict.fromkeys(own))
+    texts = [autopsy(cluster, since=start) for cluster, start in starts.items()]
+    pictures = [] if is_unreported(item) else save_pictures(item, starts)
+    report.sections.append(("pabal", "\n\n".join(texts + pictures)))
 
 
 @pytest.hookimpl(hookwrapper=True)
@@ -355,10 +357,6 @@ def _unique_name(test: str) -> str:
     return f"{words}-{uuid.uuid4().hex[:8]}"
 
 
-def _used(request: pytest.FixtureRequest) -> _Used:
-    return _used_by.setdefault(request.node, _Used())
-
-
 @pytest.fixture(scope="session")
 def pabal_cluster(request: pytest.FixtureRequest) -> Cluster:
     """A `pabal.Cluster` that all tests share; connect to its ``bootstrap_servers``.
@@ -380,8 +378,7 @@ def pabal_topic_factory(
     ``pabal_topic_factory("orders", partitions=3)``. By default the name is unique. The topic is
     empty: it replaces one that an earlier test has left, or that a running client has brought back.
     """
-    used = _used(request)
-    used.topics.clear()  # Of an earlier run of the same test.
+    names: list[str] = []
 
     def create(
         name: str | None = None,
@@ -402,7 +399,7 @@ def pabal_topic_factory(
             )
         defaults = {} if "pabal_topic" in request.fixturenames else _marked(request, "pabal_topic")
         topic = pabal_cluster.create_topic(
-            _unique_name(f"{request.node.name[:60]}-{len(used.topics)}") if name is None else name,
+            _unique_name(f"{request.node.name[:60]}-{len(names)}") if name is None else name,
             replace=True,
             **_overridden(
                 defaults,
@@ -413,11 +410,11 @@ def pabal_topic_factory(
                 compact=compact,
             ),
         )
-        used.topics[topic.name] = pabal_cluster
+        names.append(topic.name)
         return topic
 
     yield create
-    for name in used.topics:
+    for name in names:
         _delete(pabal_cluster, name)
 
 
@@ -517,7 +514,7 @@ def pabal_streams() -> type[TestDriver]:
 @pytest.fixture
 def pabal_cluster_factory(request: pytest.FixtureRequest) -> Iterator[ClusterFactory]:
     """A function that starts clusters for one test and closes them after it."""
-    used, shared = _used(request), _shared(request.config)
+    clusters, shared = _clusters_of.setdefault(request.node, []), _shared(request.config)
     defaults = shared.options.arguments()
     if "pabal_cluster" in request.fixturenames:
         del defaults["port"]
@@ -554,12 +551,12 @@ def pabal_cluster_factory(request: pytest.FixtureRequest) -> Iterator[ClusterFac
         arguments.update(port=port, data_dir=data_dir, security=security)
         cluster = Cluster(**arguments)
         parts_of(cluster).fault_table.file.identify_processes()
-        used.clusters.append(cluster)
+        clusters.append(cluster)
         return cluster
 
     yield start
-    while used.clusters:
-        used.clusters.pop().close()
+    while clusters:
+        clusters.pop().close()
 
 
 @pytest.fixture

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING, Literal
+from typing import TYPE_CHECKING, Literal, NamedTuple
 
 from pabal import _requests
 from pabal._base.plurals import counted
+from pabal._base.real_time import monotonic, time_until
 from pabal.cluster.cluster import Cluster, parts_of
 from pabal.errors import PabalError
 from pabal.faults.requests import Request, Requests, read_requests
@@ -18,9 +19,10 @@ if TYPE_CHECKING:
     from pabal.cluster.timeline import Timeline
     from pabal.records import Record
 
-__all__ = ["autopsy"]
+__all__ = ["Start", "autopsy"]
 
 _LONGEST_REQUEST = 2.0  # Seconds.
+_LONGEST_REPORT = 5.0
 _TOPICS_SHOWN = 10
 _PARTITIONS_SHOWN = 12
 _GROUPS_SHOWN = 10
@@ -42,10 +44,26 @@ _RECORDS_SHOWN = 3  # The last ones of each partition.
 _DATA_SHOWN = 100  # Characters of a key or value.
 
 
-def autopsy(cluster: Cluster, own: Collection[str] = ()) -> str:
+class Start(NamedTuple):
+    """Where a test begins in the logs of a cluster that other tests have used."""
+
+    first_fact: int
+    last_lines: frozenset[str]  # One of each broker.
+
+    @classmethod
+    def now(cls, cluster: Cluster) -> Start:
+        """The present ends of the logs."""
+        file = parts_of(cluster).fault_table.file
+        # Brokers note a handle's use of a topic once for each version of their table.
+        file.remove(file.add("", "the start of a test", [{}]))
+        lines = frozenset(line for broker in cluster.brokers for line in broker.log_tail(1))
+        return cls(file.facts_end(), lines)
+
+
+def autopsy(cluster: Cluster, own: Collection[str] = (), *, since: Start | None = None) -> str:
     """Describe the state of ``cluster``, to explain why a test failed.
 
-    Never raises, and takes a few seconds at most. Errors of the brokers become part of the text.
+    Asks the brokers for five seconds at most. Their errors become part of the text.
 
     Parameters
     ----------
@@ -53,6 +71,8 @@ def autopsy(cluster: Cluster, own: Collection[str] = ()) -> str:
         Running or not.
     own : collection of str
         The topics to show; the others are only counted. All are shown by default.
+    since : Start, optional
+        Show only the topics and groups that were used since then, and only later log lines.
 
     Examples
     --------
@@ -64,21 +84,40 @@ def autopsy(cluster: Cluster, own: Collection[str] = ()) -> str:
       partition 1: offsets 0 to 0
         0: key=b'ann' value=b'tea'
     """
+    deadline, file = monotonic() + _LONGEST_REPORT, parts_of(cluster).fault_table.file
+    requests, _ = read_requests(file, file.log_start())
     parts = ["\n".join(_brokers(cluster))]
     if cluster.is_closed:
-        return "\n\n".join(filter(None, [*parts, _faults(cluster), _last_requests(cluster)]))
+        return "\n\n".join(filter(None, [*parts, _faults(cluster), _last_requests(requests)]))
     if (timeline := parts_of(cluster).timeline) is not None:
         parts.append(_timeline(timeline))
     if all(broker.is_running for broker in cluster.brokers):
-        for section in (_topics(cluster, own), _groups(cluster)):
-            try:
-                parts.extend(section)
-            except Exception as error:  # noqa: BLE001 - must not hide the test's failure
-                parts.append(f"(the report is incomplete, a broker did not answer: {error})")
-                break
-    parts += [_faults(cluster), _last_requests(cluster)]
-    parts.extend(_log(broker) for broker in cluster.brokers)
+        topics = _used_topics(cluster, requests, since) if since else sorted(own) or None
+        try:
+            parts.extend(_topics(cluster, topics, deadline))
+            parts.extend(_groups(cluster, requests, topics if since else None, deadline))
+        except Exception as error:  # noqa: BLE001 - must not hide the test's failure
+            parts.append(f"(the report is incomplete, a broker did not answer: {error})")
+    parts += [_faults(cluster), _last_requests(requests)]
+    parts.extend(_log(broker, since) for broker in cluster.brokers)
     return "\n\n".join(part for part in parts if part)
+
+
+def _time_left(deadline: float) -> float:
+    """The time-out of the next request."""
+    if not (left := time_until(deadline)):
+        raise TimeoutError(f"a report takes at most {_LONGEST_REPORT:g} s")
+    return min(left, _LONGEST_REQUEST)
+
+
+def _used_topics(cluster: Cluster, requests: Requests, since: Start) -> list[str]:
+    """The topics of a test, without those that the clients of earlier tests still fetch."""
+    parts = parts_of(cluster)
+    names = [topic for sent in requests if not _is_routine(sent) for topic in sent.topics]
+    names += [fact.name for fact in parts.clients.of_handles(since.first_fact)]
+    names += sorted(parts.created_topics)
+    names += [topic for sent in requests if sent.name == "Metadata" for topic in sent.topics]
+    return list(dict.fromkeys(names))
 
 
 def _brokers(cluster: Cluster) -> Iterator[str]:
@@ -87,6 +126,8 @@ def _brokers(cluster: Cluster) -> Iterator[str]:
         return
     for broker in cluster.brokers:
         state = "running" if broker.is_running else "NOT RUNNING"
+        if broker.is_paused:
+            state += ", but PAUSED"
         if end := broker._unasked_end():
             state += f", {end.summary}"
         yield f"broker {broker.id} {broker.address}: {state}"
@@ -99,19 +140,18 @@ def _timeline(timeline: Timeline) -> str:
         return f"(the timeline cannot be read: {error})"
 
 
-def _topics(cluster: Cluster, own: Collection[str]) -> Iterator[str]:
+def _topics(cluster: Cluster, own: list[str] | None, deadline: float) -> Iterator[str]:
     admin = parts_of(cluster).admin()
-    names = list(admin.within(_LONGEST_REQUEST).topic_ids())
-    names.sort(key=lambda name: (name not in own, name))
-    shown = [name for name in names if name in own] if own else names
+    names = admin.within(_time_left(deadline)).topic_ids()
+    shown = sorted(names) if own is None else [name for name in own if name in names]
     for name in shown[:_TOPICS_SHOWN]:
-        starts = _requests.offsets.of_topic(admin.within(_LONGEST_REQUEST), name, -2)
-        ends = _requests.offsets.of_topic(admin.within(_LONGEST_REQUEST), name, -1)
-        size = _size(cluster, name, sum(ends[index] - starts[index] for index in ends))
+        starts = _requests.offsets.of_topic(admin.within(_time_left(deadline)), name, -2)
+        ends = _requests.offsets.of_topic(admin.within(_time_left(deadline)), name, -1)
+        size = _size(cluster, name, sum(ends[index] - starts[index] for index in ends), deadline)
         lines = [f"topic {name}: {counted(len(ends), 'partition')}, {size}"]
         partitions = sorted(ends)[:_PARTITIONS_SHOWN]
         records, failure = _last_records(
-            cluster, name, {index: (starts[index], ends[index]) for index in partitions}
+            cluster, name, {index: (starts[index], ends[index]) for index in partitions}, deadline
         )
         for index in partitions:
             lines.append(f"  partition {index}: {_extent(starts[index], ends[index])}")
@@ -126,12 +166,12 @@ def _topics(cluster: Cluster, own: Collection[str]) -> Iterator[str]:
         yield f"and {counted(hidden, 'other topic')}"
 
 
-def _size(cluster: Cluster, topic: str, offsets: int) -> str:
+def _size(cluster: Cluster, topic: str, offsets: int, deadline: float) -> str:
     """The number of records. Transaction markers and compacted records take up offsets, too."""
 
     def count(isolation: Literal["read_committed", "read_uncommitted"]) -> int:
         with cluster.consumer(topic, client_id=OWN_CLIENT_ID, isolation_level=isolation) as reader:
-            return sum(1 for _ in reader.read(timeout=_LONGEST_REQUEST))
+            return sum(1 for _ in reader.read(timeout=_time_left(deadline)) if _time_left(deadline))
 
     if not offsets:
         return "0 records"
@@ -144,7 +184,7 @@ def _size(cluster: Cluster, topic: str, offsets: int) -> str:
 
 
 def _last_records(
-    cluster: Cluster, topic: str, extents: Mapping[int, tuple[int, int]]
+    cluster: Cluster, topic: str, extents: Mapping[int, tuple[int, int]], deadline: float
 ) -> tuple[list[Record], str]:
     """The last records of each partition, and the reason if some of them cannot be read."""
     ranges = {
@@ -156,7 +196,7 @@ def _last_records(
     try:
         if ranges:
             with cluster.consumer(client_id=OWN_CLIENT_ID) as consumer:
-                found.extend(consumer.read(ranges, timeout=_LONGEST_REQUEST))
+                found.extend(consumer.read(ranges, timeout=_time_left(deadline)))
     except (PabalError, TimeoutError) as error:
         return found, str(error)
     return found, ""
@@ -180,13 +220,22 @@ def _extent(start: int, end: int) -> str:
     return f"offsets {start} to {end - 1}"
 
 
-def _groups(cluster: Cluster) -> Iterator[str]:
-    admin = parts_of(cluster).admin()
-    listed = [one.id for one in _requests.groups.list_all(admin.within(_LONGEST_REQUEST))]
-    for name in listed[:_GROUPS_SHOWN]:
-        yield cluster.group(name).summary(timeout=_LONGEST_REQUEST)
-    if len(listed) > _GROUPS_SHOWN:
-        yield f"and {counted(len(listed) - _GROUPS_SHOWN, 'more group')}"
+def _groups(
+    cluster: Cluster, requests: Requests, topics: list[str] | None, deadline: float
+) -> Iterator[str]:
+    """All groups; with ``topics``, those that have acted, or have members that read one of them."""
+    parts = parts_of(cluster)
+    listed = _requests.groups.list_all(parts.admin().within(_time_left(deadline)))
+    acting = {group for sent in requests if not _is_routine(sent) for group in sent.groups}
+    shown = [group.id for group in listed if topics is None or group.id in acting]
+    if topics:
+        others = (group.id for group in listed if group.state != "Empty" and group.id not in acting)
+        subscription = parts.clients.subscription
+        shown += [name for name in others if subscription(name, (), topics.copy) & set(topics)]
+    for name in shown[:_GROUPS_SHOWN]:
+        yield cluster.group(name).summary(timeout=_time_left(deadline))
+    if hidden := len(listed) - min(len(shown), _GROUPS_SHOWN):
+        yield f"and {counted(hidden, 'more group')}"
 
 
 def _faults(cluster: Cluster) -> str:
@@ -199,10 +248,8 @@ def _is_routine(request: Request) -> bool:
     return request.name in _ROUTINE and not request.fault and is_healthy
 
 
-def _last_requests(cluster: Cluster) -> str:
+def _last_requests(requests: Requests) -> str:
     """The last requests that say something, and those from the first and last faults on."""
-    file = parts_of(cluster).fault_table.file
-    requests, _ = read_requests(file, file.log_start())
     telling = [one for one in requests if not _is_routine(one)]
     if not telling:
         return ""
@@ -219,8 +266,10 @@ def _last_requests(cluster: Cluster) -> str:
     return "\n  ".join(lines)
 
 
-def _log(broker: Broker) -> str:
+def _log(broker: Broker, since: Start | None) -> str:
     lines = broker.log_tail(_LOG_LINES_SHOWN)
+    earlier = [at for at, line in enumerate(lines, 1) if since and line in since.last_lines]
+    del lines[: max(earlier, default=0)]
     if not lines:
         return ""
     return "\n".join([f"log of broker {broker.id}:", *(f"  {line}" for line in lines)])

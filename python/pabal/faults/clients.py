@@ -13,6 +13,8 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, NamedTuple
 
+from pabal._base.local_clusters import OWN_CLIENT_ID
+
 if TYPE_CHECKING:
     from pabal import _core
 
@@ -53,13 +55,13 @@ class Clients:
         self._uncommitted: set[tuple[str, str, int]] = set()
         self._fetches: dict[tuple[str, int], list[Fact]] = defaultdict(list)
         self._writers: dict[str, set[int]] = defaultdict(set)
-        self._inspections: list[Fact] = []
+        self._of_handles: list[Fact] = []
 
     def start_anew(self) -> None:
         """Begin another test, for which the members that have left by now do not count."""
         with self._updated():
             self._test_start = self._file.facts_end()
-            self._inspections.clear()
+            self._of_handles.clear()
 
     def held(self, is_owner: Callable[[Fact], bool]) -> list[Fact]:
         """The memberships and transactional ids that were not released, of some processes."""
@@ -130,10 +132,10 @@ class Clients:
                 )
         return False
 
-    def inspections(self) -> list[Fact]:
-        """When the current test has begun to look at each topic while faults were set."""
+    def of_handles(self, since: int) -> list[Fact]:
+        """When handles such as `pabal.Topic` began to read or write each topic, from a position."""
         with self._updated():
-            return list(self._inspections)
+            return [fact for fact in self._of_handles if fact.position >= since]
 
     @contextmanager
     def _updated(self) -> Iterator[None]:
@@ -150,6 +152,8 @@ class Clients:
 
     def _add(self, fact: Fact) -> None:
         match fact.kind:
+            case _ if fact.client_id == OWN_CLIENT_ID:
+                self._of_handles.append(fact)
             case "member":
                 self._held[fact.kind, fact.name, fact.member, fact.process] = fact
                 self._joined.setdefault(fact.name, fact.position)
@@ -163,8 +167,6 @@ class Clients:
                 self._fetches[fact.topic_id, fact.partition].append(fact)
             case "written":
                 self._writers[fact.name].add(fact.process)
-            case "inspected":
-                self._inspections.append(fact)
 
 
 def _matches(pattern: str, topic: str) -> bool:

@@ -24,8 +24,9 @@ class Observation:
         self._table = target.fault_table
         self._table.file.identify_processes()
         self._start = self._table.file.log_end()
+        self._first_fact = self._table.file.facts_end()
         self._joins = list(self._present_members())
-        # Brokers note the test's own looks at topics only while their table has a row.
+        # With a new row, brokers note the test's looks anew, and identify each client at once.
         self._row = self._table.file.add("", "an observation", [{}])
 
     def end(self) -> tuple[list[TracedRequest], bool]:
@@ -33,6 +34,11 @@ class Observation:
         self._table.file.remove(self._row)
         requests, is_complete = trace_requests(self._table.file, self._start, with_waiting=True)
         return [*self._joins, *map(self._with_topics, requests)], is_complete
+
+    def inspections(self) -> list[tuple[float, str]]:
+        """When the test has begun to read each topic through its handle."""
+        facts = self._table.clients.of_handles(self._first_fact)
+        return [(fact.time, fact.name) for fact in facts if fact.kind == "inspected"]
 
     def _with_topics(self, request: TracedRequest) -> TracedRequest:
         topics = request.delivered  # A fetch in a session need not name them.
