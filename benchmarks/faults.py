@@ -1,4 +1,4 @@
-"""What faults cost: setting one, a whole search, and a produce request beside them.
+"""What faults cost: setting one, a whole search, a connection, and a produce request beside them.
 
 The requests are small, so that the hook weighs most, and come from a client on the
 server's core. The servers take turns, and each figure is divided by that of the same turn.
@@ -12,7 +12,8 @@ import subprocess
 import sys
 import tempfile
 import time
-from contextlib import ExitStack
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -23,6 +24,7 @@ from benchmarks.report import Report
 from benchmarks.request_cost import WORKLOADS
 from benchmarks.targets import Brokers, pinned_pabal
 from benchmarks.workload import Workload
+from pabal.cluster.cluster import parts_of
 
 EXAMPLES = Path(__file__).parents[1] / "docs" / "examples" / "bugs"
 PLANTED = Path(__file__).parents[1] / "tests" / "faults" / "planted"
@@ -33,6 +35,25 @@ SERVICES = {
 }
 # Many short turns, because the speed of a shared machine changes by more than the hook costs.
 TURNS, WARM_UP_TURNS, TURN_SECONDS = 40, 4, 0.03
+# For each line of its input, it connects twenty times.
+CONNECTING = """
+import sys, pabal
+for servers, work in map(str.split, sys.stdin):
+    for _ in range(20):
+        with pabal.Producer(servers, linger_ms=0) as producer:
+            if producer.partitions_for("orders") and work == "writes":
+                producer.send("orders", b"tea")
+    print(flush=True)
+"""
+NEIGHBOUR = """
+import resource, socket, sys
+resource.setrlimit(resource.RLIMIT_NOFILE, (6000, 6000))
+server = socket.create_server(("127.0.0.1", 0))
+for sockets in map(int, sys.stdin):
+    kept = [(socket.create_connection(server.getsockname()), server.accept())
+            for _ in range(sockets // 2)]
+    print(flush=True)
+"""
 
 
 def setting(report: Report) -> None:
@@ -45,6 +66,42 @@ def setting(report: Report) -> None:
                 cluster.fail("Produce", topic="orders", error="NotEnoughReplicas").end()
                 taken.append((time.perf_counter() - began) * 1000)
         report.add(f"set and end a fault, {isolation}, ms", "pabal", statistics.mean(taken), "≤ 1")
+
+
+@contextmanager
+def child(script: str) -> Iterator[Callable[[object], float]]:
+    """Yields a function that gives a script a line, and returns this process's time meanwhile."""
+    pipe = subprocess.PIPE
+    with subprocess.Popen(
+        [sys.executable, "-c", script], stdin=pipe, stdout=pipe, text=True
+    ) as run:
+
+        def ask(line: object) -> float:
+            began = time.process_time()
+            print(line, file=run.stdin, flush=True)
+            if not (run.stdout and run.stdout.readline()):
+                raise RuntimeError("the child has ended")
+            return time.process_time() - began
+
+        yield ask
+
+
+def connecting(report: Report) -> None:
+    """Compares a broker that identifies its clients, as under pytest, with one that does not."""
+    with ExitStack() as stack:
+        plain, watched = (stack.enter_context(pabal.Cluster()) for _ in range(2))
+        parts_of(watched).fault_table.file.identify_processes()
+        connect, open_sockets = map(stack.enter_context, (child(CONNECTING), child(NEIGHBOUR)))
+        for sockets in (0, 5000):
+            open_sockets(sockets)
+            for work in ("asks", "writes"):
+                ratio = statistics.median(
+                    connect(f"{watched.bootstrap_servers} {work}")
+                    / connect(f"{plain.bootstrap_servers} {work}")
+                    for _ in range(15)
+                )
+                name = f"a client that {work} once, beside {sockets} sockets: plugin ÷ without"
+                report.add(name, "pabal", ratio, "≤ 1.5")
 
 
 def search_seconds(folder: Path, name: str) -> float:
@@ -100,6 +157,7 @@ def run(runs: int) -> None:
     report = Report("Faults")
     for _ in range(runs):
         setting(report)
+        connecting(report)
         searching(report)
         requests(report)
     report.print()

@@ -36,7 +36,7 @@ fixtures of wider scope left them, and the open transactions of tests' producers
 well. A cluster that cannot be restored is replaced with a warning, and its fixtures are set up
 again.
 
-``@pytest.mark.pabal_faults(rounds=…, seed=…, fatal=…, spare=…, disturb=…)`` runs a test again and
+``@pytest.mark.pabal_faults(rounds=…, fatal=…, spare=…, may_raise=…)`` runs a test again and
 again under faults, and prints the shortest list of them that fails it.
 
 The report of a failed test shows the last records of its topics, the state of its groups, its
@@ -257,12 +257,14 @@ def pytest_runtest_makereport(
     item: pytest.Item,
 ) -> Generator[None, Result[pytest.TestReport], None]:
     """Add the state of its clusters to the report of a failed test."""
+    from pabal.fixtures.fault_runs import applications_of
+
     outcome = yield
     if outcome.excinfo is not None:
         return
     report = outcome.get_result()
     try:
-        if applications := _applications(item):
+        if applications := applications_of(item):
             applications.add_to(report)
         if report.failed:
             _hint_at_fixture(report.longrepr)
@@ -292,10 +294,12 @@ def _add_clusters(item: pytest.Item, report: pytest.TestReport) -> None:
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, None]:
     """End a test whose application has failed."""
+    from pabal.fixtures.fault_runs import applications_of
+
     if "pabal_application_factory" in getattr(item, "fixturenames", ()):
         # That fixture also looks after the applications of wider fixtures.
         vars(item)["_request"].getfixturevalue("pabal_application")
-    applications = _applications(item)
+    applications = applications_of(item)
     with nullcontext() if applications is None else applications.supervising():
         yield
 
@@ -308,11 +312,6 @@ def _hint_at_fixture(error: Any) -> None:
 
         way = hint("fixtures", name, [known for known in __all__ if known.startswith("pabal_")])
         error.errorstring = error.errorstring.replace("not found", f"not found{way}", 1)
-
-
-def _applications(item: pytest.Item) -> Applications | None:
-    fixtures: dict[str, Any] = getattr(item, "funcargs", None) or {}
-    return fixtures.get("pabal_application")
 
 
 def _shared(config: pytest.Config) -> SharedClusters:

@@ -378,7 +378,9 @@ def test_each_aim_has_a_mishap_before_any_has_a_second():
 @pytest.mark.parametrize(
     ("before", "after", "outcome", "message"),
     [
-        ("len(runs) != 4", "True", "failed", "The test is unreliable: it sometimes fails without*"),
+        ("len(runs) != 1", "True", "passed", "  unreliable: run 1 failed before any fault*"),
+        ("len(runs) != 3", "True", "passed", "  unreliable: run 3 failed before any fault*"),
+        ("len(runs) % 2", "True", "failed", "The test is unreliable: it sometimes fails without*"),
         ("True", "len(runs) < 4 or len(runs) % 2", "failed", "The test is unreliable*"),
         ("True", "len(runs) != 4", "passed", "  unreliable: round 2 failed, but passed 3 times*"),
     ],

@@ -13,6 +13,7 @@ import pytest
 from pabal.faults import scenarios
 from pabal.faults.scenarios import Mishap
 from pabal.fixtures import fault_verdict
+from pabal.fixtures.fault_errors import Evidence
 from pabal.fixtures.fault_runs import Run
 from pabal.fixtures.fault_stops import is_impatient
 
@@ -347,13 +348,101 @@ def test_input_that_is_left_after_a_deployment_excuses_no_duplicate(
     result.stdout.fnmatch_lines(["The test fails under*" if outcome == "failed" else "*stop*"])
 
 
-@pytest.mark.parametrize(("written", "is_excused"), [(2, True), (9.9, False), (11, True)])
-def test_a_check_that_fails_right_after_a_write_is_not_impatient(
-    written: float, is_excused: bool
+@pytest.mark.parametrize(("written", "is_excused"), [(2, True), (3, False)])
+def test_a_check_that_fails_with_all_the_output_is_not_impatient(
+    written: int, is_excused: bool
 ) -> None:
-    write = SimpleNamespace(name="Produce", time=written, duration=0, process=0)
-    run = Run(requests=[write], reports=[SimpleNamespace(duration=12)], ended=10, is_cut_short=True)
-    assert is_impatient(run, Run()) == is_excused
+    write = SimpleNamespace(
+        name="Produce", topics=["bills"], records=1, error=None, fault=None, process=0
+    )
+    run = Run(requests=[write] * written, evidence=Evidence.CHECK, is_cut_short=True)
+    assert is_impatient(run, Run(requests=[write] * 3)) == is_excused
+
+
+FAILS, STOPS = "The test fails under*", "  the application stops under*"
+IS_OPEN = "*pabal_faults: The test passed 0 rounds. 1 of 1 was not judged."
+
+
+@pytest.mark.parametrize(
+    ("marker", "ending", "lines"),
+    [
+        ("", "raise OwnError from AssertionError()", [FAILS]),
+        ("", "raise OwnError from IndexError()", [FAILS]),
+        ("may_raise=OwnError", "raise OwnError from AssertionError()", [FAILS]),
+        ("fatal=True", "raise OwnError", [FAILS]),
+        ("", "raise OwnError from pabal.errors.UnknownServerError('')", [STOPS]),
+        ("may_raise=[OwnError]", "raise OwnError", [STOPS]),
+        ("may_raise=[KeyError]", "raise KeyError", [STOPS]),
+        ("", "raise OwnError", [IS_OPEN, "*may_raise=?OwnError?*fatal=True"]),
+        ("", "raise ValueError('not enough values to unpack')", [IS_OPEN]),
+    ],
+)
+def test_a_round_fails_or_stops_or_is_not_judged(
+    search: Search, marker: str, ending: str, lines: list[str]
+) -> None:
+    source = f"""
+        class OwnError(Exception):
+            pass
+
+        @pytest.mark.filterwarnings("error")
+        @pytest.mark.pabal_faults(rounds=1, {marker})
+        def test_it(pabal_cluster):
+            send(pabal_cluster)
+            if not pabal_cluster.topic("orders").count():
+                {ending}
+        """
+    result = search("UnknownServer", source)
+    result.assert_outcomes(**{"failed" if FAILS in lines else "passed": 1})
+    result.stdout.fnmatch_lines(lines)
+    assert ("not judged" in result.stdout.str()) == (IS_OPEN in lines)
+
+
+@pytest.mark.parametrize(
+    "check", ["assert answer", "answer or stop(EOFError())", "answer or stop(ConnectionError())"]
+)
+def test_a_service_that_is_killed_under_a_request_is_no_finding(search: Search, check: str) -> None:
+    source = f"""
+        import socket, sys
+
+        SERVICE = '''
+        import os, signal, socket, sys, pabal
+        caller = socket.create_connection(("127.0.0.1", sys.argv[1]))
+        pabal.Producer(os.environ["KAFKA_BOOTSTRAP_SERVERS"]).send("orders", b"tea").result()
+        caller.send(b"201")
+        signal.pause()
+        '''
+
+        @pytest.fixture
+        def server():
+            with socket.create_server(("127.0.0.1", 0)) as server:
+                yield server
+
+        @pytest.mark.pabal_faults(rounds=1)
+        def test_it(server, pabal_topic_factory, pabal_application):
+            orders = pabal_topic_factory("orders")
+            pabal_application([sys.executable, "-c", SERVICE, server.getsockname()[1]])
+            with server.accept()[0] as service:
+                answer = service.recv(3)
+            {check}
+            orders.assert_count(1)
+        """
+    result = search("crash", source)
+    result.assert_outcomes(passed=1)
+    result.stdout.fnmatch_lines([IS_OPEN, "*crashes=False*"])
+
+
+def test_an_error_of_the_search_fails_only_its_test(
+    search: Search, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(fault_verdict, "roles_of", None)
+    source = """
+        @pytest.mark.pabal_faults
+        def test_it(pabal_cluster): pass
+        def test_next(): pass
+        """
+    result = search("", source)
+    result.assert_outcomes(failed=1, passed=1)
+    result.stdout.fnmatch_lines(["The search has ended with an error:"])
 
 
 def test_guesses_are_answered_with_the_right_spelling(search: Search) -> None:

@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 
 import pabal
+from pabal.fixtures.options import EARLIER_MARKERS
 
 
 def rearrange(page: dict[str, Any], scope: str) -> None:
@@ -28,12 +29,13 @@ def rearrange(page: dict[str, Any], scope: str) -> None:
 
 
 def _in_fixture(example: Callable[..., Any], scope: str) -> type:
-    marks = {mark.name: mark for mark in getattr(example, "pytestmark", [])}
+    given = getattr(example, "pytestmark", [])
+    marks = {EARLIER_MARKERS.get(mark.name, mark.name): mark for mark in given}
     names = list(inspect.signature(example).parameters)
 
     class Suite:
         # The others concern the body of a test, or fixtures that last for one test only.
-        pytestmark = marks.get("pabal", [])
+        pytestmark = marks.get("pabal_cluster", [])
 
         @pytest.fixture(scope=scope)
         def turns(self, pabal_cluster: pabal.Cluster, pabal_application_factory: Any) -> int:
@@ -75,7 +77,7 @@ class _WiderFixtures:
 
     @property
     def pabal_secure_cluster(self) -> pabal.Cluster:
-        security = pabal.Security(users=["alice"], **self._options["pabal_security"])
+        security = pabal.Security(users=["alice"], **self._options["pabal_secure_cluster"])
         return self._stack.enter_context(pabal.Cluster(security=security))
 
     def pabal_topic_factory(self, name: str) -> pabal.Topic | _TwoInputs:

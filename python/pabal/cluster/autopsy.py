@@ -48,7 +48,7 @@ class Start(NamedTuple):
     """Where a test begins in the logs of a cluster that other tests have used."""
 
     first_fact: int
-    last_lines: frozenset[str]  # One of each broker.
+    last_lines: dict[int, list[str]]  # By broker.
 
     @classmethod
     def now(cls, cluster: Cluster) -> Start:
@@ -56,7 +56,7 @@ class Start(NamedTuple):
         file = parts_of(cluster).fault_table.file
         # Brokers note a handle's use of a topic once for each version of their table.
         file.remove(file.add("", "the start of a test", [{}]))
-        lines = frozenset(line for broker in cluster.brokers for line in broker.log_tail(1))
+        lines = {broker.id: broker.log_tail(_LOG_LINES_SHOWN) for broker in cluster.brokers}
         return cls(file.facts_end(), lines)
 
 
@@ -268,8 +268,10 @@ def _last_requests(requests: Requests) -> str:
 
 def _log(broker: Broker, since: Start | None) -> str:
     lines = broker.log_tail(_LOG_LINES_SHOWN)
-    earlier = [at for at, line in enumerate(lines, 1) if since and line in since.last_lines]
-    del lines[: max(earlier, default=0)]
+    earlier = since.last_lines.get(broker.id, []) if since else []
+    while lines[: len(earlier)] != earlier:  # Lines have no number, so the overlap has to tell.
+        earlier = earlier[1:]
+    del lines[: len(earlier)]
     if not lines:
         return ""
     return "\n".join([f"log of broker {broker.id}:", *(f"  {line}" for line in lines)])

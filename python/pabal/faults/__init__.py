@@ -3,8 +3,9 @@
 The calls that set faults are methods of `pabal.Cluster`, such as `pabal.Cluster.fail`.
 """
 
-from pabal.faults.application import Application, ApplicationError
+from pabal.faults.application import Application
 from pabal.faults.fault import Fault, NeverFiredError
 from pabal.faults.requests import Request, Requests
+from pabal.faults.supervisor import ApplicationError
 
 __all__ = ["Application", "ApplicationError", "Fault", "NeverFiredError", "Request", "Requests"]

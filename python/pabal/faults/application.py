@@ -19,11 +19,15 @@ from pabal.faults.target import FaultTarget
 if TYPE_CHECKING:
     from typing_extensions import Self
 
-__all__ = ["CLOSING_SECONDS", "Application", "ApplicationError", "Program", "supervisor_of"]
+__all__ = ["CLOSING_SECONDS", "Application", "StillRunningError", "supervisor_of"]
 
 CLOSING_SECONDS = 5.0  # Between SIGTERM and SIGKILL at the end of a test.
 _LINES_SHOWN = 30
 _EXPELLING_SECONDS = 30.0
+
+
+class StillRunningError(TimeoutError):
+    """An application has not ended in time."""
 
 
 @guiding()
@@ -78,7 +82,7 @@ class Application(Connected):
         __tracebackhide__ = True
         limit = seconds(timeout, "timeout")
         if not is_true_by(monotonic() + limit, lambda: not self.is_running):
-            raise TimeoutError(self._report(f"still runs after {limit:g} s"))
+            raise StillRunningError(self._report(f"still runs after {limit:g} s"))
         self._reported = self._supervisor.main
         if status := self._supervisor.status():
             raise ApplicationError(self._report(ending(status)))
@@ -102,7 +106,7 @@ class Application(Connected):
         self._supervisor.stop(limit)
         last = self._supervisor.main
         if last.is_killed:
-            raise TimeoutError(self._report(f"has not ended within {limit:g} s of SIGTERM"))
+            raise StillRunningError(self._report(f"has not ended within {limit:g} s of SIGTERM"))
         if last.has_failed:
             raise ApplicationError(self._report(f"{ending(last.status() or 0)} after SIGTERM"))
 

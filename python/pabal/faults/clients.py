@@ -55,6 +55,7 @@ class Clients:
         self._uncommitted: set[tuple[str, str, int]] = set()
         self._fetches: dict[tuple[str, int], list[Fact]] = defaultdict(list)
         self._writers: dict[str, set[int]] = defaultdict(set)
+        self._process_groups: dict[int, int] = {}
         self._of_handles: list[Fact] = []
 
     def start_anew(self) -> None:
@@ -132,6 +133,11 @@ class Clients:
                 )
         return False
 
+    def process_groups(self) -> dict[int, int]:
+        """The process group of each process that has been a client."""
+        with self._updated():
+            return dict(self._process_groups)
+
     def of_handles(self, since: int) -> list[Fact]:
         """When handles such as `pabal.Topic` began to read or write each topic, from a position."""
         with self._updated():
@@ -151,6 +157,7 @@ class Clients:
             yield
 
     def _add(self, fact: Fact) -> None:
+        self._process_groups[fact.process] = fact.process_group
         match fact.kind:
             case _ if fact.client_id == OWN_CLIENT_ID:
                 self._of_handles.append(fact)

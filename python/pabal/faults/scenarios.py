@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import partial
 from itertools import dropwhile
 from typing import Literal, NamedTuple
@@ -19,6 +19,8 @@ from pabal.faults.traffic import Traffic
 __all__ = [
     "Children",
     "Mishap",
+    "allows_stop",
+    "ends_a_child",
     "has_given_up",
     "is_deployment",
     "is_for_good",
@@ -37,6 +39,7 @@ _ELECTION_SECONDS = 2.5
 _LATE_SECONDS = 3.5
 # More than the default interval of automatic commits, and than the popular time-out of five.
 _OUTAGE_SECONDS = 5.5
+_LONGEST_GAP_SECONDS = 1.0  # Between records, up to which the search waits for the next.
 _FEW = 4  # Writes, each of which fails for good although each is also crashed.
 _FIRST_VERSION_WITH_MEMBER = 3  # Of TxnOffsetCommit.
 _ABORTING = "InvalidProducerIdMapping"  # Most clients can go on after they have aborted.
@@ -88,6 +91,8 @@ class Mishap(NamedTuple):
         Whether the default search tries it at each place.
     setting : list of Step
         Further steps, which are the same at each place.
+    piling : list of Step
+        Further steps at the first place, which let the input pile up.
     """
 
     rank: Rank
@@ -97,11 +102,12 @@ class Mishap(NamedTuple):
     aim: Traffic | None = None
     sweeps: bool = False
     setting: Sequence[Step] = ()
+    piling: Sequence[Step] = ()
 
     def at(self, place: int) -> list[Step]:
         """The steps, after this many requests have passed."""
         moved = [one.changed(skip=one.option("skip", 0) + place) for one in self.steps]
-        return [*self.setting, *moved]
+        return [*(() if place else self.piling), *self.setting, *moved]
 
 
 def mishaps_of(
@@ -121,7 +127,7 @@ def mishaps_of(
     delays = [one.step("delay_response", _GENTLE_SECONDS, times=1) for one in slowed]
     mishaps = [Mishap("gentle", 1, delays)]
     for one in traffic:
-        mishaps += [mishap._replace(aim=one) for mishap in application.mishaps_at(one)]
+        mishaps += [application.aimed(mishap, one) for mishap in application.mishaps_at(one)]
     # A transactional producer of librdkafka 2.16 that has lost all connections to brokers never
     # commits offsets again. Its consumer may look for the coordinator without end if the connection
     # closes during a commit, so the response to a commit is never lost either.
@@ -161,6 +167,16 @@ def omissions_of(traffic: Sequence[Traffic], children: Children) -> Iterator[str
 def is_deployment(fault: Step) -> bool:
     """Whether a fault stops the application with SIGTERM, or starts a second instance."""
     return _action(fault) in ("restart", "add_instance")
+
+
+def ends_a_child(fault: Step) -> bool:
+    """Whether a fault is a crash or a deployment."""
+    return is_deployment(fault) or _action(fault) == "crash"
+
+
+def allows_stop(fault: Step) -> bool:
+    """Whether a correct program may stop at a fault. Its client can get over all others."""
+    return is_deployment(fault) or is_for_good(fault) or is_refusal(fault)
 
 
 def is_for_good(fault: Step) -> bool:
@@ -264,6 +280,16 @@ class _Application:
             and all(write.records == 1 for aim in self.sending("Produce") for write in aim.requests)
         )
 
+    def aimed(self, mishap: Mishap, aim: Traffic) -> Mishap:
+        """At its first place, a plain stop, crash or rebalance gets a batch to interrupt."""
+        inputs = [aim] if aim.request == "Fetch" else self.sending("Fetch")
+        piling = [fault for fetches in inputs for fault in _piling(fetches)]
+        if not piling or _action(mishap.steps[0]) not in ("crash", "restart", "expel", "rebalance"):
+            return mishap._replace(aim=aim)
+        if aim.request == "Fetch":  # The fetch that is held back counts, too.
+            mishap = mishap._replace(steps=mishap.at(1), places=max(1, mishap.places - 1))
+        return mishap._replace(aim=aim, piling=piling, best_place=mishap.best_place or 0)
+
     def mishaps_at(self, aim: Traffic) -> Iterator[Mishap]:
         if aim.request == "Fetch" and not aim.has_records:
             return
@@ -278,6 +304,7 @@ class _Application:
         elif aim.request == "Produce":
             yield from self._at_writes(aim)
         elif aim.request == "Fetch":
+            yield from self._interruptions(aim)
             yield from self._deployments(aim)
             yield from self._at_fetches(aim)
         elif aim.request in ("OffsetCommit", "TxnOffsetCommit"):
@@ -337,9 +364,9 @@ class _Application:
             singly = [*restarts, *_singly(inputs[0], _GENTLE_SECONDS * 2)]
             yield Mishap("telling", 1, [fail(times=1)], setting=singly)
 
-    def _deployments(self, aim: Traffic) -> Iterator[Mishap]:
+    def _interruptions(self, aim: Traffic) -> Iterator[Mishap]:
+        """A stop, a rebalance and a crash while a buffer is partly filled, or within a batch."""
         before, restart = partial(aim.step, "before", from_records=True), step("restart")
-        first = step("shorten_fetches", 1, topic=aim.activity.name, times=1, from_records=True)
         # A consumer fetches ahead, so it has worked on the first response by the third request.
         singly = _singly(aim, _SLOW_LINE_SECONDS, times=2)
         rank = self._if_shutting_down("telling") if self._is_crashed_between_records else "telling"
@@ -349,11 +376,18 @@ class _Application:
             soon = aim.step("after", from_records=True, do=step("restart", delay=_GENTLE_SECONDS))
             rank = self._if_shutting_down("telling") if self.sending("Produce") else "telling"
             yield Mishap(rank, 1, [soon])
+        pause = _pause(aim, _SLOW_LINE_SECONDS)
+        for group in () if self._is_crashed_between_records else self.groups:
+            yield Mishap("telling", 1, [*pause, before(skip=1, do=step("rebalance", group))])
+        yield Mishap("telling", 1, [*pause, before(skip=2, do=_CRASH)])
+
+    def _deployments(self, aim: Traffic) -> Iterator[Mishap]:
+        before, restart = partial(aim.step, "before", from_records=True), step("restart")
+        first = step("shorten_fetches", 1, topic=aim.activity.name, times=1, from_records=True)
         setting, add = [first], partial(step, "add_instance")
         if _is_divisible(aim):
             # An empty response first, so that the next one has a record of each partition.
-            late = aim.step("delay_response", 2 * _GENTLE_SECONDS, times=1, from_records=True)
-            setting = [late, replace(first, arguments=(0,)), first]
+            setting = [*(_piling(aim) or _held_back(aim, 2 * _GENTLE_SECONDS)), first]
             leaving, staying = [add(then="stop"), add(then="crash")], add()
         else:
             leaving, staying = [add(then="stop", works=False)], add(then="take_over")
@@ -379,6 +413,11 @@ class _Application:
         lost = [aim.step("lose_response")]
         yield Mishap("telling", count, lost, sweeps=not (is_idempotent or self.children.crashable))
         yield Mishap(self._if_shutting_down("slow"), count, [before(do=step("restart"))], 0)
+        if count > 1 and not self.sending("Fetch"):  # Its next records may wait in a buffer.
+            gap = min(aim.requests[1].time - aim.requests[0].time, _LONGEST_GAP_SECONDS)
+            for share in (0.2, 0.7):
+                between = step("restart", delay=round(gap * share, 2))
+                yield Mishap("telling", count - 1, [aim.step("after", do=between)], 0)
         if aim.requests[0].transactional_id:
             # Unless it is carried out, some clients leave a gap in their sequence numbers.
             yield Mishap("telling", count, [fail(error=_ABORTABLE, times=1, carried_out=True)])
@@ -471,8 +510,6 @@ class _Application:
                 rank: Rank = "other" if self.may_double else "slow"
                 yield Mishap(rank, 1, [*pause, before(skip=1, do=rebalance)])
             yield Mishap("telling", places, [before(skip=1, do=rebalance)])
-        crashing = [*_pause(aim, _SLOW_LINE_SECONDS), before(skip=2, do=_CRASH)]
-        yield Mishap("telling", 1, crashing)
         if only_reads:
             late = aim.step("delay_response", _LATE_SECONDS, times=1, from_records=True)
             yield Mishap("other" if self.children.are_services else "slow", 1, [late])
@@ -495,6 +532,24 @@ class _Application:
         yield Mishap("other", count, [fail(error="CoordinatorLoadInProgress", times=2)])
         yield Mishap("other", count, [fail(error="ConcurrentTransactions", times=2)])
         yield Mishap("other", count, [before(do=step("move_coordinator", transactional_id=name))])
+
+
+def _held_back(fetches: Traffic, seconds: float) -> list[Step]:
+    """Steps that answer the first fetch of records late, and without them."""
+    return [
+        fetches.step("delay_response", seconds, times=1, from_records=True),
+        step("shorten_fetches", 0, topic=fetches.activity.name, times=1, from_records=True),
+    ]
+
+
+def _piling(fetches: Traffic) -> list[Step]:
+    """Steps that turn input which trickles in into one batch; none if it is one anyway."""
+    arrivals = [fetch.time + fetch.duration for fetch in fetches.requests if fetch.delivered]
+    partitions = {key for fetch in fetches.requests for key, at in fetch.offsets.items() if at}
+    if len(arrivals) <= max(1, len(partitions)) or not fetches.has_records:
+        return []
+    seconds = min(arrivals[-1] - arrivals[0], _LONGEST_GAP_SECONDS) + 2 * _GENTLE_SECONDS
+    return _held_back(fetches, round(seconds, 1))
 
 
 def _pause(fetches: Traffic, seconds: float) -> list[Step]:

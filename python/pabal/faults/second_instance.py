@@ -46,7 +46,6 @@ class SecondInstance:
         self._is_cancelled = False
         self.is_under_way = False
         self.obstacle = ""
-        self.processes: set[int] = set()
         self._background: Background | None = None
         if any(member.instance_id for group in self._described() for member in group.members):
             self.obstacle = "it would have the same group.instance.id"
@@ -90,7 +89,6 @@ class SecondInstance:
                 self._wait(second, _WORKING_SECONDS)
             else:
                 self._wait(second, _REBALANCING_SECONDS, lambda: self._has_joined(second))
-            self.processes = {second.pid, *(fact.process for fact in second.memberships())}
             self._end(second, then)
         self.is_under_way = self._supervisor.is_stopped  # Then the test has cut it short.
 
@@ -98,10 +96,10 @@ class SecondInstance:
         if self._is_cancelled or second.status() is not None:
             return
         if then == "crash":
-            self._supervisor.note("the second instance was killed")
+            self._supervisor.note(second, "was killed")
             second.kill()
         elif then == "stop":
-            self._supervisor.note("the second instance got SIGTERM")
+            self._supervisor.note(second, "got SIGTERM")
             second.terminate(GRACE_SECONDS)
             self._wait(second, GRACE_SECONDS)
         self._supervisor.status()

@@ -33,12 +33,12 @@ class Supervisor:
         How often it is started again if it ends with status 0 and input left.
     restart_time : float
         When `restart` is due.
-    stopped_at : float
-        When this test has asked it to end, in seconds since 1970.
     ended : float or None
         When the application has ended for good.
-    events : list of (float, str)
-        What has happened to it in this test, for reports.
+    instances : dict of int to str
+        The id of each process, with the words that precede the application's name in reports.
+    events : list of (float, int, str)
+        What has happened to these processes in this test.
     deaths : list of str
         The cause of each failure in this test.
     """
@@ -49,17 +49,17 @@ class Supervisor:
         self._allowed_restarts = restarts
         self._lock = threading.RLock()
         self._others: list[Instance] = []
+        self.instances: dict[int, str] = {}
         self.forget_test()
         self.starts = 0
         self.start()
 
     def forget_test(self) -> None:
         """Begin a test without the events and allowances of the last one."""
-        self.events: list[tuple[float, str]] = []
+        self.events: list[tuple[float, int, str]] = []
         self.deaths: list[str] = []
         self.extra_restarts = self.resumes = 0
         self.restarts_always = False
-        self.stopped_at = math.inf
         self._has_lost_member = self._was_restarting = False
         self.restart_time = math.inf
 
@@ -78,10 +78,10 @@ class Supervisor:
                 self.restart()
             for other in [other for other in self._others if other.status() is not None]:
                 self._others.remove(other)
-                self._note_end(other, "the second instance")
+                self._note_end(other)
                 self._release(other)
             if self.ended is None and (status := self.main.status()) is not None:
-                self._note_end(self.main, "the program")
+                self._note_end(self.main)
                 if not self.is_stopped and (self.main.is_terminated or self._take_restart(status)):
                     self._replace(ending(status))
                 else:
@@ -103,7 +103,7 @@ class Supervisor:
         with self._lock:
             if not self.is_serving:
                 return False
-            self.note("the program was killed")
+            self.note(self.main, "was killed")
             self.main.kill()
             try:
                 meanwhile()
@@ -115,7 +115,7 @@ class Supervisor:
         """Send SIGTERM to the main instance, and return it. It is replaced when it has ended."""
         with self._lock:
             if self.is_serving:
-                self.note("the program got SIGTERM")
+                self.note(self.main, "got SIGTERM")
                 self._has_lost_member |= bool(self.main.memberships())
                 self.main.terminate(GRACE_SECONDS)
             return self.main
@@ -125,8 +125,8 @@ class Supervisor:
         with self._lock:
             if not self.is_serving:
                 return None
-            self.note("a second instance started")
-            self._others.append(self._new_instance())
+            self._others.append(self._new_instance("a second instance of "))
+            self.note(self._others[-1], "started")
             return self._others[-1]
 
     def remove_instances(self) -> None:
@@ -142,7 +142,6 @@ class Supervisor:
             if not self.is_stopped:
                 is_joining = self._has_lost_member and not self.main.memberships()
                 self._was_restarting = self.main.is_terminated or is_joining
-                self.stopped_at = since_1970()
             self.is_stopped = True
             for instance in (self.main, *self._others):
                 if grace:
@@ -160,9 +159,9 @@ class Supervisor:
         if all(broker.is_running and not broker.is_paused for broker in self.target.brokers):
             self._release(self.main)
 
-    def note(self, event: str) -> None:
+    def note(self, instance: Instance, event: str) -> None:
         """Add to `events`."""
-        self.events.append((since_1970(), event))
+        self.events.append((since_1970(), instance.pid, event))
 
     def _take_restart(self, status: int) -> bool:
         if self.extra_restarts and (status or self.restarts_always):
@@ -175,21 +174,21 @@ class Supervisor:
             return False
         return True
 
-    def _note_end(self, instance: Instance, subject: str) -> None:
+    def _note_end(self, instance: Instance) -> None:
         if instance.has_failed:
             self.deaths.append(instance.cause())
-            self.note(f"{subject} died of {self.deaths[-1]}")
+            self.note(instance, f"died of {self.deaths[-1]}")
         elif not instance.is_killed:
-            self.note(f"{subject} ended")
+            self.note(instance, "ended")
         elif instance.is_overdue:
             self.deaths.append("SIGKILL, because it had not ended in time after SIGTERM")
-            self.note(f"{subject} had not ended in time, and was killed")
+            self.note(instance, "had not ended in time, and was killed")
 
     def _replace(self, reason: str) -> None:
         self._log(f"the application {reason}, and starts again")
         self._release(self.main)
-        self.note("the program started again")
         self.main = self._new_instance()
+        self.note(self.main, "started again")
 
     def _release(self, instance: Instance) -> None:
         try:
@@ -201,11 +200,12 @@ class Supervisor:
         with self.program.log.open("a", encoding="utf-8") as log:
             print(f"[pabal: {text}]", file=log)
 
-    def _new_instance(self) -> Instance:
+    def _new_instance(self, which: str = "") -> Instance:
         try:
             instance = Instance(self.target, self.program)
         except OSError as error:
             message = f"cannot start the application {self.program.name}: {error}"
             raise ApplicationError(message) from None
         self.starts += 1
+        self.instances[instance.pid] = which
         return instance

@@ -2,6 +2,7 @@
 
 import asyncio
 import inspect
+import time
 import uuid
 from contextlib import closing
 
@@ -179,6 +180,30 @@ def copier(pabal_cluster, pabal_application, feed, application, wrong):
 def test_the_service_of_a_fixture_copies_all(pabal_cluster, copier, feed):
     feed()
     pabal_cluster.group("app").wait_until_committed()
+    assert set(map(int, pabal_cluster.topic("out").read().values)) == set(range(1, 7))
+
+
+@each(
+    services.whole_batch_committed_after_each_record,
+    services.buffer_dropped_at_revoke,
+    services.buffer_dropped_at_shutdown,
+)
+def test_a_service_copies_what_trickles_in(
+    servers, pabal_cluster, pabal_application, application, wrong
+):
+    pabal_application(application, servers, wrong)
+    pabal_cluster.group("app").wait_until_listening()
+    for number in "123":
+        pabal_cluster.topic("in").write([number])
+        time.sleep(0.1)  # Longer than the service waits for a batch.
+    pabal_cluster.group("app").wait_until_committed()
+    assert set(map(int, pabal_cluster.topic("out").read().values)) == {1, 2, 3}
+
+
+@each(services.position_saved_without_a_flush)
+def test_a_job_writes_all(servers, pabal_cluster, pabal_application, tmp_path, application, wrong):
+    (path := tmp_path / "position").write_text("1")
+    pabal_application(application, servers, path, wrong).wait()
     assert set(map(int, pabal_cluster.topic("out").read().values)) == set(range(1, 7))
 
 

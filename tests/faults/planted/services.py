@@ -3,11 +3,13 @@
 Each has one bug if ``wrong`` is set. They read the topic "in", and write to "out".
 """
 
+import os
 import queue
 import signal
 import sqlite3
 import sys
 import threading
+import time
 from contextlib import suppress
 
 from confluent_kafka import KafkaException
@@ -152,6 +154,62 @@ def empty_poll_not_expected(servers, wrong):
                 deliver(producer, message.value())
                 commit(consumer, message)
             message = consumer.poll(2)
+
+
+def whole_batch_committed_after_each_record(servers, wrong):
+    producer, stopping = producer_of(servers), stop_request()
+    with consumer_of(servers) as consumer:
+        for batch in batches(consumer, stopping):
+            for message in batch:
+                deliver(producer, message.value())
+                commit(consumer, batch[-1] if wrong else message)
+
+
+def copy_through_buffer(servers, *, drops_at_revoke=False, drops_at_shutdown=False):
+    """Writes three records at a time, or fewer once the oldest has waited for half a second."""
+    producer, stopping, buffer, due = producer_of(servers), stop_request(), [], 0
+
+    def flush(*, drops=False):
+        while buffer and not drops:
+            try:
+                deliver(producer, buffer.pop(0).value())
+            except KafkaException:
+                os._exit(1)  # Closing the consumer would commit.
+        buffer.clear()
+        commit_positions(consumer)
+
+    with consumer_of(servers) as consumer:
+        consumer.subscribe(["in"], on_revoke=lambda *_: flush(drops=drops_at_revoke))
+        while not stopping.is_set():
+            if (message := consumer.poll(0.05)) is not None and not message.error():
+                due = due if buffer else time.monotonic() + 0.5
+                buffer.append(message)
+            if len(buffer) == 3 or (buffer and time.monotonic() > due):
+                flush()
+        flush(drops=drops_at_shutdown)
+
+
+def buffer_dropped_at_revoke(servers, wrong):
+    copy_through_buffer(servers, drops_at_revoke=wrong)
+
+
+def buffer_dropped_at_shutdown(servers, wrong):
+    copy_through_buffer(servers, drops_at_shutdown=wrong)
+
+
+def position_saved_without_a_flush(servers, path, wrong):
+    """Only writes: 1 to 6 in pairs. The file has the number at which its next start begins."""
+    producer, stopping, pair = producer_of(servers), stop_request(), []
+    for number in range(int(path.read_text()), 7):
+        pair.append(str(number))
+        time.sleep(0.15)
+        if len(pair) == 2 or number == 6 or (stopping.is_set() and not wrong):
+            while pair:
+                producer.produce("out", pair.pop(), on_delivery=raise_error)
+            producer.flush()
+        if stopping.is_set():
+            path.write_text(str(number + 1))
+            return
 
 
 def database_at(path):
