@@ -270,7 +270,7 @@ def test_each_part_of_a_key_is_checked(shop, customers):
 
 def test_a_stream_cannot_look_up_a_computed_column(shop, customers, orders):
     computed = orders.with_columns(col("customer_id") + 0)
-    with pytest.raises(ValueError, match=NOT_THE_KEY):
+    with pytest.raises(FailedRecordError, match=NOT_THE_KEY):
         pairs(shop, customers.to_stream().join(computed, on="customer_id"))
 
 
@@ -299,3 +299,41 @@ def test_the_key_that_a_writer_has_named_is_checked_at_the_start(cluster, shop):
     customers.join(orders, on="customer_id").to("swapped")
     with pytest.raises(ValueError, match=NOT_THE_KEY):
         shop.changes(cluster)
+
+
+@pytest.mark.parametrize(
+    "buyer", [col("customer_id").fill_null(0), (col("name") == "bob").cast(int) + 1]
+)
+def test_a_stream_looks_up_a_computed_column_that_equals_the_key(shop, customers, buyer, caplog):
+    orders = shop.stream("orders", Order).rename({"customer_id": "buyer"})
+    assert pairs(shop, orders.join(customers.with_columns(buyer=buyer), on="buyer")) == AS_IN_SQL
+    assert not caplog.messages
+
+
+@pytest.mark.parametrize("name", ["customer_id", "buyer"])
+@pytest.mark.parametrize("arguments", [["on"], ["left_on"], ["left_on", "right_on"]])
+def test_on_a_column_that_is_computed_from_the_key_is_a_warning(
+    shop, customers, orders, name, arguments, caplog
+):
+    computed = col("customer_id").fill_null(0).alias(name)
+    left, right = orders.with_columns(computed), customers.with_columns(computed)
+    assert pairs(shop, left.join(right, **dict.fromkeys(arguments, name))) == AS_IN_SQL
+    assert caplog.text.count(f"left_on='{name}' alone") == (arguments == ["on"])
+
+
+@pytest.mark.parametrize(
+    ("left", "key", "partner"),
+    [("table", "order_id", 3), ("table", None, 1), ("stream", "order_id", 1), ("stream", None, 1)],
+)
+def test_rows_that_may_refer_to_their_own_kind_are_a_warning(shop, left, key, partner, caplog):
+    orders = shop.table("orders", Order, key=key)
+    rows = orders if left == "table" else orders.to_stream()
+    rows.join(orders, on="customer_id").filter(col("order_id") == 3).to("out")
+    (row,) = shop.apply(orders=ORDERS, key={"orders": "order_id"})["out"]
+    assert row["order_id_right"] == partner
+    assert caplog.text.count("left_on='customer_id' alone") == 1
+
+
+def test_a_join_of_other_columns_is_no_warning(shop, customers, orders, caplog):
+    assert pairs(shop, customers.join(orders, on="customer_id")) == AS_IN_SQL
+    assert not caplog.messages

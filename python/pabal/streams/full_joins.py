@@ -39,6 +39,8 @@ def joined_tables(join: Join, on: Exprs, left_on: Exprs, right_on: Exprs) -> Nod
     if join.how != "full" and KeyMatch(right.step, rights).is_key:
         join = replace(join, right=right)
     joined = add(join)
+    if on is not None and join.how != "full":
+        join.warn_if_ambiguous(on)
     if (left.step, right.step) != (join.left.step, join.right.step):
         with suppress(ValueError):  # Then no earlier program has this join.
             return _beside(joined, add(replace(join, left=left, right=right)).with_joined_key())

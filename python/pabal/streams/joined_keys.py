@@ -6,7 +6,6 @@ side are read as columns instead, or the join is refused.
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import cache
@@ -30,7 +29,6 @@ _SERIALIZERS: dict[object, serializers.Serializer] = {
     serializers.long_deserializer: serializers.long_serializer,
     from_json: serializers.json_serializer,
 }
-_log = logging.getLogger("pabal.streams")
 
 
 class _Side(NamedTuple):
@@ -97,10 +95,8 @@ class _Program:
             is_unread = source.kind == "source" and not table.shape.key
             declared = self._keys(source).declared_names if is_unread else []
             key = [Origin(source, name) for name in declared]
-            if not KeyMatch(table, check.written, key).may_be_key:
-                if not check.only_warns:
-                    raise ValueError(check.message)
-                _log.warning("%s", check.message)
+            if not (check.only_warns or KeyMatch(table, check.written, key).may_equal_key):
+                raise ValueError(check.message)
         return replace(self._adapted(step), inputs=inputs)
 
     def _adapted(self, step: Step) -> Step:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import logging
 import math
 from dataclasses import dataclass
 from typing import Literal, get_args
@@ -10,8 +11,9 @@ from typing import Literal, get_args
 from pabal._base.arguments import text
 from pabal._base.duration import Duration
 from pabal._base.plurals import counted
+from pabal.streams.expressions.expr import column
 from pabal.streams.key_match import KeyMatch
-from pabal.streams.lineage import columns_in, origin_of
+from pabal.streams.lineage import columns_in, key_origins, origin_of
 from pabal.streams.matching import Side, by_left_key, by_lists
 from pabal.streams.node import Columns, Exprs, Node, key_of, late_topic
 from pabal.streams.steps import EarlierJoin
@@ -19,6 +21,8 @@ from pabal.streams.windows import microseconds
 
 How = Literal["inner", "left", "full"]
 Within = Duration | tuple[Duration, Duration]
+
+_log = logging.getLogger("pabal.streams")
 
 
 @dataclass(frozen=True)
@@ -105,6 +109,30 @@ class Join:
             joined.program._steps.earlier_joins[joined.step] = earlier
         return joined
 
+    def warn_if_ambiguous(self, on: Exprs) -> None:
+        """Warn if a join of tables compares the columns ``on``, where its author may mean the key."""
+        table, columns = self.right.step, _key(on)
+        match = KeyMatch(table, columns)
+        if match.is_key or match.is_unseen or not match.has_all:
+            return
+        key = {*key_origins(table)}
+        origins = (origin_of(table, part) for _, part in columns)
+        read = {origin_of(own.step, column(name)) for own in origins for name in own.reads}
+        is_like_key = match.may_be_key or read == key or self._refers_to_own_kind(columns)
+        if is_like_key and len(key) == len(columns):
+            _log.warning(
+                "join(on=%(on)r) compares that column of %(table)s, not its key; write "
+                "left_on=%(on)r, right_on=%(on)r to confirm that, or left_on=%(on)r alone to look "
+                "up the key, which also keeps the left table's key in the result",
+                {"on": on, "table": table.shape.name},
+            )
+
+    def _refers_to_own_kind(self, on: Columns) -> bool:
+        """Whether both sides read these columns from alike topics, as for an employee's boss."""
+        origins = [origin_of(side.step, part) for side in (self.left, self.right) for _, part in on]
+        are_read = all(own.step.kind == "source" and not own.is_computed for own in origins)
+        return are_read and len({frozenset(own.step.names) for own in origins}) == 1
+
     def without_copies(self, joined: Node, on: Exprs) -> Node:
         """Drop the right side's copy of a column in ``on`` that a bare key is declared to hold.
 
@@ -158,9 +186,13 @@ class Join:
     def _look_up(self, kind: str, left: Columns, right: KeyMatch, **options: object) -> Node:
         key = right.in_key_order(left)
         checks = right.checks(1, [self.left.step.type_of(part) for _, part in key])
+        if checks and options["by_name"] and self._refers_to_own_kind(right.columns):
+            checks = [check._replace(only_warns=True) for check in checks]
         joined = self._step(kind, key=key, checks=checks, **options)
         if not (right.has_all or right.is_key or right.is_unseen):
-            raise ValueError(right.advice())
+            if not right.may_equal_key:
+                raise ValueError(right.advice())
+            _log.warning("%s", right.advice())  # A row cannot be checked for a part of its key.
         return joined
 
     def _sides(self, left: Columns, right: Columns, shared: list[str]) -> tuple[Side, Side]:
