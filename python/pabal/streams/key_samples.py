@@ -126,6 +126,12 @@ class SampledKeys:
         if kind in ("bytes", "structure", "json") and wanted[0].type.form != "untyped":
             return {}  # The program spells the keys itself.
         if not self._raw and not self._sample.types and kind != "decimal":
+            if kind in ("timestamp", "real") and self._sample.may_grow:
+                _log.warning(
+                    "%s has no keys yet, so its join expects them as a program spells them; if "
+                    "they come from Topic.write, read it with key=",
+                    self.topic,
+                )
             return {"needs_plain_keys": bool(wanted) and self._sample.may_grow}
         translation = self._translation
         if kind == "text" and not translation.key_deserializer and self._may_be_text:

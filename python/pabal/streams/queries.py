@@ -4,12 +4,16 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterator
+from contextlib import suppress
 from typing import Any, NamedTuple, Protocol, TypeVar
+from uuid import UUID
 
 from pabal import _core
 from pabal._base.arguments import text, whole
 from pabal._client.partitioners import partition_for
-from pabal.rows.column_types import Field, Schema
+from pabal.rows.column_types import Field, Schema, Type
+from pabal.rows.keys import parsed_key
+from pabal.rows.python_data import key_bytes, key_data
 from pabal.rows.row_types import column_type, untyped
 from pabal.streams.stored_keys import as_texts
 
@@ -80,8 +84,8 @@ def find_table(tables: dict[str, TableLayout], name: str) -> TableLayout:
 class TableView:
     """The committed rows of a table, like a read-only dict from keys to rows.
 
-    A key is a text, a number, or a tuple for the several columns of a ``group_by``; bytes are taken
-    as the key of a record. A row is a dict without the columns of the key.
+    A key is a value such as a text or a time, or a tuple or dict for several columns; bytes are
+    taken as the key of a record. A row is a dict without the columns of the key.
 
     Examples
     --------
@@ -110,15 +114,15 @@ class TableView:
         return row
 
     def __contains__(self, key: object) -> bool:
-        return self._find(self._encoded(key)) is not None
+        return self.get(key) is not None
 
     def get(self, key: object, default: T | None = None) -> Row | T | None:
         """Return the row of a key, or ``default`` if there is none."""
-        found = self._find(self._encoded(key))
-        if found is None:
-            return default
-        row = found.to_pylist()[0]
-        return {name: row[name] for name in self._table.values}
+        for spelling in self._spellings(key):
+            if (found := self._find(spelling)) is not None:
+                row = found.to_pylist()[0]
+                return {name: row[name] for name in self._table.values}
+        return default
 
     def scan(self, limit: int | None = None) -> _core.Frame:
         """Return all rows, or at most ``limit``, with the columns of their keys.
@@ -158,17 +162,41 @@ class TableView:
                 return rows
         return None
 
+    def _spellings(self, key: object) -> Iterator[bytes | None]:
+        """Yield a key as a program spells it, and for keys of records also as `Topic.write` does."""
+        if self._table.key or key is None or isinstance(key, str | bytes):
+            yield self._encoded(key)
+            return
+        own = None
+        with suppress(TypeError):
+            own = self._encoded(key)
+        yield own
+        if isinstance(key, tuple | dict):
+            key = _as_fields(key, self._field_names()) or key
+        if (written := key_bytes(key)) != own:
+            yield written
+
+    def _field_names(self) -> list[str]:
+        """Return the fields of a stored key, if that is a JSON object."""
+        for partition in range(self._table.partitions):
+            for key in self._read(self._table, partition, b"{", 1)[0]:
+                if isinstance(fields := parsed_key(key.decode(errors="replace")), dict):
+                    return list(fields)
+        return []
+
     def _encoded(self, key: object) -> bytes | None:
         if key is None:
             return _core.NULL_GROUP_KEY
         if isinstance(key, bytes):
             return key
-        values = key if isinstance(key, tuple) else (key,)
+        fields = _as_fields(key, [field.name for field in self._table.key])
+        values = [*fields.values()] or (key if isinstance(key, tuple) else (key,))
         schema = self._table.key or tuple(
             Field(f"key {index}", column_type(type(value))) for index, value in enumerate(values)
         )
         try:
-            row = dict(zip((field.name for field in schema), values, strict=True))
+            parts = zip(schema, values, strict=True)
+            row = {field.name: _for_column(value, field.type) for field, value in parts}
             frame = untyped(schema).frame([row])
             if self._table.keeps_digits:
                 frame = _core.Frame.decode("json", as_texts(schema), frame.encode("json"))
@@ -176,3 +204,19 @@ class TableView:
         except (TypeError, ValueError):
             wanted = ", ".join(f"{field.name}: {field.type}" for field in schema)
             raise TypeError(f"a key of {self._table.name} is ({wanted}), not {key!r}") from None
+
+
+def _as_fields(key: object, names: list[str]) -> Row:
+    """Return a tuple or dict as these fields, in their order; nothing if it has others."""
+    if isinstance(key, tuple) and len(key) == len(names):
+        return dict(zip(names, key, strict=True))
+    if isinstance(key, dict) and key.keys() == {*names}:
+        return {name: key[name] for name in names}
+    return {}
+
+
+def _for_column(value: object, kind: Type) -> object:
+    """Return an enum, a UUID or a scalar of NumPy as the value that `Topic.write` makes of it."""
+    if kind.kind not in ("text", "integer", "date", "timestamp"):
+        return value
+    return str(value) if isinstance(value, UUID) else key_data(value)
