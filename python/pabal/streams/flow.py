@@ -24,6 +24,7 @@ from pabal.streams.over import with_other_rows
 from pabal.streams.result_types import detailed_types
 from pabal.streams.row_identity import row_key
 from pabal.streams.sources import OPAQUE_KEY
+from pabal.streams.window_zones import with_local_bounds
 from pabal.streams.windows import optional_microseconds
 
 if TYPE_CHECKING:
@@ -215,6 +216,8 @@ class Flow(Generic[T]):
         if serializer is not None:
             serialize = stateless.serializer_call(serializer, node.rows, name)
             node = node.call(serialize, serializes=True)
+        elif name:
+            node = with_local_bounds(node)
         key = node.step.shape.key or OPAQUE_KEY
         writes = key_serializer and stateless.key_serializer_call(key_serializer, key, name)
         options = {"topic": name, "topics": names, "format": node.format, "row_key": identity}
@@ -260,7 +263,7 @@ class Flow(Generic[T]):
         >>> Streams("text", servers=cluster).stream("words", str).head()
         ['tea']
         """
-        return preview.head(self._node, either(5, limit=limit, n=n), servers)
+        return preview.head(with_local_bounds(self._node), either(5, limit=limit, n=n), servers)
 
     def _select(self, exprs: Iterable[Exprs], named: Mapping[str, IntoExpr]) -> Node:
         node, columns = with_other_rows(self._node, named_expressions(*exprs, **named))

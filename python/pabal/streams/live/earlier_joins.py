@@ -12,6 +12,7 @@ from pabal.streams.live.clients import Clients
 from pabal.streams.live.edits import Defined, Edit
 from pabal.streams.live.program_topic import ProgramTopic
 from pabal.streams.steps import Ordered, Step, Steps, rebuilt
+from pabal.streams.window_zones import sinks_in_utc
 
 __all__ = ["with_earlier_joins"]
 
@@ -20,9 +21,10 @@ def with_earlier_joins(
     steps: Steps, listing: ProgramTopic, clients: Clients, define: Callable[[Ordered], Defined]
 ) -> Defined:
     """Define a program. A join stays if it may have meant the key, or cannot be computed again."""
+    sinks = sinks_in_utc([*steps.ordered()], clients)
 
     def keeping(names: Sequence[str]) -> Defined:
-        return replace(define(_by_key(steps, names)), joins_by_key=sorted({*names}))
+        return replace(define(_by_key(steps, names, sinks)), joins_by_key=sorted({*names}))
 
     if listing.joins_by_key is not None or not listing.stores:
         return keeping(listing.joins_by_key or ())
@@ -42,7 +44,7 @@ def with_earlier_joins(
     return keeping([*defined.joins_by_key, *kept]) if kept else defined
 
 
-def _by_key(steps: Steps, names: Sequence[str]) -> Ordered:
+def _by_key(steps: Steps, names: Sequence[str], sinks: dict[Step, Step]) -> Ordered:
     """Return the steps with these joins as they were. They warn of a column that is not the key."""
 
     def warning(step: Step, inputs: tuple[Step, ...]) -> Step:
@@ -53,4 +55,5 @@ def _by_key(steps: Steps, names: Sequence[str]) -> Ordered:
 
     earlier = steps.earlier_joins.items()
     kept = {step: join.step for step, join in earlier if join.step.shape.name in names}
-    return rebuilt(steps.ordered(replaced=kept), warning) if names else steps.ordered()
+    ordered = steps.ordered(replaced=kept | sinks)
+    return rebuilt(ordered, warning) if names else ordered
