@@ -162,3 +162,22 @@ def test_columns_are_inferred_within_an_envelope(cluster, form):
         sales.write(row, key="id", value_serializer=serializer)
     assert run(cluster, read="table").to_dicts() == [row]
     assert cluster.topic("out").read().keys == sales.read().keys
+
+
+@dataclass
+class Visit:
+    id: int
+    till: int
+    size: str
+    at: datetime
+
+
+@pytest.mark.parametrize(
+    ("index", "columns", "named"),
+    [(None, ["id"], ""), (None, ["till", "size", "at"], "at, size, till"), ("id", ["id"], "id")],
+)
+def test_what_a_class_takes_from_a_frame_is_a_warning(cluster, caplog, index, columns, named):
+    frame = SALES.select("id", "till", "size", "at").head(1)
+    cluster.create_topic("sales", 1).write(frame.to_pandas().set_index(index) if index else frame)
+    run(cluster, lambda rows: rows.select(columns), kind=Visit)
+    assert [f"results have {named} as" in text for text in caplog.messages] == [True] * bool(named)

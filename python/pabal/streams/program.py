@@ -17,6 +17,7 @@ from pabal.rows.row_types import RowType, row_type
 from pabal.serializers import Deserializer, Format
 from pabal.streams import description, drawing
 from pabal.streams.catalog import Catalog, ClusterCatalog
+from pabal.streams.class_losses import class_warnings
 from pabal.streams.collations import collation_warnings
 from pabal.streams.destinations import with_existing_topics
 from pabal.streams.digests import digests_of
@@ -420,6 +421,7 @@ class Streams:
         steps = with_distinct_names(written, self.id)
         plan = self._plan(steps, failures or FailureHandler(self), ClusterCatalog(clients))
         warnings = collation_warnings(steps, partial(announced_columns.read, clients))
+        warnings += class_warnings(steps, clients)
         sources = [step.options for step in steps if step.options.get("inferred")]
         inferred = {options["topic"]: options["inferred"] for options in sources}
         return Defined(plan, digests_of(steps), warnings, inferred, new_names(written, steps))
