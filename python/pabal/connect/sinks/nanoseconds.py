@@ -6,6 +6,7 @@ import re
 from collections.abc import Collection, Container
 from decimal import Decimal
 
+from pabal._base.notices import log_once
 from pabal.rows.changes import Change
 from pabal.rows.column_types import Type
 from pabal.rows.json_values import to_text
@@ -29,6 +30,7 @@ def keep_nanoseconds(changes: Collection[Change], existing: Container[str]) -> N
     }
     for name in names:
         if any(_has_nanoseconds(change.logged_row().get(name)) for change in changes):
+            log_once(f"column {name} has nanoseconds, so the sink stores it as text or seconds")
             for change in changes:
                 change.types = {own: kind for own, kind in change.types.items() if own != name}
 
