@@ -95,7 +95,7 @@ class _Program:
             is_unread = source.kind == "source" and not table.shape.key
             declared = self._keys(source).declared_names if is_unread else []
             key = [Origin(source, name) for name in declared]
-            if not (check.only_warns or KeyMatch(table, check.written, key).may_equal_key):
+            if not check.only_warns and KeyMatch(table, check.written, key).is_ruled_out:
                 raise ValueError(check.message)
         return replace(self._adapted(step), inputs=inputs)
 

@@ -110,7 +110,7 @@ class Join:
         return joined
 
     def warn_if_ambiguous(self, on: Exprs) -> None:
-        """Warn if a join of tables compares the columns ``on``, where its author may mean the key."""
+        """Warn if a join of tables compares the columns ``on``, but may mean the key."""
         table, columns = self.right.step, _key(on)
         match = KeyMatch(table, columns)
         if match.is_key or match.is_unseen or not match.has_all:
@@ -190,7 +190,7 @@ class Join:
             checks = [check._replace(only_warns=True) for check in checks]
         joined = self._step(kind, key=key, checks=checks, **options)
         if not (right.has_all or right.is_key or right.is_unseen):
-            if not right.may_equal_key:
+            if right.is_ruled_out:
                 raise ValueError(right.advice())
             _log.warning("%s", right.advice())  # A row cannot be checked for a part of its key.
         return joined

@@ -61,8 +61,8 @@ class KeyMatch:
         They are other columns of the rows that the key is from.
     may_be_key : bool
         Their names or their unknown values allow that they hold the key.
-    may_equal_key : bool
-        That is so, or they are computed and can have any value.
+    is_ruled_out : bool
+        They are other columns, or too many or too few for the key.
     """
 
     def __init__(self, table: Step, columns: Columns, declared_key: Sequence[Origin] = ()) -> None:
@@ -99,7 +99,7 @@ class KeyMatch:
         are_cast = fits and all(origin[:3] == part[:3] for origin, part, _ in unproven)
         is_plausible = is_unnamed or are_returned or are_cast or sorted(given) == sorted(names)
         self.may_be_key = self.is_key or (is_plausible and not self.is_other)
-        self.may_equal_key = self.may_be_key or (fits and not self.is_other)
+        self.is_ruled_out = not self.may_be_key and (self.is_other or not fits)
 
     def names_key(self, *, in_order: bool) -> bool:
         """Return whether the columns are spelled as the key. A source's key has no set order."""

@@ -163,7 +163,7 @@ class TableView:
         return None
 
     def _spellings(self, key: object) -> Iterator[bytes | None]:
-        """Yield a key as a program spells it, and for keys of records also as `Topic.write` does."""
+        """Yield a key as a program spells it, and a record's key also as `Topic.write` does."""
         if self._table.key or key is None or isinstance(key, str | bytes):
             yield self._encoded(key)
             return
