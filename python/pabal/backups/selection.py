@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 
 from pabal import _core
+from pabal._base.arguments import GroupName, TopicName
 
-Patterns = str | Iterable[str] | None
+Patterns = TopicName | GroupName | Iterable[TopicName | GroupName] | None
 
 SCHEMAS = "_schemas"
 
