@@ -16,11 +16,14 @@ RUN apt-get update && apt-get install -y --no-install-recommends python3-venv
 RUN python3 -m venv /opt/pabal
 COPY dist/pabal-*.whl /wheels/
 RUN /opt/pabal/bin/pip install --no-index --find-links /wheels pabal
+# For backups in a bucket.
+RUN /opt/pabal/bin/pip install --only-binary :all: 'obstore>=0.8'
 
 FROM system
 COPY --from=package /opt/pabal /opt/pabal
 
-# The user, folders and commands that compose files expect of Kafka's images.
+# The user, folders and commands that compose files expect of Kafka's images. Debian's sh drops
+# variables with a hyphen, such as a listener's settings, so bash also runs a service's `sh -c`.
 RUN set -eu; \
     useradd --uid 1000 --non-unique --create-home appuser; \
     install -d -o appuser -g root -m 775 /var/lib/kafka /var/lib/kafka/data /var/log/kafka \
@@ -28,9 +31,10 @@ RUN set -eu; \
         /opt/kafka /opt/kafka/config /mnt/shared/config; \
     ln -s /opt/pabal/bin/pabal /opt/pabal/bin/pabal-server /usr/bin/; \
     ln -s pabal /usr/bin/cub; \
+    ln -sf bash /bin/sh; \
     script() { \
         mkdir -p "${1%/*}"; \
-        printf '#!/bin/sh\nexec pabal %s "$@"\n' "$2" >"$1"; \
+        printf '#!/bin/bash\nexec pabal %s "$@"\n' "$2" >"$1"; \
         chmod 755 "$1"; \
     }; \
     tools=$(/opt/pabal/bin/python -c 'from pabal.command.kafka.tool import TOOLS; print(*TOOLS)'); \
@@ -50,4 +54,5 @@ EXPOSE 9092
 HEALTHCHECK --interval=5s --timeout=5s --start-period=2m \
     CMD curl -sS --fail-with-body --noproxy '*' "$(cat /tmp/pabal-ready-url)" || exit 1
 # As in Kafka's images, there is no ENTRYPOINT, so a service's `command` replaces the broker.
-CMD ["/etc/kafka/docker/run"]
+# A volume at /etc/kafka would hide the other script.
+CMD ["/etc/confluent/docker/run"]

@@ -44,6 +44,8 @@ system=$(buildah mount "$container") user=$(setting '{{.User}}') \
     broker="--bootstrap-server localhost:9092"
 
     test "$(inside "id -u")" != 0
+    $enter env A-B=1 sh -c env | grep A-B=1
+    inside "/opt/pabal/bin/pip show obstore"
     # A service that creates topics may start before the broker.
     inside "/opt/kafka/bin/kafka-topics.sh $broker --create --topic orders" &
     creation=$!
