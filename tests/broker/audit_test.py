@@ -86,3 +86,15 @@ def test_each_change_leaves_one_line(tmp_path, roles):
             admin.delete_topic("clicks")
         admin.delete_topic("orders")
         assert_one_line("deleted a topic", topic="orders")
+
+
+def test_an_unclean_election_leaves_a_line(tmp_path):
+    with Servers(tmp_path) as world:
+        controller, stale, last = world.cluster("controller", "broker", "broker")
+        start(controller, stale, last)
+        admin = world.enter_context(pabal.Admin([stale.address, last.address]))
+        admin.create_topic("orders", replicas=[[1, 2]], config={"min.insync.replicas": 1})
+        stale.stop(), last.stop(), start(stale)
+        admin.elect_leaders([("orders", 0)], unclean=True)
+        (line,) = [one for one in logged([controller]) if "principal" in one and "leader" in one]
+        assert (line["event"], line["topic"]) == ("elected an unclean leader", "orders")

@@ -51,15 +51,15 @@ def properties_of(variables):
 class Container:
     """The image's command as a process of this host."""
 
-    def __init__(self, folder, variables):
+    def __init__(self, folder, variables, options=(), shell=()):
         folder.mkdir(exist_ok=True)
         self._url, self._log = folder / "url", folder / "log"
         inherited = {name: text for name, text in os.environ.items() if "KAFKA" not in name}
         own = {"KAFKA_LOG_DIRS": str(folder / "data"), "KAFKA_PABAL_SHARDS": "1"}
-        words = ["broker", "--from-environment", "--ready-url-file", self._url]
+        words = ["broker", "--from-environment", "--ready-url-file", self._url, *options]
         with self._log.open("w") as log:
             self.process = subprocess.Popen(
-                [sys.executable, "-m", "pabal", *words],
+                [*shell, sys.executable, "-m", "pabal", *words],
                 env=inherited | own | variables,
                 stdout=log,
                 stderr=log,
@@ -89,8 +89,8 @@ class Container:
 def start(tmp_path):
     with ExitStack() as stack:
 
-        def start(variables, name="broker"):
-            container = Container(tmp_path / name, variables)
+        def start(variables, name="broker", **how):
+            container = Container(tmp_path / name, variables, **how)
             stack.callback(stack.enter_context(container.process).kill)
             return container
 
@@ -347,3 +347,28 @@ def test_the_tools_of_health_checks_fail_without_their_brokers(capsys):
         assert main(["kafka-ready", "2", "1", "-b", cluster.bootstrap_servers]) == 1
         assert "not ready after 1 s" in capsys.readouterr().err
     assert main([*versions[:2], f"127.0.0.1:{free_ports(1)[0]}", "--timeout", "100"]) == 1
+
+
+def test_the_images_shell_keeps_a_variable_with_a_hyphen(start):
+    (shell,) = re.findall(r"#!([/\w]+)", (EXAMPLES.parents[1] / "Dockerfile").read_text())
+    variable = "KAFKA_LISTENER_NAME_NO-SUCH_SSL_CLIENT_AUTH"
+    container = start(KRAFT | {variable: "required"}, shell=[shell, "-c", 'exec "$0" "$@"'])
+    assert container.process.wait(60) == 1
+    assert variable in container.log
+
+
+def test_the_servers_options_are_passed_on_and_testcontainers_finds_its_line(start):
+    address, controller = (f"127.0.0.1:{port}" for port in free_ports(2))
+    variables = KRAFT | {
+        "KAFKA_LISTENERS": f"PLAINTEXT://{address},RAFT://{controller}",
+        "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "PLAINTEXT:PLAINTEXT,RAFT:PLAINTEXT",
+        "KAFKA_CONTROLLER_QUORUM_VOTERS": f"1@{controller}",
+    }
+    user = f"SCRAM-SHA-512=[name=ann,password={SECRET}]"
+    container = start(variables, options=["--add-scram", user, "--cluster-id", "shop"])
+    eventually(lambda: "Transitioning from RECOVERY to RUNNING" in container.log)
+    with pabal.Admin(address) as admin:
+        assert (admin.describe_cluster().cluster_id, [*admin.describe_users()]) == ("shop", ["ann"])
+    container.stop()
+    recovery = start(variables | {"CLUSTER_ID": "shop"}, options=["--recover-quorum", "--yes"])
+    assert recovery.process.wait(60) == 0, recovery.log

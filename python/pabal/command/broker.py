@@ -13,21 +13,29 @@ from pabal.command.parser import CommandParser
 
 __all__ = ["add_options"]
 
+# What pabal-server takes besides its properties. It checks these itself.
+_SERVER_FLAGS = {
+    "--standalone": "format an empty log directory with this controller as the only voter",
+    "--no-initial-controllers": "format it for joining an existing quorum",
+    "--format": "format the empty log directories, and exit",
+    "--recover-quorum": "after the loss of a majority: make this node the only voter, and exit",
+    "--yes": "do not ask before --recover-quorum",
+}
+_SERVER_OPTIONS = {
+    "--override NAME=VALUE": "a property that takes precedence over the file; repeatable",
+    "--cluster-id ID": "the id with which empty log directories are formatted",
+    "--initial-controllers LIST": "the first voters, as ID@HOST:PORT:DIRECTORY,...",
+    "--add-scram USER": "a first user, as SCRAM-SHA-256=[name=NAME,password=PASSWORD]; repeatable",
+    "--log-level LEVEL": "debug, info, warning or error",
+}
+
 
 def add_options(parser: CommandParser) -> None:
     """Add the options of ``pabal broker``."""
     either = parser.add_mutually_exclusive_group()
     either.add_argument("file", nargs="?", metavar="FILE", help="Kafka's server.properties")
     either.add_argument("--config", metavar="FILE", help="the same as FILE")
-    source = parser.add_mutually_exclusive_group()
-    source.add_argument(
-        "--override",
-        action="append",
-        default=[],
-        metavar="NAME=VALUE",
-        help="a property that takes precedence over the file; repeatable",
-    )
-    source.add_argument(
+    parser.add_argument(
         "--from-environment",
         action="store_true",
         help="read $CLUSTER_ID and the $KAFKA_... variables, as Kafka's container images do; "
@@ -38,7 +46,15 @@ def add_options(parser: CommandParser) -> None:
         metavar="FILE",
         help="with --from-environment: serve /ready for a health check, and write its URL here",
     )
-    parser.set_defaults(run=partial(_run, parser))
+    for name, text in _SERVER_FLAGS.items():
+        parser.add_argument(name, dest="passed", action="append_const", const=name, help=text)
+    for usage, text in _SERVER_OPTIONS.items():
+        name, metavar = usage.split()
+        word = partial("{}={}".format, name)
+        parser.add_argument(
+            name, dest="passed", action="append", type=word, metavar=metavar, help=text
+        )
+    parser.set_defaults(run=partial(_run, parser), passed=[])
 
 
 def _run(parser: CommandParser, options: Namespace) -> int:
@@ -48,12 +64,11 @@ def _run(parser: CommandParser, options: Namespace) -> int:
         signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
         from pabal.command.container.start import become_server
 
-        become_server(file, options.ready_url_file)
+        become_server(file, options.ready_url_file, options.passed)
     if options.ready_url_file:
         parser.error("--ready-url-file needs --from-environment")
     if file is None:
         parser.error("one of the arguments FILE --config --from-environment is required")
     program = str(native_program("pabal-server"))
-    overrides = [word for override in options.override for word in ("--override", override)]
     sys.stdout.flush()
-    os.execv(program, [program, "--config", file, *overrides])
+    os.execv(program, [program, "--config", file, *options.passed])

@@ -7,7 +7,7 @@ import re
 import socket
 import sys
 import tempfile
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import IO, NamedTuple, NoReturn
 
@@ -28,6 +28,8 @@ _LEVELS = {"TRACE": "debug", "DEBUG": "debug", "INFO": "info", "WARN": "warning"
 _LEVELS |= dict.fromkeys(("ERROR", "FATAL", "OFF"), "error")
 _JAAS_OPTION = "-Djava.security.auth.login.config="
 _METRICS = "pabal.metrics.listener"
+# Testcontainers waits for these words of Kafka's log.
+_READY_TEXT = "--ready-text=in Kafka's words: Transitioning from RECOVERY to RUNNING"
 
 
 class Setup(NamedTuple):
@@ -71,8 +73,10 @@ def setup_from(environment: Mapping[str, str], from_file: Mapping[str, str]) -> 
     return Setup(with_defaults(properties), arguments, warnings)
 
 
-def become_server(file: str | None, ready_url_file: str | None) -> NoReturn:
-    """Replace this process with the server that its environment describes."""
+def become_server(
+    file: str | None, ready_url_file: str | None, options: Sequence[str] = ()
+) -> NoReturn:
+    """Replace this process with the server that its environment and these options describe."""
     file = file or next(filter(os.path.exists, _MOUNTED_FILES), None)
     try:
         from_file = read_properties(file) if file else {}
@@ -80,6 +84,8 @@ def become_server(file: str | None, ready_url_file: str | None) -> NoReturn:
         raise PabalError(str(error)) from None
     trimmed = {name: value.strip() for name, value in from_file.items()}
     properties, arguments, warnings = setup_from(os.environ, trimmed)
+    given = {option.partition("=")[0] for option in options}
+    arguments = [word for word in arguments if word.partition("=")[0] not in given]
     for warning in warnings:
         print(f"pabal: warning: {warning}", file=sys.stderr, flush=True)
     _refuse_zookeeper_data(properties)
@@ -95,7 +101,9 @@ def become_server(file: str | None, ready_url_file: str | None) -> NoReturn:
         config.flush()
         config.seek(0)
         os.set_inheritable(config.fileno(), True)
-        os.execv(program, [program, f"/dev/fd/{config.fileno()}", *arguments])
+        os.execv(
+            program, [program, f"/dev/fd/{config.fileno()}", _READY_TEXT, *arguments, *options]
+        )
 
 
 def _refuse_zookeeper_data(properties: Mapping[str, str]) -> None:
