@@ -20,6 +20,7 @@ from pabal.descriptions import ConfigEntry
 __all__ = [
     "LINK_INVENTORY",
     "LINK_STATUS",
+    "RESTORE_LINK",
     "Changes",
     "alter",
     "alter_each",
@@ -34,6 +35,7 @@ Changes = Mapping[str, str | None] | list[tuple[str, int, str | None]]
 
 LINK_STATUS = "pabal.link.status"  # Only pabal's brokers have it, and only on request.
 LINK_INVENTORY = "pabal.link.inventory"  # Likewise.
+RESTORE_LINK = "(restore)"  # The pabal.link of a restored topic; see cpp/metadata/restores.h.
 
 _DESCRIBE = Api("DescribeConfigs", "describing settings", "1.1", "DESCRIBE_CONFIGS")
 _ALTER = Api("IncrementalAlterConfigs", "changing single settings", "2.3", "ALTER_CONFIGS")

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from pabal import errors
 from pabal._base.ids import id_bytes, id_text
-from pabal._requests import cluster, replicas, topics
+from pabal._requests import cluster, configs, replicas, topics
 from pabal._requests.client import Client
 from pabal._requests.results import Message
 from pabal._requests.sending import Api, attempts, send
@@ -36,7 +36,7 @@ class Undeleted(NamedTuple):
 
 def listed(client: Client) -> list[DeletedTopic]:
     """Return the topics of which a running broker keeps replicas, the oldest first."""
-    return _unused(client, _notes(client))
+    return replicas.deleted_topics(_unused(client, _notes(client)))
 
 
 def undelete(
@@ -45,50 +45,63 @@ def undelete(
     """Create a deleted topic again from the kept replicas, and wait for its leaders."""
     client = client.within()
     notes = _notes(client)
-    topic = _chosen(_unused(client, notes), name, topic_id)
-    own = [(broker, note) for broker, note in notes if note["topicId"] == topic.id]
+    unused = _unused(client, notes)
+    copies = replicas.kept_copies(unused)
+    deleted = dict(zip(copies, replicas.deleted_topics(unused), strict=True))
+    key = _chosen(deleted, name, topic_id)
+    topic, own = deleted[key], copies[key]
     partitions: list[dict[int, Message]] = [{} for _ in range(topic.partition_count)]
-    for broker, note in sorted(own, key=lambda entry: entry[1]["deletedAt"]):
-        partitions[note["partitionIndex"]][broker] = note
+    for note in own:
+        partitions[note["partitionIndex"]][note["broker"]] = note
     losses = list(_shortfalls(name, partitions))
     if losses and not force:
         raise errors.ReplicaNotAvailableError(
             f"{losses[0]} ({len(losses)} of {len(partitions)} partitions are affected): start the "
             "brokers that are down, or pass --force (force=True) to take what is left"
         )
-    latest = max((note for _, note in own), key=lambda note: note["deletedAt"])
+    latest, old_id = own[-1], own[-1]["topicId"]
+    # Clients remember the epochs of a restored topic with this id, and ignore lower ones.
+    epoch = max(note["leaderEpoch"] for note in notes if note["topicId"] == old_id)
     target = new_name or name
     request = {
         "name": target,
         "numPartitions": -1,
         "replicationFactor": -1,
         "configs": latest["configs"],
-        "undeletedId": topic.id if target == name else _renamed_id(topic.id),
-        "undeleted": [_planned(kept, latest) for kept in partitions],
+        "undeletedId": old_id if target == name else _renamed_id(old_id),
+        "undeleted": [_planned(kept, latest, epoch + _SKIPPED_EPOCHS) for kept in partitions],
     }
     _create(client, request)
     losses += _losses_since(client, target, partitions)
     return Undeleted(topic, losses)
 
 
-def _notes(client: Client) -> list[tuple[int, Message]]:
+def _notes(client: Client) -> list[Message]:
     answers = replicas.ask_log_dirs(client, cluster.running_brokers(client), with_logs=True)
     return [
-        (broker, note)
+        note | {"broker": broker}
         for broker, response in answers.some("deleted topics").items()
         for directory in response["results"]
         for note in directory.get("deleted", ())
     ]
 
 
-def _unused(client: Client, notes: Sequence[tuple[int, Message]]) -> list[DeletedTopic]:
+def _unused(client: Client, notes: Sequence[Message]) -> list[Message]:
     """Leaves out the topics that are back, without the replicas that were out of sync."""
-    in_use = set(client.topic_ids(internal=True).values())
-    return replicas.deleted_topics(note for _, note in notes if note["topicId"] not in in_use)
+    kept = {note["topicId"] for note in notes}
+    ids = {name: one for name, one in client.topic_ids(internal=True).items() if one in kept}
+    settings = configs.values(client, "topic", ids).found
+    in_use = {ids[name] + replicas.restore_suffix(settings.get(name, {})) for name in ids}
+    copies = replicas.kept_copies(notes)
+    return [note for key, own in copies.items() if key not in in_use for note in own]
 
 
-def _chosen(deleted: Sequence[DeletedTopic], name: str, topic_id: str | None) -> DeletedTopic:
-    found = [topic for topic in deleted if topic.name == name and topic_id in (None, topic.id)]
+def _chosen(deleted: Mapping[str, DeletedTopic], name: str, topic_id: str | None) -> str:
+    found = [
+        key
+        for key, topic in deleted.items()
+        if topic.name == name and topic_id in (None, key, topic.id)
+    ]
     if not found:
         subject = f"{name} with the id {topic_id}" if topic_id else name
         raise errors.UnknownTopicOrPartitionError(
@@ -97,11 +110,11 @@ def _chosen(deleted: Sequence[DeletedTopic], name: str, topic_id: str | None) ->
             "while the disk has room, a pabal.Cluster only if that is set, and Kafka never"
         )
     # Clients often create a deleted topic again, empty.
-    found = [topic for topic in found if topic.size_bytes] or found[:1]
+    found = [key for key in found if deleted[key].size_bytes] or found[:1]
     if len(found) > 1:
         raise errors.InvalidRequestError(
             f"{name} was deleted {len(found)} times: choose with --id (topic_id=) among "
-            + ", ".join(f"{topic.id} ({topic.deleted_at:%F %T %Z})" for topic in found)
+            + ", ".join(f"{deleted[key].id} ({deleted[key].deleted_at:%F %T %Z})" for key in found)
         )
     return found[0]
 
@@ -145,10 +158,9 @@ def _shortfalls(name: str, partitions: Sequence[Notes]) -> Iterator[str]:
             yield f"the kept replicas of {name}-{index} lagged, and may end early, at offset {end}"
 
 
-def _planned(notes: Notes, sibling: Message) -> Message:
+def _planned(notes: Notes, sibling: Message, epoch: int) -> Message:
     """Returns a partition of the request. One without notes gets the brokers of ``sibling``."""
     newest = _newest(notes) if notes else sibling
-    epoch = newest["leaderEpoch"] + _SKIPPED_EPOCHS
     in_sync = _in_sync(notes) if notes else newest["replicas"]
     return {
         "replicas": list(dict.fromkeys([*newest["replicas"], in_sync[0]])),

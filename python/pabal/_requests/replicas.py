@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime, timezone
 
 from pabal import errors
 from pabal._requests import cluster
 from pabal._requests.client import Client
+from pabal._requests.configs import RESTORE_LINK
 from pabal._requests.results import Message, Results, error_in
 from pabal._requests.routes import BROKER, by_topic, of_broker
 from pabal._requests.sending import Api, ask, send
@@ -27,12 +29,14 @@ __all__ = [
     "ask_log_dirs",
     "deleted_topics",
     "elect_leaders",
+    "kept_copies",
     "log_dirs",
     "log_dirs_of_each",
     "move_to_directories",
     "reassign",
     "reassignments",
     "require_logs",
+    "restore_suffix",
 ]
 
 Partitions = Iterable[tuple[str, int]]
@@ -155,20 +159,34 @@ def ask_log_dirs(
     return ask(client, _LOG_DIRS, brokers, lambda _: request, parts)
 
 
-def deleted_topics(notes: Iterable[Message]) -> list[DeletedTopic]:
-    """Add up the notes on kept replicas by topic, the oldest first."""
-    by_id: dict[str, list[Message]] = {}
+def restore_suffix(settings: Mapping[str, str]) -> str:
+    """Return what tells a restored topic from the original, whose id it has."""
+    is_restored = settings.get("pabal.link") == RESTORE_LINK
+    return f"@{settings.get('pabal.link.since', '')}" if is_restored else ""
+
+
+def kept_copies(notes: Iterable[Message]) -> dict[str, list[Message]]:
+    """Group the notes on kept replicas by topic id and `restore_suffix`, the oldest first."""
+    copies: dict[str, list[Message]] = {}
     for note in sorted(notes, key=lambda note: note["deletedAt"]):
-        by_id.setdefault(note["topicId"], []).append(note)
+        suffix = restore_suffix({each["name"]: each["value"] for each in note["configs"]})
+        copies.setdefault(note["topicId"] + suffix, []).append(note)
+    return copies
+
+
+def deleted_topics(notes: Iterable[Message]) -> list[DeletedTopic]:
+    """Add up each of the `kept_copies`. An id keeps its suffix only where it would be ambiguous."""
+    copies = kept_copies(notes)
+    counts = Counter(own[-1]["topicId"] for own in copies.values())
     return [
         DeletedTopic(
             own[-1]["topic"],
-            topic_id,
+            key if counts[own[-1]["topicId"]] > 1 else own[-1]["topicId"],
             datetime.fromtimestamp(own[-1]["deletedAt"] / 1000, timezone.utc),
             max(note["partitionCount"] for note in own),
             sum(note["sizeBytes"] for note in own),
         )
-        for topic_id, own in by_id.items()
+        for key, own in copies.items()
     ]
 
 
