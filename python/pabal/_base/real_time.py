@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterator
 from typing import TypeVar
 
 __all__ = [
+    "answer_seconds",
     "attempts",
     "backoff",
     "is_readable_by",
@@ -85,6 +86,20 @@ def attempts(deadline: float, first: float = 0.001, longest: float = 0.005) -> I
             return
         failures += 1
         time.sleep(min(backoff(failures, first, longest), left))
+
+
+def answer_seconds(timeout: float, deadline: float) -> float:
+    """Seconds to wait for the answer to a request that is repeated until its deadline.
+
+    A silent server gets a quarter of the time-out, then a half, and then all of it. So its
+    successor is asked soon, and a server that is merely slow still succeeds.
+
+    Examples
+    --------
+    >>> round(answer_seconds(400, monotonic() + 400), -2), answer_seconds(400, monotonic())
+    (100.0, 400)
+    """
+    return min(timeout, timeout * 1.25 - min(time_until(deadline), timeout))
 
 
 def is_true_by(deadline: float, condition: Callable[[], bool]) -> bool:

@@ -2,20 +2,33 @@
 
 from __future__ import annotations
 
+import math
 import os
 import re
+import threading
 import uuid
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from copy import copy
 from datetime import timedelta
 from pathlib import Path
+from typing import Any
 
 from pabal._base.durability import sync_file, sync_folder
 from pabal._base.libraries import library
 
 # Few, so that a worker can show the error while it retries by itself.
-_S3_RETRIES = {"max_retries": 2, "retry_timeout": timedelta(seconds=30)}
+_S3_RETRIES = 2
+_S3_SECONDS, _LONGEST_SECONDS = 120.0, 86_400.0
+# obstore has a response's status only in the text of its error.
+_STATUS = re.compile(r"status(?: code:)? (\d{3}) [A-Z<]")
+_PASSING_STATUS = re.compile(r"408|409|429|5(?!01)\d\d")
+_PASSING_TEXT = re.compile(r"HTTP error|<Code>(RequestTimeout|InternalError|SlowDown)<")
+
+
+class StoreBusyError(OSError):
+    """The store has not answered, or asks for the request to be repeated."""
 
 
 def check_location(path: str, settings: Mapping[str, str], error: type[ValueError]) -> None:
@@ -49,6 +62,10 @@ class Store(ABC):
     @abstractmethod
     def delete(self, name: str) -> None:
         """Remove a file, if it exists."""
+
+    def within(self, seconds: float) -> Store:
+        """Return a view that waits about this long for a server's response."""
+        return self
 
 
 class LocalStore(Store):
@@ -108,16 +125,36 @@ class S3Store(Store):
     def __init__(self, url: str, settings: Mapping[str, str]) -> None:
         self._url = url.rstrip("/")
         self._errors = library("obstore.exceptions", "obstore")
+        self._settings = settings
+        self._seconds = _S3_SECONDS
+        self._clients: dict[float, Any] = {}  # By their time-outs. Views share them.
+        self._lock = threading.Lock()
+
+    def within(self, seconds: float) -> Store:
+        view = copy(self)
+        # Each time-out needs a client of its own, so there are only a few.
+        view._seconds = 2.0 ** math.ceil(math.log2(min(max(seconds, 1), _LONGEST_SECONDS)))
+        return view
+
+    @property
+    def _store(self) -> Any:
+        with self._lock:
+            if self._seconds not in self._clients:
+                self._clients[self._seconds] = self._connect(timedelta(seconds=self._seconds))
+            return self._clients[self._seconds]
+
+    def _connect(self, timeout: timedelta) -> Any:
         bucket, _, prefix = self._url.removeprefix("s3://").partition("/")
-        options: dict[str, object] = {"timeout": timedelta(minutes=2)}
-        if settings.get("endpoint", os.environ.get("AWS_ENDPOINT_URL", "")).startswith("http://"):
+        options: dict[str, object] = {"timeout": timeout}
+        endpoint = self._settings.get("endpoint", os.environ.get("AWS_ENDPOINT_URL", ""))
+        if endpoint.startswith("http://"):
             options["allow_http"] = True
-        self._store = library("obstore.store", "obstore").S3Store(
+        return library("obstore.store", "obstore").S3Store(
             bucket,
             prefix=prefix or None,
             client_options=options,
-            retry_config=_S3_RETRIES,
-            **settings,
+            retry_config={"max_retries": _S3_RETRIES, "retry_timeout": timeout / 4},
+            **self._settings,
         )
 
     def names(self, folder: str) -> Iterator[str]:
@@ -134,7 +171,9 @@ class S3Store(Store):
         with self._explained("write", name):
             try:
                 self._store.put(name, b"".join([data, *more]), mode="create")
-            except self._errors.AlreadyExistsError:
+            except self._errors.AlreadyExistsError as error:
+                if _may_pass(str(error)):  # After a 409, the object need not exist.
+                    raise
                 return False
         return True
 
@@ -148,5 +187,12 @@ class S3Store(Store):
             yield
         except (self._errors.BaseError, FileNotFoundError) as error:
             reason = " ".join(str(error).partition("Debug source:")[0].split())
-            kind = FileNotFoundError if isinstance(error, FileNotFoundError) else OSError
-            raise kind(f"cannot {action} {self._url}/{name}: {reason}") from None
+            message = f"cannot {action} {self._url}/{name}: {reason}"
+            if isinstance(error, FileNotFoundError):
+                raise FileNotFoundError(message) from None
+            raise (StoreBusyError if _may_pass(reason) else OSError)(message) from None
+
+
+def _may_pass(reason: str) -> bool:
+    status = _STATUS.search(reason)
+    return bool((status and _PASSING_STATUS.fullmatch(status[1])) or _PASSING_TEXT.search(reason))

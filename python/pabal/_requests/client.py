@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from pabal import _core
 from pabal._base.local_clusters import Address, located
-from pabal._base.real_time import backoff, monotonic, time_until
+from pabal._base.real_time import answer_seconds, backoff, monotonic, time_until
 
 if TYPE_CHECKING:
     from pabal._client.client_security import ClientSecurity
@@ -25,13 +25,15 @@ Refusals = dict[Hashable, "KafkaError"]
 
 _FIRST_PAUSE_SECONDS = 0.005  # New topics are known to all brokers after about this time.
 _LONGEST_PAUSE_SECONDS = 0.1
+_MOST_THROTTLED_SECONDS = 300.0  # A batch that exceeds a whole quota is throttled for ever.
 _LEADER_NOT_AVAILABLE = 5  # Such a topic exists.
 
 
 class Client:
     """Connections that threads may share. Each request on them may take ``timeout`` seconds.
 
-    `within`, `patient`, `without_retries` and `remembering` return a view on the same connections.
+    `within`, `patient`, `unattended`, `without_retries` and `remembering` return a view on the
+    same connections.
 
     Attributes
     ----------
@@ -44,6 +46,8 @@ class Client:
     is_patient : bool
         Whether the view waits for leaders, and repeats requests that were lost or timed out. Other
         views leave that to a caller who can show a partial result.
+    is_unattended : bool
+        Whether the view also outlasts silent brokers, quotas and a restart of the whole cluster.
     """
 
     def __init__(
@@ -62,7 +66,7 @@ class Client:
         self.versions: dict[tuple[int, str], int] = {}
         self.silent: dict[int, KafkaError] | None = None
         self.refusals: Refusals | None = None
-        self.is_patient = False
+        self.is_patient = self.is_unattended = False
         self._deadline: float | None = None
         self._security: ClientSecurity | None = None
 
@@ -92,6 +96,13 @@ class Client:
         """The seconds that a request may take if it starts now."""
         return self.timeout if self._deadline is None else time_until(self._deadline)
 
+    @property
+    def answer_seconds(self) -> float:
+        """The seconds to wait for one response."""
+        if self.is_unattended and self._deadline is not None:
+            return answer_seconds(self.timeout, self._deadline)
+        return self.left
+
     def within(self, seconds: float | None = None) -> Client:
         """Return a view whose requests together end within ``seconds``, by default `left`."""
         view = copy(self)
@@ -106,6 +117,7 @@ class Client:
         """
         view = copy(self)
         view.timeout, view._deadline, view.silent = timeout, None, {}
+        view.is_unattended = False
         return view
 
     def patient(self, seconds: float) -> Client:
@@ -113,6 +125,23 @@ class Client:
         view = self.within(seconds)
         view.is_patient = True
         return view
+
+    def unattended(self) -> Client:
+        """Return a patient view for a long job, all of whose requests can safely be repeated.
+
+        Each request has ``timeout`` seconds of its own, to which a quota's pauses are added.
+        """
+        view = copy(self)
+        view._deadline, view.is_patient, view.is_unattended = None, True, True
+        return view
+
+    def repeats_after(self, error: KafkaError) -> bool:
+        """Return whether this view sends a request again that has got no response."""
+        from pabal import errors
+
+        if isinstance(error, errors.BrokerNotAvailableError | errors.RequestTimedOutError):
+            return self.is_unattended
+        return self.is_patient and isinstance(error, errors.NetworkError)
 
     def remembering(self, refusals: Refusals) -> Client:
         """Return a view that does not provoke a refusal again, because brokers log each one."""
@@ -130,19 +159,23 @@ class Client:
         view = self.within()
         for _ in view.attempts():
             try:
-                return self.connections.metadata(topics, with_partitions, view.left)
-            except errors.NetworkError as error:
+                return self.connections.metadata(topics, with_partitions, view.answer_seconds)
+            except errors.KafkaError as error:
                 failure = error
-                if not self.is_patient:
+                if not self.repeats_after(error):
                     break
         raise failure
 
     def attempts(self, least_pause: Callable[[], float] = float) -> Iterator[int]:
         """Count attempts, with growing pauses, until the deadline of a view from `within`."""
+        throttled = 0.0
         for attempt in count():
             yield attempt
             pause = backoff(attempt + 1, _FIRST_PAUSE_SECONDS, _LONGEST_PAUSE_SECONDS)
             wait = max(pause, least_pause())
+            throttled += least_pause()
+            if self.is_unattended and self._deadline and throttled < _MOST_THROTTLED_SECONDS:
+                self._deadline += least_pause()
             # An attempt without time to succeed would only report its own time-out.
             if self.silent is not None or wait + pause >= self.left:
                 return

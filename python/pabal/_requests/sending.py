@@ -206,6 +206,7 @@ class _Call(Generic[K]):
 
     def attempt(self, brokers: Mapping[K, int | KafkaError] | None, *, is_retry: bool) -> None:
         subjects, self.pending = self._not_refused(self.pending), []
+        self.throttled_seconds = 0.0
         if brokers is None:
             try:
                 brokers = self._api.route.find(self._client, subjects, is_retry)
@@ -244,7 +245,7 @@ class _Call(Generic[K]):
         client, api = self._client, self._api
         timeout = {}
         if any(field.name == "timeoutMs" for field in self._request_layout.fields):
-            timeout["timeoutMs"] = int(min(max(client.left * 1000, 1), INT32))
+            timeout["timeoutMs"] = int(min(max(client.answer_seconds * 1000, 1), INT32))
         requests: list[tuple[int | bytes, ...]] = []
         asked = []
         for broker, subjects in by_broker.items():
@@ -256,7 +257,7 @@ class _Call(Generic[K]):
                 requests.append((broker, self._key, version, *pieces))
                 asked.append((broker, version, own))
         unsent: dict[int, list[K]] = {}
-        answers = client.connections.exchange(requests, client.left)
+        answers = client.connections.exchange(requests, client.answer_seconds)
         for (broker, guess, own), (code, address, version, body) in zip(
             asked, answers, strict=True
         ):
@@ -279,7 +280,8 @@ class _Call(Generic[K]):
 
     def _answered(self, broker: int, address: str, subjects: list[K], response: Message) -> None:
         api, found, failures = self._api, self.results.found, self.results.errors
-        self.throttled_seconds = response.get("throttleTimeMs", 0) / 1000  # KIP-599.
+        throttled = response.get("throttleTimeMs", 0) / 1000  # KIP-599.
+        self.throttled_seconds = max(self.throttled_seconds, throttled)
         parts: Mapping[K, Message | KafkaError] = (
             dict.fromkeys(subjects, response)
             if response.get("errorCode")
@@ -291,6 +293,10 @@ class _Call(Generic[K]):
                 found[subject] = part
                 if failures:
                     failures.pop(subject, None)
+                continue
+            if part is None and throttled:  # A fetch over its quota gets no partitions (KIP-219).
+                used_up = errors.ThrottlingQuotaExceededError("the client's quota is used up")
+                self._fail(subject, api.explain(subject, used_up), retry=True)
                 continue
             error = self._error_of(subject, part)
             if isinstance(error, api.route.passing) and isinstance(subject, tuple):
@@ -319,7 +325,7 @@ class _Call(Generic[K]):
             return
         for subject in subjects:
             self.results.errors.setdefault(subject, error)  # An earlier error explains more.
-        if self._client.is_patient and isinstance(error, errors.NetworkError):
+        if self._client.repeats_after(error):
             self.pending += subjects
             return
         if broker == _ANY:
