@@ -1,4 +1,4 @@
-"""What backups in a folder cost: processor time, memory, and the start of a test."""
+"""What backups cost: processor time, memory, a year of nights, and the start of a test."""
 
 from __future__ import annotations
 
@@ -15,10 +15,13 @@ from benchmarks.damage import running
 from benchmarks.load import touch_free_memory
 from benchmarks.options import Options
 from benchmarks.report import Report
+from support.bucket import Bucket
 from support.server_processes import Server
 
 RECORD_BYTES = 1000
 PARTITIONS = 12
+QUIET_PARTITIONS = 200
+STORE_SECONDS = 0.02
 # The peak that wait4 reports would include the memory of this process before the exec.
 COMMAND = """import sys
 from pabal.command.cli import main
@@ -75,9 +78,39 @@ def opening(report: Report, _: Options, folder: Path) -> None:
     report.add("Cluster(restore=…) of 10,000 records, s", "pabal", seconds, "≤ 0.3")
 
 
+def nights(report: Report, options: Options, folder: Path) -> None:
+    """Compares one full backup with 365 runs that each add a record to each partition."""
+    count = min(365, -(-options.records // QUIET_PARTITIONS)) if options.records else 365
+    with pabal.Cluster() as cluster, cluster.producer() as producer:
+        cluster.create_topic("log", QUIET_PARTITIONS)
+        for _ in range(count):
+            for index in range(QUIET_PARTITIONS):
+                producer.send("log", bytes(100), partition=index)
+            producer.flush()
+            pabal.backup(cluster, folder)
+            pabal.Backups(folder).prune(keep=1, force=True)
+        pabal.backup(cluster, folder, full=True)
+    seconds = {count: 0.0, count + 1: 0.0}
+    with Bucket() as bucket:
+        for path in folder.glob("*/*"):
+            bucket.objects[f"shop/{path.relative_to(folder)}"] = path.read_bytes()
+        bucket.backups.verify()  # Opens the connections.
+        bucket.fault = lambda _: time.sleep(STORE_SECONDS)
+        for number in [*seconds] * 3:
+            with pabal.Cluster() as target:
+                began = time.perf_counter()
+                pabal.restore(bucket.backups, target, number=number)
+                seconds[number] += time.perf_counter() - began
+                assert target.topic("log").offsets() == ((0, count),) * QUIET_PARTITIONS
+    nightly, full = (path.stat().st_size for path in sorted(folder.glob("backups/*")))
+    title = f"after {count} nights / of a full backup"
+    report.add(f"time of a restore {title}", "pabal", seconds[count] / seconds[count + 1], "≤ 2")
+    report.add(f"size of the manifest {title}", "pabal", nightly / full, "≤ 3")
+
+
 def run(options: Options) -> None:
     """Prints the table."""
-    parts, report = {"copying": copying, "opening": opening}, Report("Backups")
+    parts, report = {"copying": copying, "nights": nights, "opening": opening}, Report("Backups")
     for name in options.select(parts):
         for _ in range(options.runs):
             with tempfile.TemporaryDirectory() as folder:

@@ -3,6 +3,7 @@
 import pytest
 
 from links.clusters import small_cluster
+from support.bucket import Bucket
 
 
 @pytest.fixture
@@ -21,3 +22,13 @@ def empty():
 @pytest.fixture
 def folder(tmp_path):
     return tmp_path / "backups"
+
+
+@pytest.fixture
+def bucket(monkeypatch):
+    """Also gives commands its endpoint and login."""
+    monkeypatch.setenv("NO_PROXY", "127.0.0.1")
+    with Bucket() as server:
+        for name, value in server.login.items():
+            monkeypatch.setenv("AWS_" + name.upper().replace("ENDPOINT", "ENDPOINT_URL"), value)
+        yield server

@@ -6,7 +6,8 @@ from datetime import datetime, timedelta, timezone
 import pytest
 
 import pabal
-from backups.contents import committed, values
+from backups.contents import committed, table, values
+from backups.later_runs_test import COMPACTED, compact_away, put
 from pabal import _requests
 from pabal.backups.manifest import Manifest, Remarks, SavedLog, SavedTopic
 from pabal.backups.rewinding import _Commit, _keep_whole
@@ -126,3 +127,37 @@ def test_markers_on_both_sides_of_the_time_are_undone_or_named(first_marker, und
     _keep_whole(manifest, 7, commits, until=5000)
     assert logs[0].undone == undone
     assert ("ledger-1 at offset 1" in str(manifest.remarks.problems)) == (not undone)
+
+
+def test_compaction_costs_no_key_of_the_backup_before(shop, empty, folder):
+    shop.create_topic("stock", compact=True, config=COMPACTED)
+    put(shop, b"tea", b"good"), put(shop, b"rice", b"good")
+    pabal.backup(shop, folder)
+    put(shop, b"pie", b"good")
+    until = moment(shop)
+    put(shop, b"tea", b"bad")
+    compact_away(shop, put(shop, b"rice", None))
+    pabal.backup(shop, folder)
+    with pytest.warns(RuntimeWarning, match="may be as in backup 1, .*: stock-0"):
+        pabal.restore(folder, empty, until=until)
+    assert table(empty, "stock") == dict.fromkeys([b"tea", b"rice", b"pie"], b"good")
+
+
+def test_each_day_returns_although_objects_are_merged_and_records_expire(shop, empty, folder):
+    days = {}
+    with shop.producer(transactional_id="till") as till, shop.admin() as admin:
+        for day in range(7):
+            pabal.backup(shop, folder)
+            with till.transaction():
+                till.send("orders", b"%d" % day)
+            shop.wait_until(lambda day=day: shop.topic("orders").offsets()[0][1] == 5 + 3 * day)
+            days[moment(shop)] = values(shop, "orders")
+            shop.topic("orders").write([b"evening"])
+            admin.delete_records({("orders", 0): day})
+    pabal.backup(shop, folder)
+    (folder / "backups" / "00000005.json").write_text("")
+    for day, (until, wanted) in enumerate(days.items()):
+        if day not in (3, 4):  # These need the damaged manifest.
+            pabal.restore(folder, empty, until=until)
+            assert values(empty, "orders") == wanted
+            empty.delete_topic("orders")

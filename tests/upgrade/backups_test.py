@@ -55,6 +55,17 @@ def test_a_backup_is_verified_pruned_and_restored(archive, tmp_path):
         assert admin.describe_quotas()[0].limits == {"producer_byte_rate": 1e6}
 
 
+@pytest.mark.parametrize("archive", ARCHIVES, ids=lambda path: path.name)
+def test_a_restored_cluster_continues_the_path(archive, tmp_path):
+    backups = pabal.Backups(unpack(archive, tmp_path))
+    with secured(restore=backups) as cluster:
+        cluster.topic("orders").write(["new"])
+        pabal.backup(cluster, backups)
+    assert (backups.verify(), backups.prune(keep=1)) == ([1, 2, 3], [1, 2])
+    with secured(restore=backups) as cluster:
+        assert cluster.topic("orders").read().values == ["tea", "rice", "soup", "new"]
+
+
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as home, tarfile.open(sys.argv[1], "w:xz") as packed:
         write(home)

@@ -30,7 +30,9 @@ def backup(
     topics: Patterns = None,
     exclude: Patterns = None,
     groups: Patterns = None,
+    since: str | date | timedelta | None = None,
     full: bool = False,
+    force: bool = False,
     timeout: Duration = 30.0,
     **config: Unpack[AdminSettings],
 ) -> Report:
@@ -44,10 +46,15 @@ def backup(
         A folder, or ``s3://bucket/prefix``.
     topics, exclude, groups : str or list of str, optional
         Regular expressions that match whole names. By default, everything is saved.
+    since : str, datetime or timedelta, optional
+        Save only the records from this time on, such as those of the last ``"2h"``. Compacted
+        topics are saved whole.
     full : bool
         Use nothing of earlier backups, for example because they are damaged.
+    force : bool
+        Go on although the cluster lacks the topics of the previous backup.
     timeout : str, timedelta or float
-        How long to wait for the cluster without progress, in seconds.
+        How long to wait for the cluster or the store without progress, in seconds.
     **config
         The settings of `pabal.Admin`, for TLS and the login.
 
@@ -70,10 +77,12 @@ def backup(
         raise TypeError(
             f"backup() deletes nothing: write pabal.Backups(path).prune({min(wrong)}=…)"
         )
-    repository, selection = repository_at(path), Selection(topics, exclude, groups)
+    patience, start = seconds(timeout, "timeout"), time_limit(since, "since")
+    repository, selection = repository_at(path, patience), Selection(topics, exclude, groups)
+    full, force = flag(full, "full"), flag(force, "force")
     with closing(Client.configured(cluster, config)) as client:
-        client.timeout = seconds(timeout, "timeout")
-        return warn_of(save(client, repository, selection, full=flag(full, "full")))
+        client.timeout = patience
+        return warn_of(save(client, repository, selection, since=start, full=full, force=force))
 
 
 def restore(
@@ -119,10 +128,11 @@ def restore(
     >>> cluster.topic("orders").offsets()
     ((0, 1),)
     """
-    repository, selection = repository_at(path), Selection(topics, exclude, groups)
+    patience = seconds(timeout, "timeout")
+    repository, selection = repository_at(path, patience), Selection(topics, exclude, groups)
     limit, acls = time_limit(until), None if acls is None else flag(acls, "acls")
     with closing(Client.configured(cluster, config)) as client:
-        client.timeout = seconds(timeout, "timeout")
+        client.timeout = patience
         return warn_of(
             restore_into(client, repository, selection, number=number, until=limit, acls=acls)
         )

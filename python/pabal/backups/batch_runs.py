@@ -37,18 +37,19 @@ class Run(NamedTuple):
         found = _core.scan_batches(content, start, bound)
         return cls(start, content[: found[0]], *found[1:])
 
+    def split(self, offset: int) -> tuple[Run, Run]:
+        """Return the batches that lie below an offset, and the others."""
+        head = Run.of(self.content, self.start, offset)
+        return head, Run.of(self.content[len(head.content) :], head.end)
+
     def last_batch(self) -> int:
         """Return a checksum by which the last batch can be recognized."""
         return _core.crc32c(self.content[self.last_position :])
 
 
-def reuse_buffers() -> None:
-    """Let the allocator keep freed runs, instead of mapping fresh pages for each.
-
-    glibc keeps blocks up to the size of the largest that was freed; see mallopt(3). This one is
-    never touched, and so costs no memory.
-    """
-    bytes(24 << 20)
+def batches_from(content: bytes, start: int, offset: int) -> bytes:
+    """Return what was fetched at ``start``, without the batches that lie below an offset."""
+    return content[_core.scan_batches(content, start, offset)[0] :] if start < offset else content
 
 
 def is_marker(batch: Batch) -> bool:

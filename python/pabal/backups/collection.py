@@ -12,9 +12,9 @@ from pabal._base.duration import Duration, seconds
 from pabal._base.notices import warn
 from pabal._base.real_time import since_1970
 from pabal._base.stores import LocalStore, S3Store, check_location
+from pabal.backups.pruning import prune
 from pabal.backups.reports import BackupError, DamageError, Report, report_of
 from pabal.backups.repository import Repository
-from pabal.display import progress_line
 
 _FAULTS_SHOWN = 10
 
@@ -68,17 +68,17 @@ class Backups:
             store = S3Store(path, settings) if is_bucket else LocalStore(Path(path).expanduser())
         except ImportError as error:
             raise BackupError(f"cannot use {path}: {error}") from None
-        self._repository = Repository(path.rstrip("/"), store)
+        self._path, self._store = path.rstrip("/"), store
 
     def __repr__(self) -> str:
-        return f"<pabal.Backups {self._repository.path!r}>"
+        return f"<pabal.Backups {self._path!r}>"
 
     def list(self) -> builtins.list[Report]:
         """Return the report of each backup, oldest first, and warn of damaged manifests."""
-        reports = []
-        for number in self._repository.existing():
+        repository, reports = repository_at(self), []
+        for number in repository.existing():
             try:
-                reports.append(report_of(self._repository.manifest(number)))
+                reports.append(report_of(repository.manifest(number)))
             except DamageError as error:
                 warn(str(error))
         return reports
@@ -91,8 +91,9 @@ class Backups:
         BackupError
             If an object is missing, damaged or of a newer format, or if there is no backup.
         """
-        numbers = self._repository.existing(number)
-        if unfinished := self._repository.unfinished_after(numbers[-1]):
+        repository = repository_at(self)
+        numbers = repository.existing(number)
+        if unfinished := repository.unfinished_after(numbers[-1]):
             warn(
                 f"backup {unfinished} has data but no manifest: its run was killed or has not "
                 "finished yet, or the manifest was deleted"
@@ -101,7 +102,7 @@ class Backups:
         successors = {each + 1 for each in numbers[:-1]}
         numbers = sorted({*numbers, *successors}) if number is None else [number]
         checked: dict[str, str] = {}
-        faults = {number: self._faults(number, checked) for number in numbers}
+        faults = {number: _faults(repository, number, checked) for number in numbers}
         if broken := [str(number) for number in numbers if faults[number]]:
             texts = [*dict.fromkeys(text for own in faults.values() for text in own)]
             if more := texts[_FAULTS_SHOWN:]:
@@ -112,27 +113,13 @@ class Backups:
             )
         return numbers
 
-    def _faults(self, number: int, checked: dict[str, str]) -> builtins.list[str]:
-        """Backups share objects, so ``checked`` keeps the fault of each, or an empty text."""
-        try:
-            manifest = self._repository.manifest(number)
-        except DamageError as error:
-            return [str(error)]
-        objects = manifest.objects()
-        topics = {topic.id: name for name, topic in manifest.topics.items()}
-        unread = [name for name in objects if name not in checked]
-        with progress_line() as show:
-            for done, name in enumerate(unread):
-                show(done / len(unread), f"backup {number}: {done} of {len(unread)} objects")
-                try:
-                    self._repository.read_chunk(name, objects[name])
-                    checked[name] = ""
-                except DamageError as error:
-                    checked[name] = f"topic {topics[name.split('.')[1]]}: {error}"
-        return [checked[name] for name in objects if checked[name]]
-
     def prune(
-        self, *, keep: int | None = None, older_than: Duration | None = None, dry_run: bool = False
+        self,
+        *,
+        keep: int | None = None,
+        older_than: Duration | None = None,
+        dry_run: bool = False,
+        force: bool = False,
     ) -> builtins.list[int]:
         """Delete old backups and the data that only they use, and return their numbers.
 
@@ -146,10 +133,18 @@ class Backups:
             Younger backups stay, such as those of the last ``"30d"``.
         dry_run : bool
             Delete nothing.
+        force : bool
+            Delete backups even if they may be the last good copy.
+
+        Raises
+        ------
+        BackupError
+            If all backups that would stay are damaged, or no later backup has any topic of one
+            that would be deleted.
         """
         if keep is None and older_than is None:
             raise ValueError("say which backups stay: keep a number, or prune older than an age")
-        repository = self._repository
+        repository = repository_at(self)
         numbers = repository.existing()
         deleted = numbers[: -1 if keep is None else -whole(keep, "keep", 1)]
         if older_than is not None:
@@ -157,13 +152,22 @@ class Backups:
             old = takewhile(lambda manifest: manifest.time < limit, repository.intact(numbers))
             last = max((manifest.number for manifest in old), default=0)
             deleted = [number for number in deleted if number <= last]
-        repository.prune(deleted, numbers[len(deleted) :], dry_run=flag(dry_run, "dry_run"))
+        dry_run, force = flag(dry_run, "dry_run"), flag(force, "force")
+        prune(repository, deleted, numbers[len(deleted) :], dry_run=dry_run, force=force)
         return deleted
+
+
+def _faults(repository: Repository, number: int, checked: dict[str, str]) -> list[str]:
+    try:
+        return repository.faults(repository.manifest(number), checked)
+    except DamageError as error:
+        return [str(error)]
 
 
 Location = str | os.PathLike[str] | Backups
 
 
-def repository_at(location: Location) -> Repository:
-    """Return the objects at a path."""
-    return (location if isinstance(location, Backups) else Backups(location))._repository
+def repository_at(location: Location, timeout: float = 30.0) -> Repository:
+    """Return the objects at a path. A request that fails is repeated for ``timeout`` seconds."""
+    backups = location if isinstance(location, Backups) else Backups(location)
+    return Repository(backups._path, backups._store, timeout)

@@ -45,7 +45,9 @@ def take_cut(source: Source, copies: LogCopies) -> Cut:
     """Return an exact cut, or else one whose problems name the transactions that it may split."""
     reason = f"grant Read on the topics {STATE_TOPIC} and {OFFSETS_TOPIC}"
     cut = None
-    if STATE_TOPIC in source.topics:
+    if broken := [at for at in source.unreadable if at.topic in (STATE_TOPIC, OFFSETS_TOPIC)]:
+        reason = f"{names_of(broken)} cannot be read"
+    elif STATE_TOPIC in source.topics:
         try:
             cut = _exact_cut(source, copies)
             reason = "transactions did not end in time; back up again"

@@ -15,8 +15,8 @@ class Progress:
     """The positions of the selected groups in the selected topics."""
 
     def __init__(self, source: Source) -> None:
-        self._selection = source.selection
-        self._partitions = set(source.partitions(source.selected))
+        self._selection, selected = source.selection, set(source.selected)
+        self._partitions = {at for at in source.leader_epochs if at.topic in selected}
         self.positions: dict[str, dict[tuple[str, int], Position]] = {}
         self.queues: set[str] = set()
         self.problems: list[str] = []
@@ -56,7 +56,7 @@ def read_progress(source: Source) -> Progress:
 def _all_groups(source: Source) -> list[GroupListing]:
     client = source.client
     if _requests.topics.leaderless_replicas(client, OFFSETS_TOPIC):
-        raise Changed(f"a partition of {OFFSETS_TOPIC} has no leader")
+        source.offsets(source.partitions([OFFSETS_TOPIC]))  # Waits for leaders, or does without.
     brokers = _requests.cluster.running_brokers(client)
     listed = _requests.groups.list_by_broker(client.without_retries(client.left / 2), brokers)
     try:

@@ -5,16 +5,22 @@ What was deleted or changed between them may be the very mistake that the restor
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from pabal.backups.batch_runs import Run
-from pabal.backups.manifest import Manifest, SavedLog, object_name
+from pabal.backups.manifest import Chunk, Manifest, SavedLog, object_name
 from pabal.backups.reports import names_of
 from pabal.backups.repository import Repository
 from pabal.descriptions import TopicPartition
+from pabal.files.batches import batch_in
 
 
-def join(repository: Repository, later: Manifest, earlier: Manifest) -> dict[TopicPartition, int]:
+def join(
+    repository: Repository, later: Manifest, earlier: Manifest, until: int
+) -> dict[TopicPartition, int]:
     """Change the later manifest, and return where the logs of the earlier one end."""
-    (problems, notes), outdated, shortened = later.remarks, [], []
+    (problems, notes), outdated = later.remarks, []
+    logs: dict[TopicPartition, SavedLog] = {}  # The earlier ones whose topics go on.
     for name, old in earlier.topics.items():
         topic = later.topics.get(name)
         if not topic or topic.id != old.id or len(topic.partitions) < len(old.partitions):
@@ -30,9 +36,21 @@ def join(repository: Repository, later: Manifest, earlier: Manifest) -> dict[Top
             )
         epoch = max(old.leader_epoch, topic.leader_epoch)
         later.topics[name] = old._replace(leader_epoch=epoch, partitions=topic.partitions)
-        for index, before in enumerate(old.partitions):
-            log = _continued(repository, topic.id, index, before, topic.partitions[index])
-            topic.partitions[index] = log or before
+        logs |= {TopicPartition(name, index): log for index, log in enumerate(old.partitions)}
+
+    def continued(at: TopicPartition) -> SavedLog | None:
+        topic = later.topics[at.topic]
+
+        def read(chunk: Chunk) -> bytes:
+            return repository.read_chunk(object_name(topic.id, at.partition, chunk), chunk)
+
+        return _continued(read, logs[at], topic.partitions[at.partition], until)
+
+    shortened = []
+    with repository.transfers() as transfers:
+        joined = transfers.map(continued, logs, later.largest_chunk_bytes)
+        for ((name, index), before), log in zip(logs.items(), joined, strict=True):
+            later.topics[name].partitions[index] = log or before
             if log is None:
                 outdated.append(f"{name}-{index}")
             elif log.start > before.start:
@@ -51,19 +69,28 @@ def join(repository: Repository, later: Manifest, earlier: Manifest) -> dict[Top
 
 
 def _continued(
-    repository: Repository, topic_id: str, index: int, before: SavedLog, log: SavedLog
+    read: Callable[[Chunk], bytes], before: SavedLog, log: SavedLog, until: int
 ) -> SavedLog | None:
-    """Return the later log, if possible with the earlier start; None if it has another history."""
+    """Return the earlier log and what follows it; None if the later one has another history.
+
+    The first of the later chunks may begin before the earlier log ends.
+    """
     if log.end < before.end or (before.chunks and log.start > before.end):
         return None
     if not before.chunks:
         return log
     newer = [chunk for chunk in log.chunks if chunk.end > before.end]
     is_adjacent = log.start == before.end == (newer[0].start if newer else log.end)
-    if before.chunks[-1] in log.chunks or is_adjacent:
-        return log._replace(start=before.start, chunks=before.chunks + newer)
-    # It was stored anew. After compaction, no batch can show that it is still the same log.
-    chunk = next(chunk for chunk in log.chunks if chunk.end >= before.end)
-    content = repository.read_chunk(object_name(topic_id, index, chunk), chunk)
-    run = Run.of(content, chunk.start, before.end)
-    return log if run.has_gaps or run.last_batch() == before.chunks[-1].last_batch else None
+    if before.chunks[-1] not in log.chunks and not is_adjacent:
+        chunk = next(chunk for chunk in log.chunks if chunk.end >= before.end)
+        known, rest = Run.of(read(chunk), chunk.start).split(before.end)
+        # After compaction, no batch can show that it is still the same log.
+        if not known.has_gaps and known.last_batch() != before.chunks[-1].last_batch:
+            return None
+        if log.start <= before.start and all(each.max_timestamp < until for each in log.chunks):
+            return log  # Nothing was written after the time, so compaction has lost nothing.
+        if rest.content:
+            if batch_in(rest.content).base_offset < before.end:
+                return None
+            newer[0] = chunk._replace(has_gaps=Run.of(rest.content, before.end).has_gaps)
+    return log._replace(start=before.start, chunks=before.chunks + newer)

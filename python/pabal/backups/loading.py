@@ -7,18 +7,17 @@ from typing import NamedTuple
 
 from pabal import _core, _requests, errors
 from pabal._requests import Client
+from pabal._requests.configs import RESTORE_LINK
 from pabal._requests.results import Message
 from pabal._requests.routes import LEADER, by_topic, of_partition
 from pabal._requests.sending import Api, ask
-from pabal.backups.batch_runs import Run, abort_marker, head_of, reuse_buffers
+from pabal.backups.batch_runs import Run, abort_marker, batches_from, head_of
 from pabal.backups.manifest import Chunk, Manifest, SavedLog, object_name
 from pabal.backups.reports import BackupError, names_of, report_of
 from pabal.backups.repository import Repository
 from pabal.descriptions import TopicPartition
 from pabal.display import progress_line, size_text
 from pabal.files.batches import Batch, batch_in, batches_in
-
-RESTORE_LINK = "(restore)"  # See cpp/metadata/restores.h.
 
 _REQUEST_BYTES = 4 << 20
 _PRODUCE = Api(
@@ -46,15 +45,20 @@ def load(client: Client, repository: Repository, manifest: Manifest) -> set[Topi
 
     Each request waits for the replicas, and can be repeated.
     """
-    reuse_buffers()
     starts = {partition: log.start for partition, log in manifest.logs() if log.start}
-    _requests.offsets.delete_records(client.patient(client.timeout), starts).all()
+    _requests.offsets.delete_records(client, starts).all()
     total, done, sent = report_of(manifest).size_bytes, 0, 0
     pieces: dict[TopicPartition, _Piece] = {}
     aborted = {at for at, log in manifest.logs() if min(log.undone, default=log.end) < log.end}
-    with progress_line() as show:
-        for partition, log in manifest.logs():
-            for piece in _pieces(repository, manifest, partition, log):
+    objects = manifest.objects()
+    with progress_line() as show, repository.transfers() as downloads:
+        contents = downloads.map(
+            lambda name: repository.read_chunk(name, objects[name]),
+            objects,
+            lambda name: objects[name].size_bytes,
+        )
+        for partition, _ in manifest.logs():
+            for piece in _pieces(repository.path, contents, manifest, partition):
                 _core.disown_batches(piece.content)
                 if piece.is_abort:
                     aborted.add(partition)
@@ -72,14 +76,14 @@ def load(client: Client, repository: Repository, manifest: Manifest) -> set[Topi
 
 
 def _pieces(
-    repository: Repository, manifest: Manifest, partition: TopicPartition, log: SavedLog
+    path: str, contents: Iterator[bytes], manifest: Manifest, partition: TopicPartition
 ) -> Iterator[_Piece]:
     """Yield the batches of a log, and then a marker for each transaction that is still open."""
     topic = manifest.topics[partition.topic]
+    log = topic.partitions[partition.partition]
     end, open_epochs = log.start, dict[int, int]()
     for chunk in log.chunks:
-        name = object_name(topic.id, partition.partition, chunk)
-        content = repository.read_chunk(name, chunk)
+        content = batches_from(next(contents), chunk.start, end)  # Joined backups may overlap.
         if not chunk.has_transactions and chunk.end < log.end:
             yield _Piece(end, bytearray(content))
             end = chunk.end
@@ -87,7 +91,8 @@ def _pieces(
         try:
             run = _run_of(content, chunk, log)
         except ValueError as error:
-            raise BackupError(f"{repository.path}/data/{name} is damaged: {error}") from None
+            name = object_name(topic.id, partition.partition, chunk)
+            raise BackupError(f"{path}/data/{name} is damaged: {error}") from None
         if run.end > end:
             yield _Piece(end, bytearray(run.content))
             end = run.end
@@ -139,6 +144,6 @@ def _send(client: Client, manifest: Manifest, pieces: dict[TopicPartition, _Piec
             for part in topic["partitionResponses"]:
                 yield TopicPartition(names[topic["topicId"]], part["index"]), part
 
-    found = ask(client.patient(client.timeout), _PRODUCE, pieces, request, parts).all()
+    found = ask(client, _PRODUCE, pieces, request, parts).all()
     if short := [at for at, part in found.items() if part["baseOffset"] < pieces[at].start]:
         raise BackupError(f"{names_of(short)} lost records during the restore: run it again")

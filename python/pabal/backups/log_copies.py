@@ -2,27 +2,31 @@
 
 from __future__ import annotations
 
+import logging
 import math
 from collections import Counter
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
+from functools import partial
 
 from pabal import _core
-from pabal._base.arguments import LOG_START
 from pabal._base.real_time import monotonic
-from pabal.backups.batch_runs import Run, reuse_buffers
+from pabal.backups.batch_runs import Run
 from pabal.backups.manifest import Chunk, Manifest, object_name
-from pabal.backups.reports import names_of
-from pabal.backups.repository import Repository
+from pabal.backups.merging import CHUNK_BYTES, chunks_to_merge
+from pabal.backups.reports import BackupError, DamageError, names_of
+from pabal.backups.repository import Repository, ranges_of
 from pabal.backups.source import Changed, Offsets, Source, compacted_meanwhile
+from pabal.backups.transfers import Transfers
 from pabal.descriptions import TopicPartition
 from pabal.display import progress_line, size_text
 
-_CHUNK_BYTES = 4 << 20
-_HELD_BYTES = 32 << 20  # Short ends stay in memory, because a cut must not wait for the store.
+_HELD_BYTES = 24 << 20  # Short ends stay in memory, because a cut must not wait for the store.
 _COPIES_IN_A_ROW = 4
 _PROBE_BYTES = 64 << 10
 # A tombstone's life begins with the cleaning that removes its value, which itself takes time.
 _CLEANING_SECONDS = 60.0
+
+_log = logging.getLogger("pabal.backups")
 
 
 class LogCopy:
@@ -32,6 +36,8 @@ class LogCopy:
         self.topic_id = topic_id
         self.chunks = chunks
         self.held: list[Run] = []  # The batches after the chunks, which are not stored yet.
+        self.merged_bytes = 0
+        self.breaks: list[int] = []  # Where the next chunks have to end; the nearest is last.
         self.start = 0
         self.last_epoch = -1
         self.is_inherited = bool(chunks)  # From the previous backup, and not compared yet.
@@ -55,9 +61,14 @@ class LogCopy:
         stored = sum(chunk.record_count for chunk in self.chunks)
         return stored + sum(run.record_count for run in self.held)
 
+    @property
+    def held_bytes(self) -> int:
+        """The size of the batches that are not stored yet."""
+        return sum(len(run.content) for run in self.held)
+
     def clear(self) -> None:
         """Begin again at the log start offset."""
-        self.chunks, self.held = [], []
+        self.chunks, self.held, self.merged_bytes = [], [], 0
 
     def begin_at(self, start: int) -> None:
         """Take over the log start offset."""
@@ -72,27 +83,32 @@ class LogCopies:
     """The copies of all selected partitions, for the backup with this number."""
 
     def __init__(
-        self, source: Source, repository: Repository, number: int, previous: Manifest | None
+        self,
+        source: Source,
+        repository: Repository,
+        uploads: Transfers[None],
+        number: int,
+        previous: Manifest | None,
     ) -> None:
-        reuse_buffers()
         self._source = source
         self._repository = repository
+        self._uploads = uploads
         self._number = number
+        self._stored = repository.object_names()
+        self._leftovers = ranges_of(self._stored, number)  # Of runs that were cut off.
         self._tombstone_seconds: Mapping[str, float] = {}
         self._held_bytes = 0
         self.logs: dict[TopicPartition, LogCopy] = {}
         if previous is not None:
-            stored = repository.object_names()
             for partition, log in previous.logs():
                 topic_id = previous.topics[partition.topic].id
                 names = {object_name(topic_id, partition.partition, chunk) for chunk in log.chunks}
-                if names <= stored:
+                if names <= self._stored:
                     self.logs[partition] = LogCopy(topic_id, log.chunks)
 
-    def follow_metadata(self) -> None:
-        """Take over the source's present partitions, and their log start offsets."""
+    def follow_metadata(self, starts: Offsets) -> None:
+        """Take over the source's present partitions, and the offsets at which they begin."""
         source, logs = self._source, {}
-        starts = source.offsets(source.partitions(source.selected), LOG_START)
         for partition, start in starts.items():
             log, topic_id = self.logs.get(partition), source.topics[partition.topic].id
             if not log or log.topic_id != topic_id:
@@ -130,7 +146,8 @@ class LogCopies:
     def finish(self, ends: Offsets) -> None:
         """Copy the rest up to a cut, and store what is still in memory."""
         self._copy_all_of({partition: ends[partition] for partition in self.logs})
-        self._flush()
+        self._flush(self.logs)
+        self._uploads.wait()
 
     def _compacted(self) -> list[TopicPartition]:
         return [partition for partition in self.logs if partition.topic in self._tombstone_seconds]
@@ -188,6 +205,10 @@ class LogCopies:
             if (log := self.logs[partition]).is_empty:
                 log.seen = monotonic(), self._source.leader_epochs[partition]
                 log.last_epoch, log.has_crossed_gap = -1, False
+            # Chunks that end where those of the earlier run did need not be sent again.
+            leftovers = self._leftovers.get((log.topic_id, partition.partition), ())
+            usable = [at for at in leftovers if log.end <= at.start and at.stop <= ends[partition]]
+            log.breaks = sorted({end for at in usable for end in (at.start, at.stop)}, reverse=True)
         starts = {partition: self.logs[partition].end for partition in ends}
         epochs = {partition: self.logs[partition].last_epoch for partition in ends}
         total = sum(max(ends[partition] - start, 0) for partition, start in starts.items())
@@ -209,23 +230,60 @@ class LogCopies:
 
     def _add(self, partition: TopicPartition, run: Run) -> None:
         log = self.logs[partition]
-        log.held.append(run)
         log.last_epoch = run.last_epoch
         self._held_bytes += len(run.content)
-        if sum(len(held.content) for held in log.held) >= _CHUNK_BYTES:
+        while log.breaks and log.breaks[-1] <= run.end:
+            head, run = run.split(log.breaks.pop())
+            log.held += [head] if head.content else []
+            self._store(partition)
+        log.held += [run] if run.content else []
+        if log.held_bytes >= CHUNK_BYTES * (2 if log.breaks else 1):
             self._store(partition)
         if self._held_bytes > _HELD_BYTES:
-            self._flush()
+            self._flush([at for at, each in self.logs.items() if not each.breaks])
 
-    def _flush(self) -> None:
-        for partition, log in self.logs.items():
-            if log.held:
+    def _flush(self, partitions: Collection[TopicPartition]) -> None:
+        """Store what these logs hold in memory, merged with their small chunks."""
+        merged: dict[TopicPartition, Sequence[Chunk]] = {}
+        for partition in partitions:
+            log = self.logs[partition]
+            if chunks := chunks_to_merge(log.chunks, log.held_bytes, self._number):
+                merged[partition] = chunks
+            else:
                 self._store(partition)
-        self._held_bytes = 0
+        with self._repository.transfers() as downloads:
+            for partition in downloads.map(
+                lambda at: self._reopen(at, merged[at]),
+                merged,
+                lambda at: sum(chunk.size_bytes for chunk in merged[at]),
+            ):
+                self._store(partition)
+        self._held_bytes = sum(log.held_bytes for log in self.logs.values())
+        if damaged := [partition for partition in merged if self.logs[partition].is_empty]:
+            raise Changed(f"the stored copy of {names_of(damaged)} is damaged")
+
+    def _reopen(self, partition: TopicPartition, chunks: Sequence[Chunk]) -> TopicPartition:
+        """Take the last chunks back into memory, or empty the copy if one is damaged."""
+        log, runs = self.logs[partition], []
+        try:
+            for chunk in chunks:
+                name = object_name(log.topic_id, partition.partition, chunk)
+                runs.append(Run.of(self._repository.read_chunk(name, chunk), chunk.start))
+        except DamageError:
+            log.clear()
+        except BackupError as error:  # The store may have archived it. The copy is right anyway.
+            _log.warning("the small objects of %s are not merged: %s", names_of([partition]), error)
+        else:
+            _, runs[0] = runs[0].split(log.start)  # Or else expired records would stay for ever.
+            log.chunks, log.held = log.chunks[: -len(chunks)], runs + log.held
+            log.merged_bytes += sum(len(run.content) for run in runs)
+        return partition
 
     def _store(self, partition: TopicPartition) -> None:
         log = self.logs[partition]
         runs, log.held = log.held, []
+        if not runs:
+            return
         pieces, checksum = [run.content for run in runs], 0
         for piece in pieces:
             checksum = _core.crc32c(piece, checksum)
@@ -241,6 +299,8 @@ class LogCopies:
             has_transactions=any(run.transactions for run in runs),
             last_batch=runs[-1].last_batch(),
         )
-        self._repository.write_chunk(object_name(log.topic_id, partition.partition, chunk), pieces)
+        if (name := object_name(log.topic_id, partition.partition, chunk)) not in self._stored:
+            write = partial(self._repository.write_chunk, name, pieces)
+            self._uploads.start(write, chunk.size_bytes)
         log.chunks.append(chunk)
         self._held_bytes -= chunk.size_bytes

@@ -1,7 +1,8 @@
 """The manifest, which describes one backup in full, and its stored form.
 
 The names of these fields are the data format. No name of an object is stored: it follows from
-numbers and a checked id, so a manifest cannot point outside of its path.
+numbers and a checked id, so a manifest cannot point outside of its path. A field with a default may
+be absent, and the releases before it ignore it.
 """
 
 import json
@@ -42,6 +43,7 @@ class SavedLog(NamedTuple):
     end: int
     chunks: list[Chunk]
     undone: list[int]
+    merged_bytes: int = 0  # Of earlier chunks, which this backup has stored again.
 
 
 class SavedTopic(NamedTuple):
@@ -82,6 +84,13 @@ class Position(NamedTuple):
         jobs = [run._replace(last=min(run.last, end - 1)) for run in self.jobs if run.first < end]
         return self._replace(jobs=jobs)
 
+    def not_before(self, start: int) -> "Position":
+        """Return this position for a log that begins at ``start``."""
+        if self.offset >= start:
+            return self
+        jobs = [run._replace(first=max(run.first, start)) for run in self.jobs if run.last >= start]
+        return self._replace(offset=start, leader_epoch=-1, jobs=jobs)
+
 
 class SavedGroup(NamedTuple):
     """A group or a queue."""
@@ -106,6 +115,13 @@ class Remarks(NamedTuple):
     notes: list[str]
 
 
+class Origin(NamedTuple):
+    """Random ids that no restore copies: those of the brokers' topics and the voters' disks."""
+
+    internal_topics: list[str]
+    directories: list[str]
+
+
 class Manifest(NamedTuple):
     """A backup. ``time`` is in milliseconds since 1970."""
 
@@ -117,12 +133,18 @@ class Manifest(NamedTuple):
     acls: list[dict[str, str]]
     quotas: list[SavedQuota]
     remarks: Remarks
+    origin: Origin = Origin([], [])
 
     def logs(self) -> Iterator[tuple[TopicPartition, SavedLog]]:
         """Yield each partition with its log."""
         for name, topic in self.topics.items():
             for index, log in enumerate(topic.partitions):
                 yield TopicPartition(name, index), log
+
+    def largest_chunk_bytes(self, partition: TopicPartition) -> int:
+        """Return the memory that it takes to read a log chunk by chunk."""
+        chunks = self.topics[partition.topic].partitions[partition.partition].chunks
+        return max((chunk.size_bytes for chunk in chunks), default=0)
 
     def objects(self) -> dict[str, Chunk]:
         """Return all chunks by the names of their objects."""
@@ -193,7 +215,8 @@ def _typed(kind: Any, value: Any) -> Any:
     if origin is dict and isinstance(value, dict):
         return {name: _typed(arguments[1], item) for name, item in value.items()}
     if hasattr(kind, "_fields"):
-        return kind(*(_typed(field, value[name]) for name, field in kind.__annotations__.items()))
+        fields = kind.__annotations__
+        return kind(**{name: _typed(fields[name], value[name]) for name in fields if name in value})
     raise TypeError(kind)
 
 

@@ -68,13 +68,14 @@ class Report:
 def report_of(manifest: Manifest) -> Report:
     """Return the summary of a manifest."""
     chunks = [chunk for _, log in manifest.logs() for chunk in log.chunks]
+    stored = sum(chunk.size_bytes for chunk in chunks if chunk.backup == manifest.number)
     return Report(
         manifest.number,
         datetime.fromtimestamp(manifest.time / 1000, timezone.utc),
         tuple(sorted(manifest.topics)),
         tuple(sorted(manifest.groups)),
         sum(chunk.size_bytes for chunk in chunks),
-        sum(chunk.size_bytes for chunk in chunks if chunk.backup == manifest.number),
+        max(stored - sum(log.merged_bytes for _, log in manifest.logs()), 0),
         tuple(manifest.remarks.problems),
         tuple(manifest.remarks.notes),
     )

@@ -7,32 +7,54 @@ creates the manifest, which only one run can do. So there are no locks for a kil
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
-from contextlib import contextmanager, suppress
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
+from functools import partial
+from itertools import count
+from threading import Event
+from typing import Any, TypeVar
 
 from pabal import _core
 from pabal._base.arguments import whole
-from pabal._base.stores import Store
+from pabal._base.real_time import answer_seconds, backoff, monotonic, time_until
+from pabal._base.stores import LocalStore, Store, StoreBusyError
 from pabal.backups.manifest import Chunk, Manifest, NewerFormatError, decoded, encoded
 from pabal.backups.reports import BackupError, DamageError
+from pabal.backups.transfers import Budget, Transfers
+from pabal.display import progress_line
+
+T = TypeVar("T")
 
 _MANIFEST = re.compile(r"([0-9]{8})\.json")
 # Also the temporary name under which a folder writes it.
-_CHUNK = re.compile(r"\.?([0-9]{8})\.[\w-]{22}\.\d+\.\d+-\d+\.[0-9a-f]{8}\.log(\.\w+\.partial)?")
+_CHUNK = re.compile(
+    r"\.?([0-9]{8})\.(?P<topic>[\w-]{22})\.(?P<index>\d+)\.(?P<start>\d+)-(?P<end>\d+)"
+    r"\.[0-9a-f]{8}\.log(?P<partial>\.\w+\.partial)?"
+)
+_GITIGNORE = b"# These are the records of a backup, not logs.\n!/data/*.log\n"
+_BUCKET_BUDGET, _FOLDER_BUDGET = Budget(16, 16 << 20), Budget(4, 1 << 20)
+_BYTES_PER_TIMEOUT = 1 << 20  # A larger object gets more time, since the network may be slow.
 
 
 class Repository:
-    """Reads and writes checked objects. All methods raise `BackupError`."""
+    """Reads and writes checked objects for one command. All methods raise `BackupError`."""
 
-    def __init__(self, path: str, store: Store) -> None:
+    def __init__(self, path: str, store: Store, timeout: float) -> None:
         self.path = path
         self._store = store
+        self._is_folder = isinstance(store, LocalStore)
+        self._timeout = timeout
+        self._abandoned = Event()
+
+    def transfers(self) -> Transfers[Any]:
+        """Return threads for several requests at once."""
+        return Transfers(_FOLDER_BUDGET if self._is_folder else _BUCKET_BUDGET, self._abandoned)
 
     def numbers(self) -> list[int]:
         """Return the numbers of the backups, oldest first."""
-        with self._explained():
-            names = map(_MANIFEST.fullmatch, self._store.names("backups"))
-            return sorted(int(found[1]) for found in names if found)
+        names = self._request(lambda store: [*store.names("backups")])
+        return sorted(int(found[1]) for found in map(_MANIFEST.fullmatch, names) if found)
 
     def existing(self, number: int | None = None) -> list[int]:
         """Return the same, but raise if there is no backup, or none with this number."""
@@ -66,8 +88,7 @@ class Repository:
 
     def object_names(self) -> set[str]:
         """Return the names of all stored chunks, including those of unfinished runs."""
-        with self._explained():
-            return set(self._store.names("data"))
+        return self._request(lambda store: set(store.names("data")))
 
     def unfinished_after(self, latest: int) -> int | None:
         """Return the number of a later backup that has stored chunks."""
@@ -77,12 +98,36 @@ class Repository:
     def read_chunk(self, name: str, chunk: Chunk) -> bytes:
         """Return the batches of a chunk."""
         name = f"data/{name}"
-        content = self._read(name)
+        content = self._read(name, chunk.size_bytes)
         if len(content) != chunk.size_bytes:
             raise self._damage(name, f"it has {len(content)} bytes instead of {chunk.size_bytes}")
         if _core.crc32c(content) != chunk.checksum:
             raise self._damage(name, "its checksum is wrong")
         return content
+
+    def faults(self, manifest: Manifest, checked: dict[str, str]) -> list[str]:
+        """Read the objects of a backup, and describe the damaged ones.
+
+        Backups share objects, so ``checked`` keeps the fault of each, or an empty text.
+        """
+        objects = manifest.objects()
+        topics = {topic.id: name for name, topic in manifest.topics.items()}
+
+        def fault_of(name: str) -> str:
+            try:
+                self.read_chunk(name, objects[name])
+            except DamageError as error:
+                return f"topic {topics[name.split('.')[1]]}: {error}"
+            return ""
+
+        unread = [name for name in objects if name not in checked]
+        with progress_line() as show, self.transfers() as transfers:
+            found = transfers.map(fault_of, unread, lambda name: objects[name].size_bytes)
+            for done, name in enumerate(unread):
+                text = f"backup {manifest.number}: {done} of {len(unread)} objects"
+                show(done / len(unread), text)
+                checked[name] = next(found)
+        return [checked[name] for name in objects if checked[name]]
 
     def write_chunk(self, name: str, pieces: Iterable[bytes]) -> None:
         """Store a chunk, unless another run for the same backup has stored it."""
@@ -94,59 +139,76 @@ class Repository:
         name = _manifest_name(manifest.number)
         if max(self.numbers(), default=0) >= manifest.number:
             return False
+        if self._is_folder:  # Most projects ignore *.log, and would lose a fixture's records.
+            self._request(lambda store: store.create(".gitignore", _GITIGNORE))
         if not self._create(name, encoded(manifest)):
             return False
         # While this process was suspended, the number may have been taken, and pruned again.
         if manifest.objects().keys() <= self.object_names():
             return True
-        with self._explained():
-            self._store.delete(name)
+        self._delete(name)
         return False
 
-    def prune(self, deleted: list[int], kept: list[int], *, dry_run: bool) -> None:
-        """Delete backups, and then all chunks that neither the kept ones nor a run can need."""
-        stored = self.object_names()
-        if missing := self.manifest(kept[-1]).objects().keys() - stored:
-            raise BackupError(
-                f"nothing is pruned, because the latest backup lacks {self.path}/data/"
-                f"{min(missing)}: back up again first"
-            )
-        used = {name for manifest in self.intact(kept) for name in manifest.objects()}
-        if dry_run:
-            return
-        with self._explained():
-            for number in deleted:
-                self._store.delete(_manifest_name(number))
-            for name in stored - used:
-                if (found := _CHUNK.fullmatch(name)) and int(found[1]) <= kept[-1]:
-                    self._store.delete(f"data/{name}")
+    def delete(self, numbers: Iterable[int], names: Iterable[str], latest: int) -> None:
+        """Delete manifests and then chunks, except those of runs after the latest backup."""
+        for number in numbers:
+            self._delete(_manifest_name(number))
+        with self.transfers() as transfers:
+            for name in names:
+                if (found := _CHUNK.fullmatch(name)) and int(found[1]) <= latest:
+                    transfers.start(partial(self._delete, f"data/{name}"), 0)
+            transfers.wait()
+
+    def _delete(self, name: str) -> None:
+        self._request(lambda store: store.delete(name))
 
     def _create(self, name: str, *pieces: bytes) -> bool:
-        with self._explained():  # A request that is repeated finds its own object.
-            return self._store.create(name, *pieces) or self._store.read(name) == b"".join(pieces)
+        def create(store: Store) -> bool:  # A request that is repeated finds its own object.
+            return store.create(name, *pieces) or store.read(name) == b"".join(pieces)
 
-    def _read(self, name: str) -> bytes:
-        with self._explained():
+        return self._request(create, sum(map(len, pieces)))
+
+    def _read(self, name: str, size_bytes: int = 0) -> bytes:
+        def read(store: Store) -> bytes:
             try:
-                return self._store.read(name)
+                return store.read(name)
             except FileNotFoundError:
                 raise DamageError(f"{self.path}/{name} is missing") from None
+
+        return self._request(read, size_bytes)
 
     def _damage(self, name: str, reason: object) -> BackupError:
         return DamageError(f"{self.path}/{name} is damaged: {reason}")
 
-    @contextmanager
-    def _explained(self) -> Iterator[None]:
-        try:
-            yield
-        except OSError as error:
-            reason = str(error)
-            if refusal := re.search(r"403 Forbidden(?:.*<Code>(\w+)</Code>)?", reason):
-                reason = (
-                    f"the store refuses access ({refusal[1] or 403}); check the access key, its "
-                    "secret and its rights"
-                )
-            raise BackupError(f"cannot use {self.path}: {reason}") from None
+    def _request(self, request: Callable[[Store], T], size_bytes: int = 0) -> T:
+        """Repeat a request while its failure may pass, as a client does with brokers."""
+        deadline, stretch = monotonic() + self._timeout, max(size_bytes / _BYTES_PER_TIMEOUT, 1)
+        for failures in count(1):
+            began, limit = monotonic(), answer_seconds(self._timeout, deadline) * stretch
+            try:
+                return request(self._store.within(limit))
+            except OSError as error:
+                reason, pause = str(error), backoff(failures, 0.1, min(self._timeout / 8, 5))
+                deadline += (monotonic() - began) * (1 - 1 / stretch)
+                may_pass = isinstance(error, StoreBusyError) and pause < time_until(deadline)
+                if not may_pass or self._abandoned.wait(pause):
+                    break
+        if refusal := re.search(r"403 Forbidden(?:.*<Code>(\w+)</Code>)?", reason):
+            reason = (
+                f"the store refuses access ({refusal[1] or 403}); check the access key, its "
+                "secret and its rights"
+            )
+        raise BackupError(f"cannot use {self.path}: {reason}")
+
+
+def ranges_of(names: Iterable[str], number: int) -> dict[tuple[str, int], list[range]]:
+    """Return the offsets of the chunks that have this number, by topic id and partition."""
+    ranges = defaultdict[tuple[str, int], list[range]](list)
+    for found in map(_CHUNK.fullmatch, names):
+        if found and int(found[1]) == number and not found["partial"]:
+            offsets = range(int(found["start"]), int(found["end"]))
+            ranges[found["topic"], int(found["index"])].append(offsets)
+    return ranges
 
 
 def _manifest_name(number: int) -> str:

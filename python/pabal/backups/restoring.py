@@ -6,10 +6,12 @@ from bisect import bisect_left
 from collections.abc import Collection
 from dataclasses import replace
 from datetime import datetime
+from functools import partial
 
-from pabal._base.arguments import timestamp
+from pabal._base.arguments import INT64, timestamp
 from pabal._base.positions import bound
 from pabal._requests import Client
+from pabal.backups.lineage import cluster_id_of, is_same_cluster, origin_of
 from pabal.backups.loading import load
 from pabal.backups.manifest import Manifest
 from pabal.backups.reports import BackupError, Report, names_of, report_of
@@ -18,14 +20,14 @@ from pabal.backups.selection import SCHEMAS, Selection
 from pabal.backups.target import Target
 
 
-def time_limit(until: object) -> int | None:
-    """Return the argument ``until`` in milliseconds since 1970."""
-    if until is None:
+def time_limit(given: object, name: str = "until") -> int | None:
+    """Return an argument in milliseconds since 1970."""
+    if given is None:
         return None
-    if not isinstance(time := bound(until, "until"), datetime):
+    if not isinstance(time := bound(given, name), datetime):
         raise ValueError(
-            f'until must be a time such as "2026-11-21T10:00:00Z", or a duration before now such '
-            f'as "2h", not {until!r}'
+            f'{name} must be a time such as "2026-11-21T10:00:00Z", or a duration before now such '
+            f'as "2h", not {given!r}'
         )
     return timestamp(time)
 
@@ -41,7 +43,9 @@ def restore_into(
 ) -> Report:
     """Restore a backup. If that fails, delete the topics that do not accept writes yet."""
     manifest = _chosen(repository, selection, number, until)
-    existing = client.patient(client.timeout).topic_ids(internal=True)
+    cluster_id, client = cluster_id_of(client), client.unattended()
+    is_same = is_same_cluster(manifest, cluster_id, origin_of(client))
+    existing = client.topic_ids(internal=True)
     if SCHEMAS in existing.keys() & manifest.topics and not selection.names_topic(SCHEMAS):
         if existing[SCHEMAS] != manifest.topics[SCHEMAS].id:
             manifest.remarks.problems.append(
@@ -49,7 +53,7 @@ def restore_into(
                 "records may mean other schemas"
             )
         manifest = _narrowed(manifest, selection, without=[SCHEMAS])
-    target = Target(client, manifest)
+    target = Target(client, manifest, is_same)
     target.check(existing)
     try:
         target.create_topics()
@@ -60,15 +64,14 @@ def restore_into(
         target.delete_topics()
         raise
     # In their own cluster, or for other topics, the ACLs may have been revoked on purpose.
-    is_new = (
-        selection.has_all_topics
-        and not selection.excludes
-        and target.cluster_id != manifest.cluster_id
-    )
-    if is_new if acls is None else acls:
+    is_whole = selection.has_all_topics and not selection.excludes
+    if is_whole and target.is_new() if acls is None else acls:
         target.add_access()
     elif acls is None and (manifest.acls or manifest.quotas):
-        manifest.remarks.notes.append("ACLs and quotas are restored only with --acls or acls=True")
+        manifest.remarks.notes.append(
+            "ACLs and quotas are restored only with --acls or acls=True; to add them now, restore "
+            "again with --acls --exclude '.*'"
+        )
     return replace(report_of(manifest), is_restore=True)
 
 
@@ -78,7 +81,7 @@ def _chosen(
     numbers = repository.existing(number)
     index = 0  # Of the first backup after the time, unless the caller has chosen one.
     if until is not None and number is None:
-        index = bisect_left(numbers, until, key=lambda each: repository.manifest(each).time)
+        index = bisect_left(numbers, until, key=partial(_latest_time, repository, numbers))
         number = numbers[min(index, len(numbers) - 1)]
     number = number or numbers[-1]
     manifest = _narrowed(repository.manifest(number), selection)
@@ -90,13 +93,19 @@ def _chosen(
     elif until is not None and until > manifest.time:
         manifest.remarks.notes.append(f"backup {number} ends before the time that was asked for")
     if unmatched := selection.unmatched(manifest.topics):
-        others = map(repository.manifest, reversed(numbers))
+        others = repository.intact(reversed(numbers))
         other = next((each for each in others if not selection.unmatched(each.topics)), None)
         hint = f"; restore number {other.number}, the latest that has it" if other else ""
         raise BackupError(f"backup {number} has no topic {names_of(unmatched)}{hint}")
     if unmatched := selection.unmatched_groups(manifest.groups):
         raise BackupError(f"backup {number} has no group {names_of(unmatched)} in these topics")
     return manifest
+
+
+def _latest_time(repository: Repository, numbers: list[int], number: int) -> int:
+    """Return the time of a backup or, if its manifest is damaged, that of the next one."""
+    intact = repository.intact(numbers[numbers.index(number) :])
+    return next((manifest.time for manifest in intact), INT64)
 
 
 def _narrowed(manifest: Manifest, selection: Selection, without: Collection[str] = ()) -> Manifest:

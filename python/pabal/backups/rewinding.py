@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from itertools import dropwhile
 from typing import NamedTuple
 
-from pabal.backups.batch_runs import commits, is_marker
+from pabal.backups.batch_runs import batches_from, commits, is_marker
 from pabal.backups.joining import join
 from pabal.backups.manifest import Manifest, Position, SavedLog, SavedTopic, object_name
 from pabal.backups.reports import names_of
@@ -37,30 +37,46 @@ class _Commit(NamedTuple):
         )
 
 
+class _End(NamedTuple):
+    """Where a log ended, whether older records follow, and each producer's commits near there."""
+
+    offset: int
+    drops_older: bool
+    commits: dict[int, list[_Commit]]
+
+
 def rewind(
     repository: Repository, manifest: Manifest, earlier: Manifest | None, until: int
 ) -> Manifest:
     """Change the first backup after a time, with the help of the last one before it."""
     problems, notes = manifest.remarks
     by_producer = defaultdict[int, list[_Commit]](list)
-    floors = join(repository, manifest, earlier) if earlier else {}
+    floors = join(repository, manifest, earlier, until) if earlier else {}
+    floors = {at: max(log.start, floors.get(at, 0)) for at, log in manifest.logs()}
+
+    def end_of(at: TopicPartition) -> _End:
+        return _end_at(repository, manifest.topics[at.topic], at, floors[at], until)
+
+    with repository.transfers() as transfers:
+        ends = [*transfers.map(end_of, floors, manifest.largest_chunk_bytes)]
     compacted, unordered = [], []
-    for partition, log in manifest.logs():
-        topic = manifest.topics[partition.topic]
-        floor = max(log.start, floors.get(partition, 0))
-        end, drops_older = _end_at(repository, topic, partition, floor, until, by_producer)
+    for (partition, log), (end, drops_older, near) in zip(manifest.logs(), ends, strict=True):
+        topic, floor = manifest.topics[partition.topic], floors[partition]
+        for producer_id, own in near.items():
+            by_producer[producer_id] += own
         if drops_older:
             unordered.append(partition)
         chunks = [chunk for chunk in log.chunks if max(chunk.start, log.start) < end]
         topic.partitions[partition.partition] = SavedLog(log.start, end, chunks, log.undone)
-        if end < log.end and any(chunk.has_gaps for chunk in chunks):
+        if floor < end < log.end and any(chunk.has_gaps and chunk.end > floor for chunk in chunks):
             compacted.append(partition)
     for producer_id, own in sorted(by_producer.items()):
         _keep_whole(manifest, producer_id, sorted(own), until)
     if compacted:
+        effect = f"as in backup {earlier.number}" if earlier else "missing"
         problems.append(
-            "keys that were written again after this time may be missing, because these logs were "
-            f"compacted: {names_of(compacted)}"
+            f"keys that were written again after this time may be {effect}, because these logs "
+            f"were compacted: {names_of(compacted)}"
         )
     if unordered:
         problems.append(
@@ -86,26 +102,19 @@ def rewind(
 
 
 def _end_at(
-    repository: Repository,
-    topic: SavedTopic,
-    partition: TopicPartition,
-    floor: int,
-    until: int,
-    by_producer: dict[int, list[_Commit]],
-) -> tuple[int, bool]:
-    """Return where a log ended at a time, and whether older records follow there.
-
-    The offsets below ``floor`` are known to have existed. Also collect the commits around the time.
-    """
+    repository: Repository, topic: SavedTopic, partition: TopicPartition, floor: int, until: int
+) -> _End:
+    """Return where a log ended at a time. The offsets below ``floor`` are known to have existed."""
     log, end, drops_older = topic.partitions[partition.partition], None, False
     written: dict[int, int] = {}
     near = defaultdict[int, list[_Commit]](list)
-    for chunk in log.chunks:
+    for index, chunk in enumerate(log.chunks):
         is_early = end is None and (chunk.end <= floor or chunk.max_timestamp < until)
         if (is_early or drops_older) and not chunk.has_transactions:
             continue
         content = repository.read_chunk(object_name(topic.id, partition.partition, chunk), chunk)
-        for batch in batches_in(content):
+        start = log.chunks[index - 1].end if index else chunk.start  # Joined backups may overlap.
+        for batch in batches_in(batches_from(content, chunk.start, start)):
             time, producer_id, offset = batch.max_timestamp, batch.producer_id, batch.base_offset
             if time >= until and end is None and batch.last_offset >= floor:
                 end, drops_older = _end_within(batch, floor, until)
@@ -123,9 +132,7 @@ def _end_at(
                 own.append(_Commit(time, partition, offset, batch.producer_epoch, latest))
             elif batch.transactional:
                 written[producer_id] = max(time, written.get(producer_id, time))
-    for producer_id, own in near.items():
-        by_producer[producer_id] += own
-    return log.end if end is None else end, drops_older
+    return _End(log.end if end is None else end, drops_older, near)
 
 
 def _end_within(batch: Batch, floor: int, until: int) -> tuple[int, bool]:

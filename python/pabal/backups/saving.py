@@ -10,17 +10,21 @@ from itertools import count
 from typing import TypeVar
 
 from pabal import _requests, errors
+from pabal._base.arguments import LOG_START
 from pabal._base.real_time import attempts, monotonic
 from pabal._requests import Client
+from pabal._requests.configs import RESTORE_LINK
+from pabal._requests.results import time_of
 from pabal.backups.cut import Cut, take_cut
+from pabal.backups.fallback import fill_in
 from pabal.backups.groups import Progress
-from pabal.backups.loading import RESTORE_LINK
-from pabal.backups.log_copies import LogCopies
+from pabal.backups.lineage import check_successor, cluster_id_of, origin_of
+from pabal.backups.log_copies import LogCopies, LogCopy
 from pabal.backups.manifest import Manifest, Remarks, SavedGroup, SavedLog, SavedQuota, SavedTopic
 from pabal.backups.reports import BackupError, Report, names_of, report_of
 from pabal.backups.repository import Repository
-from pabal.backups.selection import Selection
-from pabal.backups.source import Changed, Source
+from pabal.backups.selection import SCHEMAS, Selection
+from pabal.backups.source import Changed, Narrowed, Offsets, Source
 from pabal.descriptions import ConfigEntry, TopicPartition
 
 T = TypeVar("T")
@@ -38,38 +42,45 @@ _DECISIVE = (
 _OF_THIS_CLUSTER = ("pabal.link", "leader.replication.", "follower.replication.")
 
 
-def save(client: Client, repository: Repository, selection: Selection, *, full: bool) -> Report:
+def save(
+    client: Client,
+    repository: Repository,
+    selection: Selection,
+    *,
+    since: int | None,
+    full: bool,
+    force: bool,
+) -> Report:
     """Add a backup. If another run finishes first, this one adds the next."""
     source = Source(client, selection)
-    cluster_id = source.client.metadata([])[0]
+    cluster_id = cluster_id_of(client)
     for _ in range(_LEAST_ATTEMPTS):
         numbers = repository.numbers()
-        number, previous = max(numbers, default=0) + 1, _previous(repository, numbers, cluster_id)
-        manifest = Manifest(number, 0, cluster_id, {}, {}, [], [], Remarks([], []))
-        copies = LogCopies(source, repository, number, None if full else previous)
-        manifest = _add_contents(manifest, source, copies)
+        number, previous = max(numbers, default=0) + 1, next(repository.intact(numbers[::-1]), None)
+        origin = origin_of(source.client)
+        manifest = Manifest(number, 0, cluster_id, {}, {}, [], [], Remarks([], []), origin)
+        if previous and not force:
+            check_successor(repository.path, previous, manifest, source.client)
+        with repository.transfers() as uploads:
+            copies = LogCopies(source, repository, uploads, number, None if full else previous)
+            manifest = _add_contents(manifest, source, copies, since)
+        if source.unreadable:
+            fill_in(repository, manifest, source.unreadable)
+        if since is not None:
+            _note_start(manifest, since)
         _add_access(manifest, source)
         if (previous.number if previous else 0) != number - 1:
             manifest.remarks.notes.append(f"the manifest of backup {number - 1} is damaged")
         if previous:
-            manifest.remarks.notes.extend(_losses(previous, manifest))
+            manifest.remarks.notes.extend(_losses(previous, manifest, is_whole=since is None))
         if repository.commit(manifest):
             return report_of(manifest)
     raise BackupError(f"other runs keep adding backups to {repository.path}: try again later")
 
 
-def _previous(repository: Repository, numbers: list[int], cluster_id: str) -> Manifest | None:
-    previous = next(repository.intact(reversed(numbers)), None)
-    # Otherwise the backups of an empty replacement would push those of a lost cluster out.
-    if previous and previous.cluster_id != cluster_id:
-        raise BackupError(
-            f"{repository.path} has the backups of cluster {previous.cluster_id}, but this is "
-            f"cluster {cluster_id}: choose another path"
-        )
-    return previous
-
-
-def _add_contents(manifest: Manifest, source: Source, copies: LogCopies) -> Manifest:
+def _add_contents(
+    manifest: Manifest, source: Source, copies: LogCopies, since: int | None
+) -> Manifest:
     """Each attempt keeps what the earlier ones have copied, and so is shorter."""
     deadline, failures = math.inf, count(1)
     for _ in attempts(math.inf, 0.005, 0.1):
@@ -80,14 +91,17 @@ def _add_contents(manifest: Manifest, source: Source, copies: LogCopies) -> Mani
                 raise BackupError(f"no topic of the cluster matches {names_of(unmatched)}")
             if source.selection.excludes and not source.selected:
                 raise BackupError("all topics of the cluster are excluded")
-            copies.follow_metadata()
-            copies.catch_up(_tombstone_seconds(_topic_settings(source)))
+            settings = _topic_settings(source)
+            copies.follow_metadata(_starts(source, settings, since))
+            copies.catch_up(_tombstone_seconds(settings))
             source.refresh()
-            copies.follow_metadata()
+            copies.follow_metadata(_starts(source, settings, since))
             cut = take_cut(source, copies)
             copies.finish(cut.ends)
             settings = _topic_settings(source)
             break
+        except Narrowed:
+            continue
         except _PASSING as change:
             deadline = min(deadline, monotonic() + source.client.timeout)
             if next(failures) >= _LEAST_ATTEMPTS and monotonic() > deadline:
@@ -99,6 +113,11 @@ def _add_contents(manifest: Manifest, source: Source, copies: LogCopies) -> Mani
     problems += [f"no topic of the cluster matches {pattern}" for pattern in unmatched]
     for name, own in settings.items():
         manifest.topics[name] = _saved_topic(source, name, own, copies, cut)
+    if hidden := [name for name, own in settings.items() if not own]:
+        problems.append(
+            "the settings of these topics are not saved, which needs DescribeConfigs on them: "
+            + names_of(hidden)
+        )
     if linked := [name for name, own in settings.items() if _is_copy(own)]:
         notes.append(f"transactions may be cut where a link has copied them: {names_of(linked)}")
     _add_groups(manifest, source, cut.progress)
@@ -107,8 +126,33 @@ def _add_contents(manifest: Manifest, source: Source, copies: LogCopies) -> Mani
     return manifest._replace(time=cut.time)
 
 
+def _starts(source: Source, settings: Mapping[str, Settings], since: int | None) -> Offsets:
+    """Return where each copy begins. A table needs its old records too."""
+    starts = source.offsets(source.partitions(source.selected), LOG_START)
+    if since is not None:
+        names = [name for name, own in settings.items() if name != SCHEMAS and not _is_table(own)]
+        recent = source.offsets_since(source.partitions(names), since)
+        starts |= {at: max(starts[at], offset) for at, offset in recent.items()}
+    return starts
+
+
+def _note_start(manifest: Manifest, since: int) -> None:
+    """A group whose offset lies before its log would skip all saved records."""
+    for group in manifest.groups.values():
+        for index, position in enumerate(group.positions):
+            log = manifest.topics[position.topic].partitions[position.partition]
+            group.positions[index] = position.not_before(log.start)
+    manifest.remarks.notes.append(
+        f"records before {time_of(max(since, 0)):%Y-%m-%dT%H:%M:%SZ} are left out, except in "
+        "compacted topics"
+    )
+
+
 def _topic_settings(source: Source) -> Mapping[str, Settings]:
-    found = _requests.configs.describe_each(source.client, "topic", source.selected).all()
+    """Return no settings for a topic where this user may not see them."""
+    described = _requests.configs.describe_each(source.client, "topic", source.selected)
+    visible = described.all(errors.TopicAuthorizationFailedError)
+    found = {name: visible.get(name, {}) for name in source.selected}
     links = {name: own["pabal.link"].value for name, own in found.items() if _is_copy(own)}
     if unfinished := [name for name, link in links.items() if link == RESTORE_LINK]:
         raise BackupError(
@@ -119,11 +163,16 @@ def _topic_settings(source: Source) -> Mapping[str, Settings]:
 
 
 def _tombstone_seconds(settings: Mapping[str, Settings]) -> dict[str, float]:
+    """A topic with unknown settings may be compacted, and drop its tombstones at once."""
     return {
-        name: int(own["delete.retention.ms"].value or 0) / 1000
+        name: int(own["delete.retention.ms"].value or 0) / 1000 if own else 0
         for name, own in settings.items()
-        if "compact" in (own["cleanup.policy"].value or "")
+        if not own or _is_table(own)
     }
+
+
+def _is_table(settings: Settings) -> bool:
+    return bool(settings) and "compact" in (settings["cleanup.policy"].value or "")
 
 
 def _is_copy(settings: Settings) -> bool:
@@ -150,12 +199,15 @@ def _saved_topic(
     topic, logs = source.topics[name], []
     for state in topic.partitions:
         partition = TopicPartition(name, state.index)
-        log = copies.logs[partition]
+        log = copies.logs.get(partition) or LogCopy(topic.id, [])  # It may be unreadable.
         undone = sorted(offset for offset in cut.undone.get(partition, ()) if offset < log.end)
-        logs.append(SavedLog(log.start, log.end, log.chunks, undone))
+        logs.append(SavedLog(log.start, log.end, log.chunks, undone, log.merged_bytes))
     replicas = min(len(state.replicas) for state in topic.partitions)
     epoch = max(state.leader_epoch for state in topic.partitions)
-    return SavedTopic(topic.id, replicas, epoch, *_split(settings, "topic"), logs)
+    own, defaults = _split(settings, "topic")
+    if name == SCHEMAS and not settings:
+        own["cleanup.policy"] = "compact"  # A registry refuses any other.
+    return SavedTopic(topic.id, replicas, epoch, own, defaults, logs)
 
 
 def _add_groups(manifest: Manifest, source: Source, progress: Progress) -> None:
@@ -236,7 +288,7 @@ def _readable(
     return []
 
 
-def _losses(previous: Manifest, manifest: Manifest) -> Iterator[str]:
+def _losses(previous: Manifest, manifest: Manifest, *, is_whole: bool) -> Iterator[str]:
     ids = {topic.id for topic in manifest.topics.values()}
     if gone := {name for name, topic in previous.topics.items() if topic.id not in ids}:
         yield (
@@ -245,7 +297,7 @@ def _losses(previous: Manifest, manifest: Manifest) -> Iterator[str]:
         )
     ends = {at: log.end for at, log in previous.logs() if at.topic not in gone}
     logs = {at: log for at, log in manifest.logs() if at in ends}
-    if skipped := [at for at, log in logs.items() if log.start > ends[at]]:
+    if skipped := [at for at, log in logs.items() if is_whole and log.start > ends[at]]:
         yield f"records were deleted before any backup had them, in {names_of(skipped)}"
     if shorter := [at for at, log in logs.items() if log.end < ends[at]]:
         yield f"these logs end earlier than in backup {previous.number}: {names_of(shorter)}"

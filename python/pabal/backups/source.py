@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from itertools import islice
+from typing import TypeVar
 
 from pabal import _requests, errors
 from pabal._base.arguments import LOG_END
@@ -19,15 +20,22 @@ from pabal.backups.reports import BackupError, names_of
 from pabal.backups.selection import Selection
 from pabal.descriptions import TopicDescription, TopicPartition
 
+K = TypeVar("K", TopicPartition, Mark)
+V = TypeVar("V")
 Offsets = dict[TopicPartition, int]
 
 _PARTITIONS_AT_ONCE = 4
 _FETCH_BYTES = 1 << 20  # For each of them.
 _PAUSE_SECONDS = 0.02
+_NOT_OF_A_PARTITION = (errors.UnknownTopicOrPartitionError, errors.UnsupportedVersionError)
 
 
 class Changed(Exception):
     """The cluster has changed during a step, which has to be repeated."""
+
+
+class Narrowed(Changed):
+    """Some partitions cannot be read, so a step has to be repeated without them."""
 
 
 def compacted_meanwhile(partitions: Iterable[TopicPartition]) -> Changed:
@@ -48,20 +56,19 @@ _FETCH = FETCH._replace(explain=_unless_deleted)
 
 
 class Source:
-    """A cluster's selected and internal topics, as of the last `refresh`."""
+    """A cluster's selected and internal topics, as of the last `refresh`.
+
+    A partition that fails in spite of the retries is ``unreadable`` for the rest of the run.
+    """
 
     def __init__(self, client: Client, selection: Selection) -> None:
-        self._client = client
+        self.client = client.unattended()
         self.selection = selection
         self.topics: dict[str, TopicDescription] = {}
         self.selected: list[str] = []
+        self.unreadable: dict[TopicPartition, str] = {}  # With the reasons.
         self.leader_epochs: Offsets = {}
         self._leaders: Offsets = {}
-
-    @property
-    def client(self) -> Client:
-        """A client for one request, which outlasts the failure of a broker."""
-        return self._client.patient(self._client.timeout)
 
     def refresh(self) -> bool:
         """Read the metadata, and return whether a topic or a leader has changed."""
@@ -89,9 +96,9 @@ class Source:
         return {name: topic.id for name, topic in self.topics.items()}
 
     def partitions(self, names: Iterable[str]) -> list[TopicPartition]:
-        """Return the partitions of those of these topics that exist."""
+        """Return the readable partitions of those of these topics that exist."""
         wanted = set(names)
-        return [partition for partition in self._leaders if partition.topic in wanted]
+        return [at for at in self._leaders if at.topic in wanted and at not in self.unreadable]
 
     def offsets(
         self, partitions: Iterable[TopicPartition], which: int = LOG_END, *, stable: bool = False
@@ -100,7 +107,30 @@ class Source:
         leaders = {partition: self._leaders[partition] for partition in partitions}
         found = _requests.offsets.at(self.client, leaders, which, committed=stable, leaders=leaders)
         self._leaders |= found.brokers
-        return found.all()
+        return self._checked(found)
+
+    def offsets_since(self, partitions: Collection[TopicPartition], time: int) -> Offsets:
+        """Return the first offset from a time on, or else the end of the log."""
+        ends, found = self.offsets(partitions), self.offsets(partitions, max(time, 0))
+        return {at: ends[at] if offset < 0 else offset for at, offset in found.items()}
+
+    def _checked(self, results: Results[K, V], *ignored: type[errors.KafkaError]) -> dict[K, V]:
+        failed: dict[TopicPartition, str] = {}
+        for subject, error in results.errors.items():
+            if isinstance(error, errors.TopicAuthorizationFailedError):
+                if subject.topic in self.selected:  # The cut copes with the internal topics.
+                    failed |= dict.fromkeys(self.partitions([subject.topic]), str(error))
+            elif not isinstance(error, ignored + _NOT_OF_A_PARTITION):
+                failed[TopicPartition(*subject[:2])] = str(error)
+        if failed and failed.keys() != set(self.partitions(self.selected)):
+            raise self._without(failed)
+        return results.all(*ignored)
+
+    def _without(self, failed: Mapping[TopicPartition, str]) -> Exception:
+        self.unreadable |= failed
+        if self.selected and not self.partitions(self.selected):
+            return BackupError(f"cannot read {names_of(failed)}: {min(failed.values())}")
+        return Narrowed()
 
     def read(
         self,
@@ -122,22 +152,22 @@ class Source:
             if not positions:
                 return
             asked, results = dict(positions), self._fetch(positions, epochs, fetch_bytes)
-            parts = results.all(errors.OffsetOutOfRangeError)
+            parts = self._checked(results, errors.OffsetOutOfRangeError)
             for mark, broker in results.brokers.items():
                 partition, part = TopicPartition(*mark[:2]), parts.get(mark)
                 self._leaders[partition] = broker
                 if part is None or part.get("divergingEpoch", {}).get("endOffset", -1) >= 0:
                     del positions[partition]
                     yield partition, None
-                elif run := _run_in(part["records"] or b"", mark, ends[partition]):
+                elif run := self._run_in(part["records"] or b"", mark, ends[partition]):
                     positions[partition], epochs[partition] = run.end, run.last_epoch
                     if run.end == ends[partition] or not run.content:
                         del positions[partition]
                     yield partition, run
             if positions != asked:
                 progressed = monotonic()
-            elif monotonic() > progressed + self._client.timeout:
-                raise BackupError(f"the brokers send no more records of {names_of(positions)}")
+            elif monotonic() > progressed + self.client.timeout:
+                raise self._without(dict.fromkeys(positions, "the leader sends no more records"))
             else:  # A quota is used up, or a new leader does not know the high watermark yet.
                 time.sleep(_PAUSE_SECONDS)
 
@@ -158,14 +188,11 @@ class Source:
         known = leaders if min(leaders.values()) >= 0 else None
         return ask(self.client, _FETCH, leaders, request, fetched_parts, known=known)
 
-
-def _run_in(content: bytes, mark: Mark, end: int) -> Run | None:
-    """Return None if the response has no whole batch."""
-    try:
-        run = Run.of(content, mark.offset, end)
-        return run if run.content or Run.of(content, mark.offset).content else None
-    except ValueError as error:
-        raise BackupError(
-            f"{mark.topic}-{mark.partition} is damaged in the cluster: {error}; repair it, or "
-            "exclude the topic"
-        ) from None
+    def _run_in(self, content: bytes, mark: Mark, end: int) -> Run | None:
+        """Return None if the response has no whole batch."""
+        try:
+            run = Run.of(content, mark.offset, end)
+            return run if run.content or Run.of(content, mark.offset).content else None
+        except ValueError as error:
+            reason = f"the log is damaged in the cluster: {error}"
+            raise self._without({TopicPartition(*mark[:2]): reason}) from None

@@ -10,13 +10,14 @@ from pabal import _requests, errors
 from pabal._base.notices import warn
 from pabal._base.real_time import since_1970
 from pabal._requests import Client, configs, group_offsets, transactions
+from pabal._requests.configs import RESTORE_LINK
 from pabal._requests.results import Message
-from pabal.backups.loading import RESTORE_LINK
 from pabal.backups.manifest import Manifest, Position, SavedGroup, SavedTopic
 from pabal.backups.reports import BackupError, names_of
 from pabal.descriptions import TopicPartition
 
 _LINK, _STATE, _MIN_IN_SYNC = "pabal.link", "pabal.link.state", "min.insync.replicas"
+_SINCE = "pabal.link.since"
 _ACLS_AT_ONCE = 5000  # The controller takes twice as many.
 _FINISHED = (2, 4)  # The states of jobs that are acknowledged or archived.
 _JOB_FIELDS = ("firstOffset", "lastOffset", "deliveryState", "deliveryCount", "retryAt")
@@ -25,17 +26,22 @@ _JOB_FIELDS = ("firstOffset", "lastOffset", "deliveryState", "deliveryCount", "r
 class Target:
     """Adds what a manifest describes, and nothing else. Its remarks get what could not be added."""
 
-    def __init__(self, client: Client, manifest: Manifest) -> None:
-        self._connection = client
+    def __init__(self, client: Client, manifest: Manifest, is_same: bool | None) -> None:
+        self._client = client
+        self._is_same = is_same  # Whether the backup is of this cluster, if that is known.
         self._manifest = manifest
         self._problems, self._notes = manifest.remarks
         self._created: list[str] = []
-        cluster = _requests.cluster.describe_registered(self._client)
-        self.cluster_id, self._brokers = cluster.cluster_id, cluster.brokers
+        self._brokers = _requests.cluster.describe_registered(client).brokers
 
-    @property
-    def _client(self) -> Client:
-        return self._connection.patient(self._connection.timeout)
+    def is_new(self) -> bool:
+        """Return whether this is another cluster. In doubt, one without ACLs and quotas is."""
+        if self._is_same is not None:
+            return not self._is_same
+        with suppress(errors.SecurityDisabledError):
+            if _requests.security.describe_acls(self._client, None):
+                return False
+        return not _requests.security.describe_quotas(self._client, None)
 
     def check(self, existing: Collection[str]) -> None:
         """Raise an error unless the restore can begin without changing anything that exists."""
@@ -83,7 +89,7 @@ class Target:
     def report_aborts(self, partitions: Collection[TopicPartition]) -> None:
         """Name the partitions whose transactions had not committed at the time of the backup."""
         text = f"the transactions that were open in {names_of(partitions)} are aborted"
-        if partitions and self.cluster_id == self._manifest.cluster_id:
+        if partitions and self._is_same is not False:
             self._problems.append(f"{text}, but may since have committed in other topics")
         elif partitions:
             self._notes.append(text)
@@ -97,7 +103,7 @@ class Target:
         )
 
     def _await(self, what: str, is_done: Callable[[Client], bool]) -> None:
-        client = self._client
+        client = self._client.within()
         if not any(is_done(client) for _ in client.attempts()):
             raise BackupError(f"the brokers did not {what} within {client.timeout:g} s")
 
@@ -133,12 +139,19 @@ class Target:
             **settings,
             _LINK: RESTORE_LINK,
             _STATE: "paused",
+            _SINCE: str(int(since_1970() * 1000)),
             "pabal.link.source.id": topic.id,
             "pabal.link.source.epoch": str(topic.leader_epoch),
         }
         count, create = len(topic.partitions), _requests.topics.create
         try:
             create(self._client, name, count, replicas, config, validate_only=validate_only)
+        except errors.TopicAlreadyExistsError:
+            # If a response was lost, the repeated request finds this run's own topic.
+            _requests.topics.await_creation(self._client.within(), name)
+            found = configs.values(self._client, "topic", [name], [_SINCE]).one()
+            if found.get(_SINCE) != config[_SINCE]:
+                raise
         except errors.ClusterAuthorizationFailedError as error:
             raise type(error)("a restore needs ALTER on the cluster") from None
 
@@ -160,14 +173,15 @@ class Target:
         """Delete the topics that this run has created."""
         try:
             while self._created:
-                _requests.topics.delete(self._client, self._created[-1])
+                with suppress(errors.UnknownTopicOrPartitionError):  # After a lost response.
+                    _requests.topics.delete(self._client, self._created[-1])
                 self._created.pop()
         except errors.KafkaError as error:
             warn(f"delete the unfinished topics {names_of(self._created)} yourself: {error}")
 
     def release_topics(self) -> None:
         """Let clients write the topics, and wait until the running brokers know that."""
-        change = {_STATE: None, "pabal.link.since": str(int(since_1970() * 1000))}
+        change = {_STATE: None, _SINCE: str(int(since_1970() * 1000))}
         last = self._created[:1]
         while self._created:  # A topic that may have accepted a write is never deleted again.
             configs.alter(self._client, "topic", self._created.pop(), change)

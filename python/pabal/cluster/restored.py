@@ -2,20 +2,31 @@
 
 from __future__ import annotations
 
+import logging
+from collections.abc import Mapping
+from copy import copy
+from typing import Any
+
+from pabal._base.arguments import flag
+from pabal._base.duration import seconds
+from pabal._base.guesses import did_you_mean
+from pabal._base.local_clusters import OWN_CLIENT_ID
 from pabal.backups.collection import Location, repository_at
-from pabal.backups.reports import BackupError, warn_of
-from pabal.backups.restoring import restore_into
-from pabal.backups.selection import Selection
+from pabal.backups.reports import BackupError, Report, warn_of
+from pabal.backups.restoring import restore_into, time_limit
+from pabal.backups.selection import SCHEMAS, Selection
 from pabal.cluster import access
 from pabal.cluster.parts import Parts
+from pabal.errors import PabalError
 from pabal.faults.catalog import request_kind
 
 # A client that already knows the port would create a topic or join a group before the restore.
 _HELD_REQUESTS = ("Metadata", "FindCoordinator")
+_ARGUMENTS = ("path", "number", "until", "topics", "exclude", "groups", "acls", "timeout")
 
 
-def open_restored(parts: Parts, location: Location, deadline: float) -> None:
-    """Start the brokers and restore the latest backup, while all other clients wait."""
+def open_restored(parts: Parts, restore: Location | Mapping[str, Any], deadline: float) -> None:
+    """Start the brokers and restore a backup, while all other clients wait."""
     rows = [{"api": request_kind(name).key} for name in _HELD_REQUESTS]
     hold = parts.fault_table.add("hold", "restore", *rows)
 
@@ -26,8 +37,38 @@ def open_restored(parts: Parts, location: Location, deadline: float) -> None:
                 f"the cluster in {parts.data_dir} already has topics: open it without restore=, or "
                 "choose another data_dir"
             )
-        warn_of(restore_into(parts.admin(), repository_at(location), Selection()))
+        report = _restore(parts, restore if isinstance(restore, Mapping) else {"path": restore})
         hold.end()
+        if SCHEMAS in warn_of(report).topics:
+            _start_registry(parts)
         parts.fault_table.start_anew()
 
     parts.open(deadline, prepare)
+
+
+def _restore(parts: Parts, given: Mapping[str, Any]) -> Report:
+    for name in given.keys() - _ARGUMENTS:
+        hint = did_you_mean(str(name), _ARGUMENTS) or f"; it takes {', '.join(_ARGUMENTS)}"
+        raise TypeError(f"restore has an unknown key {name!r}{hint}")
+    if "path" not in given:
+        raise TypeError('restore lacks the key "path", as in {"path": "shop", "topics": "orders"}')
+    client = copy(parts.admin())
+    client.timeout = seconds(given.get("timeout", client.timeout), "timeout")
+    return restore_into(
+        client,
+        repository_at(given["path"], client.timeout),
+        Selection(given.get("topics"), given.get("exclude"), given.get("groups")),
+        number=given.get("number"),
+        until=time_limit(given.get("until")),
+        acls=None if given.get("acls") is None else flag(given["acls"], "acls"),
+    )
+
+
+def _start_registry(parts: Parts) -> None:
+    """The topics need it to decode their records, but are of use without it, too."""
+    from pabal.registry import Registry  # Slow to import.
+
+    try:
+        parts.registries.append(parts.start_service(Registry, None, {"client_id": OWN_CLIENT_ID}))
+    except PabalError as error:
+        logging.getLogger("pabal").warning("the restored schemas are not served: %s", error)

@@ -9,6 +9,7 @@ from typing import Any
 from pabal._base.plurals import counted
 from pabal.backups import Backups, Report
 from pabal.backups.collection import repository_at
+from pabal.backups.restoring import time_limit
 from pabal.backups.saving import save
 from pabal.backups.selection import Selection
 from pabal.command.connection import connected, user_errors
@@ -27,6 +28,12 @@ def add_options(parser: CommandParser) -> None:
     add_location(create)
     add_selection(create)
     create.add_argument("--full", action="store_true", help="use nothing of earlier backups")
+    create.add_argument(
+        "--since", metavar="TIME", help="only records from a time on, or of the last 2h"
+    )
+    create.add_argument(
+        "--force", action="store_true", help="even if the cluster lacks the earlier topics"
+    )
     commands = {}
     for name, text, run in (
         ("list", "list the backups", _list),
@@ -44,6 +51,7 @@ def add_options(parser: CommandParser) -> None:
         "--older-than", type=many_seconds, metavar="DURATION", help="keep all younger backups"
     )
     prune.add_argument("--dry-run", action="store_true", help="only say what would be deleted")
+    prune.add_argument("--force", action="store_true", help="even the last good copy")
 
 
 def add_location(command: CommandParser) -> None:
@@ -84,9 +92,13 @@ def _document(report: Report) -> dict[str, Any]:
 def _create(options: Namespace) -> int:
     with user_errors():
         selection = Selection(options.topics, options.exclude, options.groups)
-    repository = repository_at(backups_of(options))
+        since = time_limit(options.since, "since")
+    repository = repository_at(backups_of(options), options.timeout)
     with connected(options) as client:
-        return print_report(save(client, repository, selection, full=options.full), options)
+        report = save(
+            client, repository, selection, since=since, full=options.full, force=options.force
+        )
+    return print_report(report, options)
 
 
 def _list(options: Namespace) -> int:
@@ -118,7 +130,10 @@ def _verify(options: Namespace) -> int:
 def _prune(options: Namespace) -> int:
     with user_errors():
         numbers = backups_of(options).prune(
-            keep=options.keep, older_than=options.older_than, dry_run=options.dry_run
+            keep=options.keep,
+            older_than=options.older_than,
+            dry_run=options.dry_run,
+            force=options.force,
         )
     if options.json:
         return print_json({"deleted": numbers})

@@ -34,7 +34,7 @@ def _restore(options: Namespace) -> int:
     with user_errors():
         selection = Selection(options.topics, options.exclude, options.groups)
         until = time_limit(options.until)
-    repository = repository_at(backups_of(options))
+    repository = repository_at(backups_of(options), options.timeout)
     with connected(options) as client:
         report = restore_into(
             client, repository, selection, number=options.number, until=until, acls=options.acls

@@ -1,0 +1,74 @@
+"""Keeps several requests to a store in flight, within a budget of memory."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from functools import partial
+from threading import Event
+from typing import Generic, NamedTuple, TypeVar
+
+K = TypeVar("K")
+T = TypeVar("T")
+
+
+class Budget(NamedTuple):
+    """How much may be in flight. A larger request runs alone."""
+
+    request_count: int
+    size_bytes: int
+
+
+class Transfers(Generic[T]):
+    """Runs work in threads, and hands over its results and errors in order.
+
+    An error in the ``with`` block sets ``abandoned``, by which the work ends its retries.
+    """
+
+    def __init__(self, budget: Budget, abandoned: Event) -> None:
+        self._budget = budget
+        self._abandoned = abandoned
+        self._threads = ThreadPoolExecutor(budget.request_count, "pabal-store")
+        self._started: deque[tuple[Future[T], int]] = deque()
+
+    def __enter__(self) -> Transfers[T]:
+        return self
+
+    def __exit__(self, kind: object, *_: object) -> None:
+        if kind is not None:
+            self._abandoned.set()
+        self._threads.shutdown(cancel_futures=True)
+
+    def start(self, work: Callable[[], T], size_bytes: int) -> None:
+        """Start work whose result is not needed, as soon as the budget allows."""
+        while self._lacks_room(size_bytes):
+            self._take()
+        self._started.append((self._threads.submit(work), size_bytes))
+
+    def wait(self) -> None:
+        """Wait for all that was started."""
+        while self._started:
+            self._take()
+
+    def map(
+        self, work: Callable[[K], T], subjects: Iterable[K], size_of: Callable[[K], int]
+    ) -> Iterator[T]:
+        """Yield the result for each subject, while the next ones are in flight."""
+        for subject in subjects:
+            while self._lacks_room(size_of(subject)):
+                yield self._take()
+            if size_of(subject) > self._budget.size_bytes:
+                yield work(subject)  # Another thread would only add a heap of its own.
+            else:
+                self.start(partial(work, subject), size_of(subject))
+        while self._started:
+            yield self._take()
+
+    def _lacks_room(self, size_bytes: int) -> bool:
+        sizes = [size for _, size in self._started]
+        is_full = len(sizes) == self._budget.request_count
+        return is_full or (bool(sizes) and sum(sizes) + size_bytes > self._budget.size_bytes)
+
+    def _take(self) -> T:
+        return self._started.popleft()[0].result()
