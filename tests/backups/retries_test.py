@@ -110,6 +110,14 @@ def test_a_fetch_without_partitions_is_repeated_after_its_pause(shop, folder, mo
     assert (shop.group("billing").lag, pauses) == (4, [])
 
 
+@pytest.mark.slow
+def test_the_pauses_of_a_quota_may_exceed_the_timeout(folder):
+    with small_cluster(config={"quota.window.num": 2}) as cluster, cluster.admin() as admin:
+        cluster.create_topic("films").write([os.urandom(600_000) for _ in range(2)])
+        admin.alter_quotas({"client-id": "job"}, {"consumer_byte_rate": 1.5e5})
+        assert pabal.backup(cluster, folder, timeout=2, client_id="job").size_bytes > 1_200_000
+
+
 @pytest.mark.exhaustive
 @pytest.mark.reference
 def test_a_kafka_with_a_quota_is_backed_up_and_counted(kafka, empty, folder):

@@ -181,6 +181,11 @@ class Client:
                 return
             time.sleep(wait)
 
+    def sit_out(self, throttled_seconds: float) -> None:
+        """In a long job, wait while a broker throttles, or it would count as silent (KIP-219)."""
+        if self.is_unattended and throttled_seconds > 0:
+            time.sleep(min(throttled_seconds, _MOST_THROTTLED_SECONDS))
+
     def topic_ids(self, *, internal: bool = False) -> dict[str, str]:
         """Return the id of each topic, in the order of their names."""
         *_, topics = self.metadata(None)

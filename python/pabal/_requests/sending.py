@@ -149,6 +149,7 @@ def ask(
         if call.pending:
             call.attempt(None if attempt else known, is_retry=attempt > 0)
         if not call.pending:
+            client.sit_out(call.throttled_seconds)
             break
     found = call.results.found
     call.results.found = {one: found[one] for one in asked if one in found}

@@ -168,7 +168,7 @@ class Source:
                 progressed = monotonic()
             elif monotonic() > progressed + self.client.timeout:
                 raise self._without(dict.fromkeys(positions, "the leader sends no more records"))
-            else:  # A quota is used up, or a new leader does not know the high watermark yet.
+            else:  # A new leader does not know the high watermark yet.
                 time.sleep(_PAUSE_SECONDS)
 
     def _fetch(self, positions: Offsets, epochs: Offsets, size: int) -> Results[Mark, Message]:
