@@ -109,6 +109,14 @@ def test_a_text_is_not_the_id_of_something_else(topic: Topic, caplog: Log) -> No
     assert topic.count(key="1") == len(topic.search(key="1")) == 1
 
 
+def test_a_text_with_and_without_quotes(topic: Topic, caplog: Log) -> None:
+    topic.write([1, 2], keys=["a", '"a"'])
+    assert (topic.read(key=b"a").values, topic.read(key='"a"').values) == ([1], [2])
+    assert "ambiguous" not in caplog.text
+    assert topic.read(key="a").values == [1, 2]
+    assert "ambiguous" in caplog.text
+
+
 def test_times_of_numpy_as_keys(topic: Topic, caplog: Log) -> None:
     time = np.datetime64("2026-01-01T12:00", "ns")
     topic.write([1, 2], keys=[str(time), datetime(2026, 1, 1, 12)])

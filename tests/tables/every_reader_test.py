@@ -56,6 +56,7 @@ READERS: dict[str, Callable[..., list[int]]] = {
     "search": lambda topic, **given: offsets(topic.search(**given)),
     "to_arrow": lambda topic, **given: topic.to_arrow(**given)["offset"].to_pylist(),
     "to_polars": lambda topic, **given: topic.to_polars(**given)["offset"].to_list(),
+    "scan_polars": lambda topic, **given: list(topic.scan_polars(**given).collect()["offset"]),
     "to_pandas": lambda topic, **given: topic.to_pandas(**given)["offset"].to_list(),
 }
 
@@ -285,6 +286,15 @@ def test_every_reader_finds_each_key_that_write_takes(topic: Topic) -> None:
     assert topic.count(key=float("nan")) == 0
 
 
+def test_a_program_finds_each_key_that_write_takes(cluster: Cluster, topic: Topic) -> None:
+    topic.write(rows := [{"n": n} for n in range(len(KEYS))], keys=KEYS)
+    program = cluster.streams(topic.name)
+    program.table(topic.name, name="rows")
+    with program.start() as running:
+        running.wait_until_caught_up()
+        assert [running.table("rows").get(key) for key in KEYS] == rows
+
+
 @pytest.mark.parametrize("key", [7, "7", {"id": 7}, '{"id":7}', b'{"id":7}'], ids=repr)
 def test_the_key_of_change_data_needs_no_name(topic: Topic, key: object) -> None:
     topic.write([{"id": 7}, {"id": 77}], keys=[{"id": 7}, {"id": 77}])
@@ -307,9 +317,12 @@ def test_protobuf_is_also_found_by_its_own_json(cluster: Cluster, topic: Topic) 
     assert_found(topic, [0], where=where, key=1, partition=0)
 
 
-def test_a_stored_field_comes_before_that_of_a_deserializer(topic: Topic) -> None:
+def test_a_stored_field_comes_before_that_of_a_deserializer(
+    topic: Topic, caplog: pytest.LogCaptureFixture
+) -> None:
     topic.write([{"card": "1234"}, {"card": "5678"}], key="card")
     assert_found(topic, [1], where="card == '5678'", value_deserializer=lambda _: {"card": "*"})
+    assert caplog.text.count("compares card as it is stored") == 1
     topic.write({"cash": 1})
     assert topic.read("card == '0'", value_deserializer=json.loads) == []
     with pytest.warns(RuntimeWarning, match="did you mean 'card'"):

@@ -7,6 +7,8 @@ of a duration that Protobuf's JSON spells as ``"90s"``.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from functools import reduce
+from operator import getitem
 from typing import Any
 
 from pabal.search.terms import Term, parsed
@@ -49,6 +51,14 @@ def completed(document: Any, paths: list[Path], show: Callable[[], object]) -> A
             if _has(shown, path):
                 document = _with_path(document, shown, path)
     return document
+
+
+def differs(document: Any, shown: Any, path: Path) -> bool:
+    """Return whether both have a path, with different scalars at its end."""
+    if not (_has(document, path) and _has(shown, path)):
+        return False
+    stored, other = (reduce(getitem, path, whole) for whole in (document, shown))
+    return isinstance(other, str | int | float) and str(stored) != str(other) and stored != other
 
 
 def _has(document: Any, path: Path) -> bool:

@@ -77,7 +77,7 @@ class Sieve:
                 condition, is_decoded, HEADERS, describe
             )
             if self._is_deserialized:
-                first = _unless_refuted(condition, self._views)
+                first = _or_lacking_fields(condition, self._views)
                 self._core = _core.FilteringSieve(first, is_decoded, HEADERS, describe)
         except ValueError as error:
             raise FilterError(str(error)) from None
@@ -161,7 +161,7 @@ class Sieve:
         return [note for note, has_similar in self._unseen().items() if has_similar]
 
     def _unseen(self) -> dict[str, bool]:
-        # A record that was dropped before its deserializer had all fields.
+        # The core drops only records that have all fields, so then no field is unseen.
         has_dropped = self._is_deserialized and self._taken_count < self.admitted_count
         if self._filter is None or has_dropped:
             return {}
@@ -176,8 +176,8 @@ class Sieve:
         return notes
 
 
-def _unless_refuted(condition: Term, parts: Iterable[Part]) -> Term:
-    """Return what is false only if a record's JSON has all fields, and fails the condition."""
+def _or_lacking_fields(condition: Term, parts: Iterable[Part]) -> Term:
+    """Return a wider condition, which also holds for records whose JSON lacks a field."""
     fields = [term for term in walk(condition) if term._function in ("member", "item")]
     needed = [*fields, *(parsed(Term(part)) for part in parts)]
     doubts = [condition, *(call("is_null", term) for term in needed)]

@@ -56,7 +56,7 @@ class KeySieve(Sieve):
         self._deserializer = (deserializers or {}).get("key")
         self._ignores_names = ignores_names
         self._needs_registry = needs_registry
-        self._found_names: set[frozenset[str]] = set()
+        self._found_shapes: set[frozenset[str] | bool] = set()  # Names, or whether it has quotes.
         ways = [*_tests("equal", *self._forms), *map(_may_spell, self._sought)]
         if registry is not None or topic.startswith("__"):
             has_id = call("maybe", call("has_header", value=SCHEMA_IDS["key"]))
@@ -70,7 +70,7 @@ class KeySieve(Sieve):
 
     def findings(self) -> tuple[int, int, list[str]]:
         undecoded_count, incomparable_count, notes = super().findings()
-        if isinstance(self._key, list) and not self._found_names:
+        if isinstance(self._key, list) and not self._found_shapes:
             notes.append(
                 'No match has the list as its key: for several keys, filter by key in ["a", "b"].'
             )
@@ -83,18 +83,20 @@ class KeySieve(Sieve):
         if record.key is None:
             return False
         if record.key in self._forms:
-            self._found_names.add(frozenset())
+            self._found_shapes.add(False)
             has_key = True
         elif (key := self._key_if_equal(record, record.key)) is None:
             return False
         else:
-            self._found_names.add(frozenset(key if isinstance(key, dict) else ()))
-            has_key = not self._is_text_for_foreign_id(key, record)
+            self._found_shapes.add(
+                frozenset(key) if isinstance(key, dict) else record.key[:1] == b'"'
+            )
+            has_key = not self._is_number_outside_row(key, record)
         if self._ignores_names or isinstance(self._key, dict):
             return True
-        if len(self._found_names) > 1 or not has_key:
+        if len(self._found_shapes) > 1 or not has_key:
             log_once(
-                f"key= is ambiguous in {self._topic}, where keys with this value have a named "
+                f"key= is ambiguous in {self._topic}, where this key has quotes or a named "
                 'field: pass a dict such as {"id": 1} for that field, or bytes such as b"1" for '
                 "exactly that key"
             )
@@ -122,7 +124,7 @@ class KeySieve(Sieve):
         is_equal = any(is_key(sought, shown, layout) for sought in self._sought)
         return parsed_key(shown) if is_equal else None
 
-    def _is_text_for_foreign_id(self, key: object, record: Record) -> bool:
+    def _is_number_outside_row(self, key: object, record: Record) -> bool:
         """The text "7" stands for ``{"id":7}`` only where ``id`` is a column, as in change data."""
         if not (isinstance(self._key, str) and isinstance(key, dict) and len(key) == 1):
             return False
