@@ -104,8 +104,9 @@ def test_a_chosen_key_that_an_update_may_change_is_a_warning(target, caplog, key
 @pytest.mark.parametrize("settings", [{}, {"key": ["shop", "till"]}, {"key_from": "none"}])
 def test_a_written_key_of_two_fields_is_a_warning_until_a_setting_decides(target, caplog, settings):
     key = {"shop": "a", "till": 1}
-    target.task(**settings).write(record(key, key, **{"pabal.key": dict.fromkeys(key)}))
-    assert ("key=['shop', 'till'] to keep one row" in caplog.text) == (not settings)
+    sale = record(key, key, **{"pabal.key": dict.fromkeys(key)})
+    target.task(**settings).write(sale, sale)
+    assert caplog.text.count("key=['shop', 'till'] to keep one row") == (not settings)
 
 
 @pytest.mark.parametrize("kind", [*SQL, *COLUMNAR])

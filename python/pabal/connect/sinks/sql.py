@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
 from decimal import Decimal
+from functools import lru_cache
 from typing import Literal
 
 from pabal.connect.api import ConfigError, Sink
@@ -96,6 +97,7 @@ class SqlSink(Sink, ABC):
     def open(self) -> None:
         self._database = self.connect()
         self._shared = SharedTargets(self.table)
+        self._log_once = lru_cache(maxsize=1024)(self.context.log.warning)
         self._of_tables: dict[str, bool] = {}  # Whether a topic's last row was one of a table.
         self._writer = SqlWriter(
             self._database,
@@ -312,7 +314,7 @@ class SqlSink(Sink, ABC):
     def _check_written_key(self, change: Change, topic: str) -> None:
         """Warn of appended rows whose key has fields, since any other such key identifies a row."""
         if (self.key_from, self.mode) == ("auto", "upsert") and (fields := change.key_fields()):
-            self.context._warn(
+            self._log_once(
                 f"the rows of {topic} are appended, even if their keys are equal; set "
                 f"key={list(fields)} to keep one row for each key, or key_from='none' to keep all"
             )
