@@ -72,7 +72,7 @@ def test_the_work_goes_on(cluster, orders, bills, producer, way, reader):
 
 @pytest.mark.parametrize("way", ["await", "gather", "wait_for", "callback", "flush", "close", None])
 async def test_the_work_of_a_task_goes_on(cluster, orders, bills, way):
-    producer = cluster.aio.producer()
+    producer = cluster.aio.producer(linger_ms=0 if way else 3_600_000)
     async with cluster.aio.consumer(orders, group=orders, since="earliest") as consumer:
         await consumer.poll(PATIENCE, limit=1)
         sent = await producer.send(bills, LARGE)
@@ -89,7 +89,8 @@ async def test_the_work_of_a_task_goes_on(cluster, orders, bills, way):
                 case "flush" | "close":
                     await getattr(producer, way)()
                 case None:
-                    await asyncio.wait([sent])
+                    with suppress(TimeoutError):
+                        await asyncio.wait_for(sent, 0.001)
     with suppress(MessageTooLargeError):
         await producer.close()
     assert committed(cluster, orders) == (1 if way else 0)

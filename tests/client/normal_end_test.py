@@ -4,6 +4,7 @@ import signal
 import subprocess
 import sys
 from contextlib import suppress
+from operator import attrgetter
 
 import pytest
 
@@ -83,7 +84,8 @@ def test_the_end_of_a_script(cluster, topic, way):
     command = [sys.executable, "-c", code, cluster.bootstrap_servers, topic]
     said = subprocess.run(command, capture_output=True, text=True, timeout=90, check=False).stderr
     if way in NORMAL:
-        assert (cluster.group(topic).lag, said) == (0, "")
+        assert cluster.group(topic).lag == 0
+        assert "finishes the whole last batch" in said if "sys.exit" in NORMAL[way] else not said
     else:
         assert cluster.group(topic).lag == 10
         assert f"will read {topic}-0 from offset 0 again" in said
@@ -113,7 +115,7 @@ def test_ctrl_c_that_is_caught_skips_no_record(cluster, topic, ctrl_c, records):
     with member(cluster, topic) as consumer, suppress(KeyboardInterrupt):
         for record in {
             "poll": lambda: consumer.poll(PATIENCE),
-            "sorted": lambda: sorted(consumer.poll(PATIENCE), key=lambda record: record.offset),
+            "sorted": lambda: sorted(consumer.poll(PATIENCE), key=attrgetter("offset")),
             "loop": lambda: consumer,
             "read": consumer.read,
         }[records]():

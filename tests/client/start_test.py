@@ -84,6 +84,12 @@ def test_a_start_that_fails_does_not_commit_the_end(cluster, topic):
     assert len(IN_GROUPS["run"](cluster, topic)) == 6
 
 
+def test_a_start_waits_an_outage_out(cluster, topic):
+    consumer = cluster.consumer(topic, default_api_timeout_ms=1000)
+    cluster.fail("ListOffsets", error="NotLeaderOrFollower").end_after(2)
+    assert len(ran(consumer)) == 6
+
+
 def test_an_endless_consumer_says_once_that_it_skips_records(cluster, topic, caplog):
     with cluster.consumer(topic, group=topic.name) as consumer:
         eventually(lambda: not consumer.poll() and 'since="earliest"' in caplog.text)

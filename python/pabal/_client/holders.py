@@ -18,6 +18,7 @@ from pabal._client.polled_records import PolledRecords
 
 __all__ = ["POLLS", "Holder", "Holders", "ThreadWorker", "Worker"]
 
+_log = logging.getLogger("pabal")
 _numbers = itertools.count()
 
 
@@ -127,13 +128,14 @@ class Holders:
         """Finish the records of the worker that closes the consumer, and of those that are done."""
         if self.signals and self.signals.was_interrupted():
             caller = None
+        before = self._unfinished()
         for number, (_, worker) in tuple(self._working.items()) if caller else ():
             is_polled = number == POLLS.number
             is_callers = worker == caller or (is_polled and self._was_handed_over(worker))
             if worker.has_succeeded() or (is_callers and not worker.has_failed()):
                 self._core.finish(number, self._unseen() if is_polled else {})
         if self._repeats_failed_work and not self._is_repeat_expected:
-            self._warn_of_repeats()
+            self._report(before)
 
     def _is_exit_after_batch(self, error: BaseException) -> bool:
         """Whether this is a ``sys.exit(0)`` outside of handlers, and of loops over the records."""
@@ -147,19 +149,29 @@ class Holders:
         reader = self._polled.thread if self._polled else None
         return isinstance(poller, ThreadWorker) and reader is threading.current_thread()
 
-    def _warn_of_repeats(self) -> None:
+    def _report(self, before: str) -> None:
+        """Say what has become of the last records, wherever the program may expect otherwise."""
+        if repeated := self._unfinished():
+            _log.warning(
+                "the last records are not committed, because their work may be unfinished, so the "
+                "group will read %s again; if they are finished, call commit() before the end",
+                repeated,
+            )
+        elif before and self.has_exception:  # The exit may have come from a loop over a copy.
+            _log.warning(
+                "sys.exit(0) finishes the whole last batch (%s); call commit() first to confirm "
+                "this, or exit with another status to read the batch again",
+                before,
+            )
+
+    def _unfinished(self) -> str:
         positions = {(topic, index): offset for topic, index, offset, _ in self._core.positions()}
-        repeated = [
+        names = [
             f"{topic}-{index} from offset {offset}"
             for topic, index, offset, *_ in self._core.finished()
             if offset < positions.get((topic, index), offset)
         ]
-        if repeated:
-            logging.getLogger("pabal").warning(
-                "the last records are not committed, because their work may be unfinished, so the "
-                "group will read %s again; if they are finished, call commit() before the end",
-                ", ".join(repeated[:3]) + (" and more" if len(repeated) > 3 else ""),
-            )
+        return ", ".join(names[:3]) + (" and more" if len(names) > 3 else "")
 
     def _unseen(self) -> dict[tuple[str, int], int]:
         """Return the first offsets of unseen records, unless a commit or a seek has passed them."""

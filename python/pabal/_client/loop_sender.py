@@ -51,7 +51,8 @@ class AwaitedDelivery(asyncio.Future[RecordMetadata]):
     ) -> None:
         """Call ``callback(future)`` when the delivery has ended."""
         # Tasks pass a context. Their waits, and those of asyncio's functions, may be cancelled.
-        if context is None and getattr(callback, "__module__", None) != "asyncio.tasks":
+        function = getattr(callback, "func", callback)  # Of a partial.
+        if context is None and getattr(function, "__module__", None) != "asyncio.tasks":
             self.sent.add_done_callback(DeliveryFuture.exception)
         super().add_done_callback(callback, context=copy_context() if context is None else context)
 

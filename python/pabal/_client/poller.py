@@ -168,14 +168,14 @@ class Poller:
         """Repeat ``take`` until it returns records, and do all that is due meanwhile."""
         deadline = monotonic() + limit
         if self.start.unplaced:
-            yield from self.start.place(self.call_seconds)
+            yield from self._place()
         got = yield from self.attempt(take)
         if got:
             return got
         with self._unless_closed():
             while not (got or (self.is_stopped and self.taker is None)):
                 if (yield from self.rebalance()):
-                    yield from self.start.place(self.call_seconds)
+                    yield from self._place()
                 elif is_over() or not (left := time_until(deadline)):
                     yield from self.subscription.check_reached()
                     break
@@ -183,6 +183,16 @@ class Poller:
                     yield min(left, LONGEST_WAIT)
                 got = yield from self.attempt(take)
         return got
+
+    def _place(self) -> Steps[None]:
+        """Give new partitions their start. Like a fetch, this waits an outage out."""
+        while self.start.unplaced:
+            try:
+                yield from self.start.place(LONGEST_END)
+            except (errors.RetriableError, errors.BrokerNotAvailableError):
+                if self.is_stopped:
+                    return
+                yield LONGEST_WAIT
 
     def attempt(self, take: Callable[[], T]) -> Steps[T]:
         """Commit and follow topics if it is time to, and then take what is fetched."""
