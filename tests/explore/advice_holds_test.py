@@ -151,7 +151,7 @@ def test_a_lucky_hash_does_not_win() -> None:
 def test_concurrency_meets_the_goal_with_fewer_partitions(kind: str, seed: int) -> None:
     first, second = load_of(kind, seed).halves()
     advice = first.advice()
-    (cure,) = re.findall(r"(\d+) partitions? will do .*concurrency=(\d+)", advice.recommendation)
+    (cure,) = re.findall(r"(\d+) partitions? should do .*concurrency=(\d+)", advice.recommendation)
     count, calls = map(int, cure)
     pools, ends, late = [[0.0] * calls for _ in range(count)], defaultdict[int, float](float), 0
     records = second.rows.key, second.rows["at"].dt.total_seconds(), next(placements(second, count))
@@ -170,6 +170,27 @@ def test_a_small_sorted_sample_stands_for_its_traffic(rate: int) -> None:
     load = load._replace(work=0.02)  # The same at its own 100 records a second.
     count = advice.partitions
     assert count and passes(load, count) and not passes(load, count // 3)
+
+
+def test_a_large_sorted_sample_keeps_its_last_key() -> None:
+    rows = {"key": np.minimum(np.arange(240_000), 120_000)}
+    advice = explore.advise(rows, "key", rate=100, partitions=100)
+    assert advice.option().load == pytest.approx(1, rel=0.05)
+
+
+@pytest.mark.parametrize("new_keys", [False, True])
+def test_a_higher_rate_never_gets_fewer_partitions(new_keys: bool) -> None:
+    rows = load_of("zipf", 0).rows[:2000]
+    found = [explore.advise(rows, "key", rate=4**n, new_keys=new_keys) for n in range(2, 9)]
+    counts = [advice.partitions or 0 for advice in found]
+    assert counts[0] and counts == sorted(counts)
+
+
+def test_new_keys_also_multiply_a_short_load_around_midnight() -> None:
+    load = load_of("even", 0)
+    load = load._replace(rows=load.rows.assign(at=load.rows["at"] + pd.Timedelta(DAY - 120, "s")))
+    busier, more = (load.advice(new_keys=new, partitions=1).option() for new in (False, True))
+    assert more.load == pytest.approx(busier.load, rel=0.01)
 
 
 def test_even_keys_are_not_hot_in_many_partitions() -> None:

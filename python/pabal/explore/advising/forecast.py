@@ -44,7 +44,7 @@ def forecast_of(writer: Writer, today: Model) -> Forecast:
     factor = today.goal.key_growth
     if rate := writer.arrivals.rate and writer.arrivals.rate * factor:
         chance, times = np.random.RandomState(1), random_times(_DRAWS, rate)
-        # Each row is drawn equally often, so that chance adds no skew.
+        # The rows are already shuffled. Drawing each equally often keeps chance from adding skew.
         sources = chance.permutation(_DRAWS) % len(today.times)
         copies = chance.randint(factor, size=_DRAWS)
     elif factor > 1:

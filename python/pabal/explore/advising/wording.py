@@ -122,14 +122,16 @@ def _cure(best: Candidate) -> str:
             "key. Make each record cheaper, relax the goal, or keep a finer order."
         )
     calls = pick.partitions if best.is_robust else best.ceiling
-    # Half of the bandwidth is left for uneven keys.
-    records = min(_CALLS_PER_SECOND, SECOND / 2 / max(1, future.transfer))
-    fewer = math.ceil(max(best.fewest, calls / _CALLS_AT_ONCE, future.rate / records))
-    if 2 * fewer > calls or (pick.is_enough and fewer >= pick.partitions):
+    most = min(calls // 2, pick.partitions - 1) if pick.is_enough else calls // 2
+    counts = (n for n in best.counts if max(best.fewest, calls / _CALLS_AT_ONCE) <= n <= most)
+    # Concurrency shortens neither a consumer's own time for a record nor the transfer.
+    goal, serial = future.goal, max(SECOND / _CALLS_PER_SECOND, future.transfer)
+    highest_load = (1 - goal.headroom) * max(goal.work, future.transfer) / serial
+    if not (fewer := next((n for n in counts if best.option(n).load <= highest_load), 0)):
         return ""
     return (
         "If the work is mostly waiting, as for a database, "
-        f"{counted(fewer, 'partition', commas=True)} will do with "
+        f"{counted(fewer, 'partition', commas=True)} should do with "
         f"consumer.run(handle, concurrency={math.ceil(2 * calls / fewer)}), "
         "which does not reorder a key's records."
     )
