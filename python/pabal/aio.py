@@ -309,10 +309,10 @@ class Producer(_Client[blocking_producer.Producer]):
 
     async def begin_transaction(self, timeout: Duration = 60.0) -> None:
         """Begin a transaction, like `transaction` but without a block."""
-        if self._is_closed:
-            return self._blocking.begin_transaction(timeout)
-        self._check_loop()
         limit = seconds(timeout, "timeout")
+        if self._is_closed:
+            return self._steps.begin(limit)
+        self._check_loop()
         with self._steps.turns.taking(asyncio.current_task(), limit) as waits:
             for turn in waits:
                 await asyncio.wait([asyncio.wrap_future(turn)], timeout=limit)

@@ -29,6 +29,12 @@ with Producer(servers) as producer, client(servers, topic, group=topic, since="e
         gevent.sleep(0.01)
     for _ in range(2000):  # It would take minutes if each had to wait for a poll of the idle run.
         gevent.sleep(1e-6)
+    if kind == "async":
+        with Consumer(servers, topic) as second:
+            try:
+                second.run(awaited)
+            except RuntimeError as refusal:
+                print(refusal)
     reader.stop()
     running.get()
 print(len(seen))

@@ -54,20 +54,25 @@ UVICORN, GUNICORN = re.findall(r"`(g?u\w+corn .*?)`", GUIDE)
 def test_deployments_bill_each_order_once_and_a_failure_is_unhealthy(command, tmp_path):
     with pabal.Cluster() as cluster, cluster.producer() as producer, ExitStack() as servers:
         orders, bills, sent = cluster.create_topic("orders", 4), cluster.create_topic("bills"), []
+        reader, billed = cluster.consumer(bills, since="earliest"), []
 
-        def order_more():
-            sent.append(f"order {len(sent)}")
-            producer.send(orders, sent[-1], key=str(len(sent) % 7))
+        def order_more(count=5):
+            for _ in range(count):
+                sent.append(b"%d" % len(sent))
+                producer.send(orders, sent[-1], key=str(len(sent) % 7))
+
+        def billed_count():
+            billed.extend(bill.value for bill in reader.poll())
+            return len(set(billed))
 
         for _ in range(3):
-            with servers.pop_all():
+            with servers.pop_all():  # The old server ends when the new one runs.
                 health = servers.enter_context(serving(command, cluster, tmp_path))
                 assert health() == 200
-                wanted = len(sent) + 100
-                eventually(lambda wanted=wanted: order_more() or len(bills.read()) > wanted)
-                for _ in range(1000):
-                    order_more()
-        eventually(lambda: set(bills.read().values) == set(sent))
+                wanted = len(sent) + 500
+                eventually(lambda wanted=wanted: order_more() or billed_count() > wanted)
+                order_more(5000)
+        eventually(lambda: billed_count() == len(sent))
         assert len(bills.read()) == len(sent)
         with cluster.fail("Produce", topic="bills", error="TopicAuthorizationFailed"):
             eventually(lambda: order_more() or health() == 503)
@@ -78,4 +83,5 @@ def test_a_run_lets_other_greenlets_work(cluster, topic, kind):
     program = [sys.executable, Path(__file__).with_name("gevent_service.py")]
     arguments = [cluster.bootstrap_servers, topic, kind]
     ended = subprocess.run(program + arguments, capture_output=True, timeout=60, check=False)
-    assert (ended.stdout, ended.stderr) == (b"10\n", b"")
+    assert (ended.stdout.split()[-1:], ended.stderr) == ([b"10"], b"")
+    assert (b"only one event loop" in ended.stdout) == (kind == "async")

@@ -76,7 +76,11 @@ class Dispatcher(Generic[T]):
         self.work = work(self)
         self._schedule = self.work.schedule
         self._client = self.work.client
-        self.workers = workers(self)
+        try:
+            self.workers = workers(self)
+        except RuntimeError:
+            self.work.close()
+            raise
 
     def start(self, on_end: Callable[[], object] = lambda: None) -> None:
         """Start the thread, which calls ``on_end`` last."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import threading
 from collections.abc import Awaitable, Callable
+from concurrent.futures import Future
 from contextlib import suppress
 from contextvars import Context, copy_context
 from functools import partial
@@ -20,6 +21,8 @@ from pabal._running.results import await_result
 from pabal._running.work import TURN_SECONDS, ends_run
 
 T = TypeVar("T")
+
+_ONE_LOOP = "under gevent, only one event loop can run at a time: give run() a plain function"
 
 
 class Tasks:
@@ -39,13 +42,10 @@ class Tasks:
         self._calls: dict[object, asyncio.Task[Any] | None] = {}  # Those that can be cancelled.
         self._closed = asyncio.Event()
         if loop is None:
-            is_ready = threading.Event()
-            threading.Thread(
-                target=asyncio.run, args=(self._host(is_ready),), name="pabal-jobs", daemon=True
-            ).start()
-            is_ready.wait()
-        else:
-            self._loop = loop
+            hosted: Future[asyncio.AbstractEventLoop] = Future()
+            threading.Thread(target=self._host, args=[hosted], name="pabal-jobs", daemon=True).start()
+            loop = hosted.result()
+        self._loop = loop
 
     def start(self) -> None:
         """Start a task."""
@@ -76,10 +76,16 @@ class Tasks:
         self._threads.close()
         self._closed.set()
 
-    async def _host(self, is_ready: threading.Event) -> None:
-        self._loop = asyncio.get_running_loop()
-        is_ready.set()
-        await self._closed.wait()
+    def _host(self, hosted: Future[asyncio.AbstractEventLoop]) -> None:
+        async def serve() -> None:
+            hosted.set_result(asyncio.get_running_loop())
+            await self._closed.wait()
+
+        with suppress(RuntimeError):
+            asyncio.get_running_loop()  # Only a greenlet can find one on its new "thread".
+            hosted.set_exception(RuntimeError(_ONE_LOOP))
+            return
+        asyncio.run(serve())
 
     def _add_worker(self, ended: object = None) -> None:
         worker = self._loop.create_task(self._work(ended))
