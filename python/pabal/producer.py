@@ -512,7 +512,7 @@ class Producer(Connected):
         """
         from pabal import errors
 
-        self._turns.check_caller()
+        self._turns.check_commit()
         if self._transaction not in ("open", "unknown"):
             raise RuntimeError(
                 "the transaction failed and can only be aborted"

@@ -69,6 +69,12 @@ def test_a_failure_stops_the_run_before_its_batch(cluster, topic):
     assert left_for_a_run(cluster, topic) == list(range(4, 10))
 
 
+def test_a_lazy_map_over_a_batch_is_refused(cluster, topic):
+    with member(cluster, topic) as reader, pytest.raises(TypeError, match="map, which did not run"):
+        reader.run(lambda batch: map(print, batch), batch_size=4, dead_letters=True)
+    assert committed(cluster, topic) == 0
+
+
 def test_an_unreadable_record_stops_the_run_at_its_own_offset(cluster, topic):
     with (
         member(cluster, topic, value_deserializer=lambda data: 1 / (int(data) - 5)) as reader,

@@ -96,6 +96,14 @@ def test_a_thread_that_returns_too_late_does_not_finish_its_record(cluster, topi
     assert committed(cluster, topic) == 2
 
 
+def test_hanging_threads_are_bounded(cluster, topic, monkeypatch):
+    monkeypatch.setattr("pabal._running.calls._MOST_HANGING_THREADS", 2)
+    is_over = threading.Event()
+    with member(cluster, topic) as reader, pytest.raises(TimeoutError, match="4 calls"):
+        reader.run(lambda _: is_over.wait(PATIENCE), job_timeout=0.01, tries=99, retry_delay=0)
+    is_over.set()
+
+
 def test_a_failed_run_leaves_its_partitions_and_can_join_again(
     cluster, topic, producer, monkeypatch
 ):

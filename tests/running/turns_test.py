@@ -101,3 +101,24 @@ async def test_a_task_that_is_cancelled_in_the_line_leaves_it(cluster, topic):
         await till.send(f"{topic}-copy", "1")
         await till.commit_transaction()
     eventually(lambda: stored(cluster, f"{topic}-copy") == [1])
+
+
+def test_a_slow_transaction_is_aborted_and_costs_the_waiting_calls_no_try(cluster, topic):
+    is_open = threading.Event()
+
+    def handle(record):
+        assert record.offset == 0 or is_open.wait(PATIENCE)
+        with till.transaction():
+            till.send(f"{topic}-copy", record.value)
+            is_open.set()
+            eventually(lambda: committed(cluster, topic))
+
+    with (
+        cluster.producer(transactional_id=topic) as till,
+        member(cluster, topic, auto_commit_interval_ms=10) as reader,
+    ):
+        with till.transaction():  # The first one is slow.
+            till.send(f"{topic}-copy", "10")
+        reader.run(handle, job_timeout=2, **OPTIONS)
+    assert stored(cluster, f"dlq.{topic}") == [0]
+    eventually(lambda: stored(cluster, f"{topic}-copy") == list(range(1, 11)))

@@ -164,7 +164,7 @@ class FinishedAhead:
 
 
 def has_room(count: int, span: int) -> bool:
-    """Return whether any outcome of so many calls, across so many offsets, is easily described."""
+    """Return whether the metadata can hold so many ranges within ``span``, and a poll more."""
     longest = count * (1 + math.log(max(span / count, 1), _BASE))
     return longest < _MOST_CHARACTERS - _RESERVE
 

@@ -7,12 +7,27 @@ from collections.abc import Iterator
 from concurrent.futures import Future
 from contextlib import contextmanager
 from contextvars import ContextVar
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
-__all__ = ["TransactionBusyError", "Turns", "run_worker"]
+__all__ = ["RunWorker", "TransactionBusyError", "Turns", "run_worker"]
 
-#: Identifies a worker of ``run``, also in the tasks and threads that inherit its context.
-run_worker: ContextVar[object] = ContextVar("pabal.run_worker", default=None)
+
+class RunWorker:
+    """A thread or task of ``run``, as the run and the transactions of its calls see it."""
+
+    def __init__(self) -> None:
+        self.item: Any = None  # What it is working on.
+        self.given_up: object = None  # The item for which the run has stopped waiting.
+        self.is_in_line = False
+
+    @property
+    def is_given_up(self) -> bool:
+        """Whether the run ignores the outcome of its present call."""
+        return self.item is not None and self.given_up is self.item
+
+
+#: Also set in the tasks and threads that inherit a call's context.
+run_worker: ContextVar[RunWorker | None] = ContextVar("pabal.run_worker", default=None)
 
 
 class TransactionBusyError(RuntimeError):
@@ -21,7 +36,7 @@ class TransactionBusyError(RuntimeError):
 
 class _Turn(NamedTuple):
     has_come: Future[None]
-    worker: object
+    worker: RunWorker | None
 
 
 class Turns:
@@ -43,12 +58,16 @@ class Turns:
                 self._line[caller] = _Turn(Future(), run_worker.get())
             turn = self._line[caller]
             self._call_first()
+        worker = run_worker.get() or RunWorker()
         try:
+            worker.is_in_line = True
             yield self._waits(turn, limit)
         except BaseException:
             if is_new:
                 self._leave(caller)
             raise
+        finally:
+            worker.is_in_line = False
 
     def enter_block(self) -> None:
         """Keep the turn until `exit_block`, whatever the block does to the transaction."""
@@ -72,6 +91,12 @@ class Turns:
                 "the open transaction belongs to another call of run(): use "
                 "with producer.transaction(): ... in each call"
             )
+
+    def check_commit(self) -> None:
+        """Also refuse a call that was given up, because its record is handled again."""
+        self.check_caller()
+        if (worker := run_worker.get()) is not None and worker.is_given_up:
+            raise TimeoutError("run() has given this call up: abort its transaction")
 
     def _waits(self, turn: _Turn, limit: float) -> Iterator[Future[None]]:
         awaited = None

@@ -21,6 +21,7 @@ from pabal._running.work import SLICE_SECONDS, Control, ends_run
 from pabal.serializers import RegistryUnavailableError, SerializationError
 
 _REGISTRY_SECONDS = 1.0
+_MOST_HANGING_THREADS = 100  # Besides one for each of `concurrency`.
 
 _log = logging.getLogger("pabal")
 
@@ -43,12 +44,11 @@ class Calls:
         # A failed send can be tried again only if no later record of its key has begun.
         self._awaits_sends = self._survives_failures or self._has_batches
         # The thread that removes a call from here decides its outcome.
-        self._began_at: dict[Call, float] = {}
-        self._warned_at: dict[Call, float] = {}
+        self._open: dict[Call, bool] = {}
 
     def prepare(self, call: Call, /) -> Record | list[Record]:
         """Begin the call's time, and deserialize its records."""
-        self._began_at[call] = monotonic()
+        self._open[call] = True
         item = call.item
         if item.has_timed_out:  # A worker has to fail it, because a dead letter takes time.
             item.has_timed_out = False
@@ -56,13 +56,14 @@ class Calls:
         if not self._deserializes:
             return item.records.copy() if self._has_batches else item.records[0]
         try:
-            records = list(map(self._feed.deserialized, item.records))
+            if self._has_batches:
+                return list(map(self._feed.deserialized, item.records))
+            return self._feed.deserialized(item.records[0])
         except Exception as error:
             call.is_unreadable = True
             if self._plan.spans is not None and item.count == 1:
                 self._plan.spans.note_unreadable(item.records[0], error)
             raise
-        return records if self._has_batches else records[0]
 
     def conclude_blocks(self, error: BaseException | None, sends: Sends | None) -> bool:
         """Return whether there may be sends or a dead letter to wait for."""
@@ -70,7 +71,7 @@ class Calls:
 
     def conclude(self, call: Call, /, error: BaseException | None, sends: Sends | None) -> None:
         """Finish the item, have it tried again, write its dead letter, or end the run."""
-        if self._began_at.pop(call, None) is None:
+        if not self._open.pop(call, False):
             return  # It was given up.
         item = call.item
         if error is None and sends is not None:
@@ -91,30 +92,38 @@ class Calls:
     def watch(self) -> None:
         """Follow the sends, fail the calls that exceed ``job_timeout``, and warn of long ones."""
         self._follow_sends()
-        now, warned_at = monotonic(), {}
-        for call in self.longer_than(self._plan.job_timeout):
-            if self._began_at.pop(call, None) is not None:
+        now, plan = monotonic(), self._plan
+        # The wait for another call's transaction is no fault of the record.
+        in_line = {worker.item for worker in self._run.busy_workers.copy() if worker.is_in_line}
+        for call in self._open.copy():
+            if call.began_at > now or call in in_line:
+                call.began_at = call.warned_at = now
+            elif now - call.began_at > plan.job_timeout and self._open.pop(call, False):
                 call.outcome, call.item.has_timed_out = "delayed", True
-                self.give_up([call], "it has exceeded job_timeout")
-        for call in self.longer_than(self._plan.poll_interval):
-            warned_at[call] = self._warned_at.get(call, -math.inf)
-            if now - warned_at[call] > self._plan.poll_interval:
-                warned_at[call] = now
+                self.give_up(call, "it has exceeded job_timeout")
+            elif now - call.warned_at > plan.poll_interval:
+                call.warned_at = now
                 message = "%s has run for longer than max_poll_interval_ms, and holds up commits"
                 _log.warning(message, str(call.item))
-        self._warned_at = warned_at
 
     def longer_than(self, seconds: float) -> list[Call]:
         """Return the calls whose function has been running for so long."""
         latest = monotonic() - seconds
-        return [call for call, began in self._began_at.copy().items() if began <= latest]
+        return [call for call in self._open.copy() if call.began_at <= latest]
 
-    def give_up(self, calls: list[Call], reason: str) -> None:
-        """Ignore the outcomes of these calls, and cancel those that are tasks."""
-        for call in calls:
-            self._began_at.pop(call, None)
-            _log.warning("run() no longer waits for %s, because %s", str(call.item), reason)
-        self._run.give_up(calls)
+    def give_up(self, call: Call, reason: str) -> None:
+        """Ignore the outcome of a call, and cancel it if it is a task."""
+        self._open.pop(call, None)
+        _log.warning("run() no longer waits for %s, because %s", str(call.item), reason)
+        workers = self._run.busy_workers.copy()
+        for worker in workers:
+            if worker.item is call:
+                worker.given_up = call
+        count = sum(worker.is_given_up for worker in workers)
+        if count > _MOST_HANGING_THREADS + self._plan.concurrency and self._run.goes_on():
+            hanging = f"run() stops, because {count} calls that it has given up still hang"
+            self._run.fail(TimeoutError(f"{hanging}: give the function's own waits a time-out"))
+        self._run.give_up([call])
 
     def are_delivered(self, partitions: Collection[Partition]) -> bool:
         """Hurry the sends for these partitions, and return whether they have all ended."""

@@ -10,14 +10,18 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from contextvars import copy_context
 from typing import Generic, Protocol, TypeVar
 
 from pabal._base import ending, greenlets
 from pabal._base.real_time import monotonic
+from pabal._client.turns import RunWorker, run_worker
 from pabal._running.work import SLICE_SECONDS, Control, Work
 
 T = TypeVar("T")
+
+_LOCK_PAUSE = 1e-4
 
 
 class Workers(Protocol):
@@ -41,14 +45,15 @@ class _YieldingLock:
     """
 
     def __init__(self) -> None:
-        self._lock = threading.Lock()
+        lock = threading.Lock()
+        self.acquire, self.release = lock.acquire, lock.release
 
     def __enter__(self) -> None:
-        while not self._lock.acquire(False):
-            time.sleep(1e-4)
+        while not self.acquire(False):
+            time.sleep(_LOCK_PAUSE)
 
     def __exit__(self, *_: object) -> None:
-        self._lock.release()
+        self.release()
 
 
 class Dispatcher(Generic[T]):
@@ -67,6 +72,7 @@ class Dispatcher(Generic[T]):
     ) -> None:
         self.lock = _YieldingLock()
         self.errors: list[BaseException] = []
+        self.busy_workers: set[RunWorker] = set()
         self.has_ended = threading.Event()
         self.is_abandoned = False
         self._is_stopped = False
@@ -141,15 +147,30 @@ class Dispatcher(Generic[T]):
             self.fail(error)
             self.abandon()
 
-    def next(self, ended: T | None) -> T | None:
-        """Return a worker's next item, or its first one. After None the worker is idle."""
-        with self.lock:
-            if ended is None:
+    @contextmanager
+    def working(self) -> Iterator[RunWorker]:
+        """Surround the calls of a worker."""
+        run_worker.set(worker := RunWorker())
+        self.busy_workers.add(worker)
+        try:
+            yield worker
+        finally:
+            self.busy_workers.remove(worker)
+
+    def next(self, worker: RunWorker) -> T | None:
+        """End the worker's item, if it has one, and return its next. After None it is idle."""
+        lock, schedule = self.lock, self._schedule
+        while not lock.acquire(False):  # `with` costs too much for each item.
+            time.sleep(_LOCK_PAUSE)
+        try:
+            if worker.item is None:
                 self._is_worker_starting = False
             else:
-                self._schedule.end(ended)
-            item = self._schedule.begin() if self._can_begin() else None
-            has_more = not self._is_worker_starting and self._schedule.can_begin()
+                schedule.end(worker.item)
+            item = worker.item = schedule.begin() if self._can_begin() else None
+            has_more = not self._is_worker_starting and schedule.can_begin()
+        finally:
+            lock.release()
         if item is None:
             self._has_idle_worker.set()
             self.work.wake()

@@ -30,6 +30,7 @@ class Call:
 
     outcome: Literal["failed", "delayed", "split", "done"] = "failed"
     retry_at = 0.0
+    began_at = warned_at = math.inf  # Until the dispatcher has seen it.
     is_unreadable = False  # A deserializer has failed.
 
     def __init__(self, item: Item) -> None:
@@ -84,10 +85,12 @@ class OrderedSchedule:
 
     def can_begin(self) -> bool:
         """Return whether `begin` would return a call."""
+        if len(self.running) >= self._concurrency:
+            return False
         ready = self._ready
         while ready and ready[0][0] >= ready[0][1].window.limit:
             heappop(ready)
-        return bool(ready) and len(self.running) < self._concurrency
+        return bool(ready)
 
     def begin(self) -> Call:
         """Return a call for the oldest item that may begin."""

@@ -20,7 +20,7 @@ from pabal._running.order import OrderedSchedule
 from pabal._running.plan import Plan
 from pabal._running.progress import Progress
 from pabal._running.window import Window
-from pabal._running.work import SLICE_SECONDS, Blocking, Control
+from pabal._running.work import SLICE_SECONDS, Control
 
 # How far a partition may run ahead of its first unfinished record, besides the running ones.
 _WINDOW_RECORDS = 2_000
@@ -54,7 +54,6 @@ class RecordWork:
         self, feed: Callable[[Taker], Feed], plan: Plan, progress: Progress, run: Control
     ) -> None:
         self.schedule = OrderedSchedule(plan.order, plan.concurrency, plan.batch_size or 1)
-        self.prepare_blocks: Blocking = "for a schema" if plan.options["deserializes"] else "never"
         self._plan = plan
         self._progress = progress
         self._run = run
@@ -153,9 +152,9 @@ class RecordWork:
     def _limit_calls(self, partitions: Collection[Partition], since: float, reason: str) -> None:
         """Give up the calls that the group cannot wait for, and those that have hung for long."""
         is_late = monotonic() > since + self._patience
-        calls = self.calls.longer_than(0 if is_late else self._plan.poll_interval)
-        own = [call for call in calls if call.item.window.partition in partitions]
-        self.calls.give_up(own, reason)
+        for call in self.calls.longer_than(0 if is_late else self._plan.poll_interval):
+            if call.item.window.partition in partitions:
+                self.calls.give_up(call, reason)
 
     def _settle(self) -> bool:
         """Tell the consumer what is finished, and return whether anything is not."""

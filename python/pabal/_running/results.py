@@ -10,6 +10,8 @@ from typing import Any
 from pabal._core import DeliveryFuture
 from pabal._running.work import NotRunError
 
+_LAZY = (Generator, AsyncGenerator, map, filter)
+
 
 def wait_for_result(result: object) -> None:
     """Wait for the futures that a plain function has returned, and raise their errors."""
@@ -29,19 +31,22 @@ async def await_result(result: object) -> None:
 
 def _futures(result: object) -> list[Any]:
     """Return the futures in a result, or in a list of results. Refuse work that has not begun."""
-    parts = result if isinstance(result, (list, tuple, set)) else (result,)
-    undone: list[Any] = [part for part in parts if _is_work(type(part))]
-    if not undone:
-        return undone
+    if isinstance(result, (list, tuple, set)):
+        undone: list[Any] = [part for part in result if _is_work(type(part))]
+    elif _is_work(type(result)):
+        undone = [result]
+    else:
+        return []
     if coroutines := [part for part in undone if isinstance(part, Coroutine)]:
         for coroutine in coroutines:
             coroutine.close()
         raise NotRunError(
             "function returned a coroutine, which did not run: await it in an async def"
         )
-    if isinstance(result, Generator | AsyncGenerator):
+    if isinstance(result, _LAZY):
+        kind = type(result).__name__ if isinstance(result, map | filter) else "generator"
         raise NotRunError(
-            "function returned a generator, which did not run: iterate over it in the function"
+            f"function returned a {kind}, which did not run: iterate over it in the function"
         )
     return [part for part in undone if hasattr(part, "result")]
 
@@ -52,4 +57,4 @@ def _is_work(kind: type) -> bool:
     if kind in (DeliveryFuture, getattr(sender, "AwaitedDelivery", None)):
         return False  # The run follows its sends without holding the key up.
     is_future = hasattr(kind, "add_done_callback") and hasattr(kind, "result")
-    return is_future or issubclass(kind, Coroutine | Generator | AsyncGenerator)
+    return is_future or issubclass(kind, (Coroutine, *_LAZY))

@@ -11,9 +11,9 @@ from contextvars import Context, copy_context
 from functools import partial
 from typing import Any, Literal, TypeVar
 
-from pabal._base.blocking import WouldBlock, without_blocking
+from pabal._base.blocking import WouldBlock, may_block
 from pabal._base.real_time import monotonic
-from pabal._client.turns import run_worker
+from pabal._client.turns import RunWorker
 from pabal._core import Sends, current_sends
 from pabal._running.daemon_threads import DaemonThreads
 from pabal._running.dispatcher import Dispatcher
@@ -37,13 +37,17 @@ class Tasks:
         self._function = function
         self._run = run
         self._context = copy_context()
+        self._without_blocking = copy_context()
+        self._without_blocking.run(may_block.set, False)
         self._threads = DaemonThreads()
         self._workers: set[asyncio.Task[None]] = set()
         self._calls: dict[object, asyncio.Task[Any] | None] = {}  # Those that can be cancelled.
         self._closed = asyncio.Event()
         if loop is None:
             hosted: Future[asyncio.AbstractEventLoop] = Future()
-            threading.Thread(target=self._host, args=[hosted], name="pabal-jobs", daemon=True).start()
+            threading.Thread(
+                target=self._host, args=[hosted], name="pabal-jobs", daemon=True
+            ).start()
             loop = hosted.result()
         self._loop = loop
 
@@ -88,7 +92,7 @@ class Tasks:
         asyncio.run(serve())
 
     def _add_worker(self, ended: object = None) -> None:
-        worker = self._loop.create_task(self._work(ended))
+        worker = self._loop.create_task(self._serve(ended))
         self._workers.add(worker)
         worker.add_done_callback(self._remove_worker)
 
@@ -97,14 +101,18 @@ class Tasks:
         if worker.cancelled():  # As `asyncio.run` does with all tasks at its end.
             self._run.abandon()
 
-    async def _work(self, item: object) -> None:
-        """A task costs more than a quick call, so it goes on until a call leaves a trace in it."""
+    async def _serve(self, ended: object) -> None:
+        with self._run.working() as worker:
+            worker.item = ended
+            await self._work(worker)
+
+    async def _work(self, worker: RunWorker) -> None:
+        """Tasks are costly, so one goes on until a call is cancelled or changes its context."""
         run, task = self._run, asyncio.current_task()
         turn_ends = monotonic() + TURN_SECONDS
-        run_worker.set(object())
         current_sends.set(sends := Sends())
         context = copy_context()
-        while (item := run.next(item)) is not None:
+        while (item := run.next(worker)) is not None:
             if run.work.needs_own_tasks:
                 await self._call_in_own_task(item)
                 continue
@@ -132,10 +140,10 @@ class Tasks:
         run, calls = self._run, self._run.work.calls
         failure: BaseException | None = None
         try:
-            if run.work.prepare_blocks == "never":
-                argument = calls.prepare(item)
-            else:
-                argument = await self._prepare(partial(calls.prepare, item))
+            try:
+                argument = self._without_blocking.copy().run(calls.prepare, item)
+            except WouldBlock:
+                argument = await self._in_thread(partial(calls.prepare, item))
             if argument is None:
                 return None
             if (result := await self._function(argument)) is not None:
@@ -157,14 +165,6 @@ class Tasks:
         if was_cancelled:
             return "cancelled"
         return None if sent is None else "sent"
-
-    async def _prepare(self, prepare: Callable[[], object]) -> object:
-        if self._run.work.prepare_blocks == "always":
-            return await self._in_thread(prepare)
-        try:
-            return without_blocking(prepare)
-        except WouldBlock:
-            return await self._in_thread(prepare)
 
     def _in_thread(self, call: Callable[[], T]) -> asyncio.Future[T]:
         return asyncio.wrap_future(self._threads.submit(call))

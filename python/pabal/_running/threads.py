@@ -9,7 +9,7 @@ from typing import Any
 
 from pabal._base import greenlets
 from pabal._base.real_time import monotonic
-from pabal._client.turns import run_worker
+from pabal._client.turns import RunWorker
 from pabal._core import Sends, current_sends
 from pabal._running.dispatcher import Dispatcher
 from pabal._running.results import wait_for_result
@@ -55,17 +55,17 @@ class Threads:
 
     def _serve(self) -> None:
         while self._calls.get():
-            self._work()
+            with self._run.working() as worker:
+                self._work(worker)
             with self._counting:
                 self._idle_count += 1
         self._calls.put(False)
 
-    def _work(self) -> None:
-        run, item, is_greenlet = self._run, None, greenlets.are_threads()
+    def _work(self, worker: RunWorker) -> None:
+        run, is_greenlet = self._run, greenlets.are_threads()
         turn_ends = monotonic() + TURN_SECONDS
-        run_worker.set(object())
         current_sends.set(sends := Sends())
-        while (item := run.next(item)) is not None:
+        while (item := run.next(worker)) is not None:
             if copy_context().run(self._call, item, sends):
                 current_sends.set(sends := Sends())
             if is_greenlet and monotonic() > turn_ends:

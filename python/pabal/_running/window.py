@@ -84,6 +84,8 @@ class Window:
 
     def finished(self) -> FinishedRanges | None:
         """Return the offsets that the next run may skip."""
+        if self.has_failed:
+            return None  # Programs rely on a new run going on in order from the failed record.
         items = [item for item in self.items if item.number >= self.rises_from]
         stops = [item.offset for item in items[1:]] + [self.end]
         ranges, open_keys = [], set()
@@ -93,4 +95,4 @@ class Window:
             # A key that has to repeat a record also repeats the later ones, to end with its last.
             elif item.key is None or item.key not in open_keys:
                 ranges.append(range(item.offset, stop))
-        return FinishedRanges(self._stamp, ranges) if ranges and not self.has_failed else None
+        return FinishedRanges(self._stamp, ranges) if ranges else None

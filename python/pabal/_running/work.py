@@ -6,16 +6,15 @@ import inspect
 import math
 from collections.abc import Callable, Iterable
 from contextlib import AbstractContextManager
-from typing import Any, Literal, Protocol, TypeVar
+from typing import Any, Protocol, TypeVar
 
 from pabal._base.arguments import INT32, flag, whole
 from pabal._base.duration import Duration, seconds
-from pabal._client.turns import TransactionBusyError
+from pabal._client.turns import RunWorker, TransactionBusyError
 from pabal._core import Sends
 
 T = TypeVar("T")
 Given = TypeVar("Given", contravariant=True)
-Blocking = Literal["never", "for a schema", "always"]
 Function = Callable[[Any], object]
 
 #: The longest wait of a run before it looks at its clocks and flags again, in seconds.
@@ -63,6 +62,10 @@ class Control(Protocol):
         """What `fail` was given."""
 
     @property
+    def busy_workers(self) -> set[RunWorker]:
+        """The workers that are not idle. Other threads change the set."""
+
+    @property
     def is_abandoned(self) -> bool:
         """Whether the run no longer waits for its functions."""
 
@@ -92,7 +95,10 @@ class Calling(Protocol[Given]):
     """What a worker does before and after each call."""
 
     def prepare(self, item: Given, /) -> object | None:
-        """Return the function's argument, or None to leave the call out."""
+        """Return the function's argument, or None to leave the call out.
+
+        In an event loop it may raise `WouldBlock`, and is then called again in a thread.
+        """
 
     def conclude_blocks(self, error: BaseException | None, sends: Sends | None) -> bool:
         """Return whether `conclude` must stay out of an event loop."""
@@ -119,10 +125,6 @@ class Work(Protocol[T]):
     @property
     def needs_own_tasks(self) -> bool:
         """Whether each call of a coroutine function gets a new task."""
-
-    @property
-    def prepare_blocks(self) -> Blocking:
-        """When `Calling.prepare` must stay out of an event loop."""
 
     def step(self) -> bool:
         """Settle what has ended, and wait briefly for more. Return False if the run is complete."""

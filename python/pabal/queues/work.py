@@ -8,11 +8,11 @@ from functools import partial
 from typing import Any
 
 from pabal._base import greenlets
+from pabal._base.blocking import WouldBlock, may_block
 from pabal._base.real_time import monotonic
 from pabal._core import Sends
 from pabal._running.work import (
     SLICE_SECONDS,
-    Blocking,
     Control,
     NotRunError,
     check_run,
@@ -70,7 +70,6 @@ class JobWork:
     ) -> None:
         self.schedule = Schedule(queue.jobs, concurrency)
         self.calls = self
-        self.prepare_blocks: Blocking = "always" if queue.deserializes else "never"
         self.client = self._queue = queue
         self._backlog = Backlog(queue) if until_empty else None
         self._run = run
@@ -120,6 +119,8 @@ class JobWork:
             return None
         if not self._queue.deserializes:
             return item if self._queue.jobs.restart(item) else None
+        if not may_block.get():
+            raise WouldBlock(partial(self.prepare, item))
         try:
             return item if self._queue.prepare(item, self._run.goes_on) else None
         except BaseException as error:  # No fault of the job, which the queue has kept.
@@ -159,5 +160,8 @@ class JobWork:
                 running = list(self.schedule.running)
                 stalled = self.schedule.elapsed(worked)
             self._queue.jobs.give_back(stalled)
+            for worker in self._run.busy_workers.copy():
+                if worker.is_in_line:  # For a transaction, which is no fault of its job.
+                    self._queue.jobs.restart(worker.item)
             self._run.give_up([job for job in running if not self._queue.jobs.check_time(job)])
         return self._run.goes_on()
