@@ -46,6 +46,8 @@ def test_since_takes_recent_records_and_whole_tables(shop, empty, folder):
     pabal.backup(shop, folder)
     with small_cluster(restore=folder) as whole:
         assert values(whole, "clicks") == [b"old", b"new"]
+    with pytest.raises(pabal.backups.BackupError, match="has whole backups"):
+        pabal.backup(shop, folder, since="1h")
     with pytest.raises(ValueError, match="since must be a time"):
         pabal.backup(shop, folder, since=7)
 
@@ -89,3 +91,11 @@ def test_the_rights_of_a_consumer_save_its_records(empty, folder):
             report = pabal.backup(login.pop("bootstrap_servers"), folder, topics="orders", **login)
             assert len(report.problems) == len(pabal.restore(folder, empty).problems) == 2
     assert values(empty, "orders") == [b"tea"]
+
+
+def test_a_restored_cluster_can_have_a_registry_of_the_users_too(shop, folder):
+    write_avro(shop)
+    pabal.backup(shop, folder)
+    with small_cluster(restore=folder) as cluster:
+        write_avro(cluster)
+        assert cluster.topic("cups").read().values == [{"count": 2}] * 2

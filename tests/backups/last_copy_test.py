@@ -47,6 +47,16 @@ def test_a_replacement_gets_the_acls_and_only_then_continues_the_path(twins, fol
     assert pabal.Backups(folder).prune(keep=1) == [1]
 
 
+def test_a_half_restored_replacement_is_refused(twins, folder):
+    lost, new = twins
+    with pabal.Admin(lost) as admin:
+        admin.create_topic("mails")
+    pabal.backup(lost, folder)
+    pabal.restore(folder, new, topics="orders")
+    with pytest.raises(BackupError, match="mails was not restored"):
+        pabal.backup(new, folder)
+
+
 def test_acls_can_follow_their_topics(twins, folder):
     lost, new = twins
     pabal.backup(lost, folder)

@@ -69,5 +69,9 @@ def test_several_requests_are_in_flight(shop, empty, bucket):
         for index in range(7):
             producer.send("wide", b"tea", partition=index)
     bucket.fault = meet
-    pabal.backup(shop, bucket.backups), bucket.backups.verify(), pabal.restore(bucket.backups, empty)
+    (
+        pabal.backup(shop, bucket.backups),
+        bucket.backups.verify(),
+        pabal.restore(bucket.backups, empty),
+    )
     assert sum("/data/" in request.key for request in bucket.requests) == 3 * 8

@@ -21,7 +21,9 @@ def commit(cluster, group, offset, topic="orders"):
         admin.alter_group_offsets(group, {(topic, 0): offset})
 
 
-@pytest.mark.parametrize(("fault", "times"), [(503, 4), (429, 4), (409, 2), ("lose", 4), ("hang", 1)])
+@pytest.mark.parametrize(
+    ("fault", "times"), [(503, 4), (429, 4), (409, 2), ("lose", 4), ("hang", 1)]
+)
 def test_a_request_to_the_store_is_repeated(shop, empty, bucket, fault, times):
     tries = Counter()
 
@@ -132,7 +134,10 @@ def test_a_kafka_with_a_quota_is_backed_up_and_counted(kafka, empty, folder):
         pabal.backup(servers, folder)
         with closing(_requests.Client(servers)) as client:
             topic = _requests.topics.describe(client, "films")
-            mark, leaders = Mark("films", 0, 0, topic.id), {("films", 0): topic.partitions[0].leader}
+            mark, leaders = (
+                Mark("films", 0, 0, topic.id),
+                {("films", 0): topic.partitions[0].leader},
+            )
             assert count_thoroughly(client, leaders, {mark: 200}, 0)[mark].records == 200
     pabal.restore(folder, empty)
     assert records(empty, "films") == wanted
@@ -146,7 +151,10 @@ def test_a_damaged_partition_keeps_its_previous_copy(shop, empty, folder, full):
         shop.topic(name).write([b"new"])
     commit(shop, "sender", 3, "mails")
     shop.broker(0).damage("mails", offset=1)
-    for run in (lambda: pabal.backup(shop, folder, full=full), lambda: pabal.restore(folder, empty)):
+    for run in (
+        lambda: pabal.backup(shop, folder, full=full),
+        lambda: pabal.restore(folder, empty),
+    ):
         with pytest.warns(RuntimeWarning, match="mails-0 cannot be read, .* those of backup 1"):
             run()
     assert (values(empty, "mails"), committed(empty, "sender", "mails")) == ([b"saved"], 1)

@@ -10,7 +10,6 @@ from random import Random
 
 import pytest
 
-import pabal
 from backups.contents import PATIENCE, committed, records
 from links.clusters import small_cluster
 from pabal.backups import collection
@@ -62,10 +61,14 @@ class Shop:
             admin.alter_group_offsets("billing", {("orders", 0): self.offset})
             if self.random.random() < 0.1:
                 admin.delete_records({("orders", 0): self.offset})
-                self.logs["orders"] = [row for row in self.logs["orders"] if row >= (0, self.offset)]
+                self.logs["orders"] = [
+                    row for row in self.logs["orders"] if row >= (0, self.offset)
+                ]
 
     def run(self, line):
-        return main([*line.replace("shop", PATH).split(), "--endpoint", self.bucket.login["endpoint"]])
+        return main(
+            [*line.replace("shop", PATH).split(), "--endpoint", self.bucket.login["endpoint"]]
+        )
 
     def night(self, options=""):
         """Returns the statuses of the backup, the pruning and the verification."""

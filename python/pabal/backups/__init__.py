@@ -52,7 +52,7 @@ def backup(
     full : bool
         Use nothing of earlier backups, for example because they are damaged.
     force : bool
-        Go on although the cluster lacks the topics of the previous backup.
+        Go on although this backup lacks the topics or the older records of the previous one.
     timeout : str, timedelta or float
         How long to wait for the cluster or the store without progress, in seconds.
     **config

@@ -15,7 +15,11 @@ _REJECTED_SECONDS = 2.0
 
 
 def cluster_id_of(client: Client) -> str:
-    """Make the first request of a run. It soon gives up on an address that rejects connections."""
+    """Make the first request of a run.
+
+    An address that rejects connections is probably mistyped, so it is tried only briefly. A silent
+    one, and any later request, gets the whole time-out.
+    """
     began, limit = monotonic(), client.timeout / 4
     for _ in attempts(began + min(_REJECTED_SECONDS, limit / 2), 0.05, 0.5):
         try:
@@ -41,7 +45,7 @@ def is_same_cluster(manifest: Manifest, cluster_id: str, origin: Origin) -> bool
     """Return whether a backup was made of this cluster; None if that cannot be known."""
     if cluster_id != manifest.cluster_id:
         return False
-    if manifest.origin.internal_topics:  # These outlive all disks.
+    if manifest.origin.internal_topics and origin.internal_topics:  # These outlive all disks.
         return bool({*manifest.origin.internal_topics} & {*origin.internal_topics})
     if manifest.origin.directories and origin.directories:
         return bool({*manifest.origin.directories} & {*origin.directories})
@@ -49,12 +53,15 @@ def is_same_cluster(manifest: Manifest, cluster_id: str, origin: Origin) -> bool
 
 
 def check_successor(path: str, previous: Manifest, manifest: Manifest, client: Client) -> None:
-    """Refuse to add a backup of a cluster that is neither the saved one nor restored from it."""
+    """Refuse a backup of a replacement that lacks topics, or a sample on top of whole backups."""
     topic_ids = set(client.topic_ids().values())
     missing = [name for name, topic in previous.topics.items() if topic.id not in topic_ids]
-    if not missing or is_same_cluster(previous, manifest.cluster_id, manifest.origin):
+    is_same = is_same_cluster(previous, manifest.cluster_id, manifest.origin)
+    if manifest.since is not None and previous.since is None:
+        reason = f"{path} has whole backups, which those of only recent records would push out"
+    elif is_same or not missing:
         return
-    if previous.cluster_id != manifest.cluster_id:
+    elif previous.cluster_id != manifest.cluster_id:
         reason = (
             f"{path} has the backups of cluster {previous.cluster_id}, but this is cluster "
             f"{manifest.cluster_id}, which lacks {names_of(missing)}"
@@ -62,10 +69,10 @@ def check_successor(path: str, previous: Manifest, manifest: Manifest, client: C
     elif len(missing) == len(previous.topics):
         reason = (
             f"the cluster has none of the topics of backup {previous.number} in {path}, so it was "
-            "replaced, or this user may not describe them"
+            "replaced and awaits its restore, or this user may not describe them"
         )
+    elif is_same is False:
+        reason = f"the cluster of {path} was replaced, and {names_of(missing)} was not restored"
     else:
         return
-    raise BackupError(
-        f"{reason}: restore them first, choose another path, or go on with --force (force=True)"
-    )
+    raise BackupError(f"{reason}: choose another path, or go on with --force (force=True)")

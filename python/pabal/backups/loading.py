@@ -85,8 +85,9 @@ def _pieces(
     for chunk in log.chunks:
         content = batches_from(next(contents), chunk.start, end)  # Joined backups may overlap.
         if not chunk.has_transactions and chunk.end < log.end:
-            yield _Piece(end, bytearray(content))
-            end = chunk.end
+            piece, end = _Piece(end, bytearray(content)), chunk.end
+            del content  # The request can then reuse its memory.
+            yield piece
             continue
         try:
             run = _run_of(content, chunk, log)

@@ -134,6 +134,7 @@ class Manifest(NamedTuple):
     quotas: list[SavedQuota]
     remarks: Remarks
     origin: Origin = Origin([], [])
+    since: int | None = None  # The time before which records were left out.
 
     def logs(self) -> Iterator[tuple[TopicPartition, SavedLog]]:
         """Yield each partition with its log."""

@@ -58,12 +58,12 @@ def save(
         numbers = repository.numbers()
         number, previous = max(numbers, default=0) + 1, next(repository.intact(numbers[::-1]), None)
         origin = origin_of(source.client)
-        manifest = Manifest(number, 0, cluster_id, {}, {}, [], [], Remarks([], []), origin)
+        manifest = Manifest(number, 0, cluster_id, {}, {}, [], [], Remarks([], []), origin, since)
         if previous and not force:
             check_successor(repository.path, previous, manifest, source.client)
         with repository.transfers() as uploads:
             copies = LogCopies(source, repository, uploads, number, None if full else previous)
-            manifest = _add_contents(manifest, source, copies, since)
+            manifest = _add_contents(manifest, source, copies)
         if source.unreadable:
             fill_in(repository, manifest, source.unreadable)
         if since is not None:
@@ -72,17 +72,15 @@ def save(
         if (previous.number if previous else 0) != number - 1:
             manifest.remarks.notes.append(f"the manifest of backup {number - 1} is damaged")
         if previous:
-            manifest.remarks.notes.extend(_losses(previous, manifest, is_whole=since is None))
+            manifest.remarks.notes.extend(_losses(previous, manifest))
         if repository.commit(manifest):
             return report_of(manifest)
     raise BackupError(f"other runs keep adding backups to {repository.path}: try again later")
 
 
-def _add_contents(
-    manifest: Manifest, source: Source, copies: LogCopies, since: int | None
-) -> Manifest:
+def _add_contents(manifest: Manifest, source: Source, copies: LogCopies) -> Manifest:
     """Each attempt keeps what the earlier ones have copied, and so is shorter."""
-    deadline, failures = math.inf, count(1)
+    deadline, failures, since = math.inf, count(1), manifest.since
     for _ in attempts(math.inf, 0.005, 0.1):
         try:
             source.refresh()
@@ -288,7 +286,7 @@ def _readable(
     return []
 
 
-def _losses(previous: Manifest, manifest: Manifest, *, is_whole: bool) -> Iterator[str]:
+def _losses(previous: Manifest, manifest: Manifest) -> Iterator[str]:
     ids = {topic.id for topic in manifest.topics.values()}
     if gone := {name for name, topic in previous.topics.items() if topic.id not in ids}:
         yield (
@@ -297,7 +295,9 @@ def _losses(previous: Manifest, manifest: Manifest, *, is_whole: bool) -> Iterat
         )
     ends = {at: log.end for at, log in previous.logs() if at.topic not in gone}
     logs = {at: log for at, log in manifest.logs() if at in ends}
-    if skipped := [at for at, log in logs.items() if is_whole and log.start > ends[at]]:
+    if skipped := [
+        at for at, log in logs.items() if manifest.since is None and log.start > ends[at]
+    ]:
         yield f"records were deleted before any backup had them, in {names_of(skipped)}"
     if shorter := [at for at, log in logs.items() if log.end < ends[at]]:
         yield f"these logs end earlier than in backup {previous.number}: {names_of(shorter)}"

@@ -39,6 +39,7 @@ class Transfers(Generic[T]):
         if kind is not None:
             self._abandoned.set()
         self._threads.shutdown(cancel_futures=True)
+        self._abandoned.clear()
 
     def start(self, work: Callable[[], T], size_bytes: int) -> None:
         """Start work whose result is not needed, as soon as the budget allows."""
