@@ -351,6 +351,7 @@ class Admin:
         total: int,
         *,
         replicas: Sequence[Sequence[BrokerId]] | None = None,
+        dry_run: bool = False,
         timeout: Duration | None = None,
     ) -> None:
         """Add partitions to a topic, and wait until every one has a leader.
@@ -375,7 +376,10 @@ class Admin:
         >>> admin.create_partitions("orders", 3)
         """
         name, count = text(topic, "topic"), whole(total, "total", -INT32, INT32)
-        _requests.topics.add_partitions(self._within(timeout), name, count, _replicas(replicas))
+        client, is_trial = self._within(timeout), flag(dry_run, "dry_run")
+        _requests.topics.add_partitions(
+            client, name, count, _replicas(replicas), validate_only=is_trial
+        )
 
     def describe_configs(
         self,

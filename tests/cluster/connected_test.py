@@ -17,7 +17,7 @@ from pabal.cluster import ConnectedCluster
 from support.clients_world import PATIENCE, fresh
 from support.kafka import free_ports
 
-# What needs the brokers' processes, files, keys or table of faults, or would disturb a real cluster.
+# What needs the brokers' processes, files, keys or faults, or would disturb a real cluster.
 OWNED = {
     *("connect", "data_dir", "clock", "listeners", "start", "rack", "racks"),
     *("add_broker", "remove_broker", "add_controller", "remove_controller"),
@@ -63,6 +63,7 @@ def test_brokers_can_be_seen_but_not_controlled(connected: ConnectedCluster) -> 
     assert (leader.address, leader.is_running) == (connected.bootstrap_servers, True)
     with pytest.raises(AttributeError, match=r"Broker\.kill needs brokers that"):
         leader.kill()
+    assert leader.address in connected._repr_html_()
     with pytest.raises(IndexError, match="no running broker 9"):
         connected.broker(9)
 
@@ -173,6 +174,14 @@ def test_users_and_their_rights(secured: pabal.Cluster) -> None:
         assert connected.admin(username="alice", password="secret").list_topics() == []
         with pytest.raises(ValueError, match="the password of alice is not known"):
             connected.admin(user="alice")
+
+
+@pytest.mark.parametrize("iterations", [4096, 8192, 16_384])
+def test_a_new_password_keeps_its_strength(cluster: pabal.Cluster, iterations: int) -> None:
+    with pabal.Cluster.connect(cluster) as connected, connected.admin() as admin:
+        admin.set_user("ann", "first", iterations=iterations)
+        connected.add_user("ann", "second")
+        assert {abs(count - iterations) for count in admin.describe_users()["ann"].values()} == {1}
 
 
 def test_a_user_is_not_ignored_where_nobody_logs_in(connected: ConnectedCluster) -> None:

@@ -181,7 +181,12 @@ def await_creation(client: Client, name: str) -> str:
 
 
 def add_partitions(
-    client: Client, name: str, total: int, replicas: Sequence[Sequence[int]] = ()
+    client: Client,
+    name: str,
+    total: int,
+    replicas: Sequence[Sequence[int]] = (),
+    *,
+    validate_only: bool = False,
 ) -> None:
     """Add partitions up to ``total``, and wait for their leaders."""
     client = client.within()
@@ -189,7 +194,9 @@ def add_partitions(
     topic = {"name": name, "count": total, "assignments": assignments}
     audience = Audience.of(client.servers, name)
     before = describe_each(client, [name]).found.get(name) if audience else None
-    send(client, _ADD_PARTITIONS, {"topics": [topic]}, name)
+    send(client, _ADD_PARTITIONS, {"topics": [topic], "validateOnly": validate_only}, name)
+    if validate_only:
+        return
     _with_leaders(client, name, total)
     if audience and before:
         audience.tell(Grown(name, before.id, range(len(before.partitions), total)))

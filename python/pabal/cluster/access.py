@@ -7,7 +7,7 @@ While the network is cut, brokers are waited for at most three seconds.
 from __future__ import annotations
 
 import secrets
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, TypedDict
 
 from pabal._base.arguments import GroupName, TopicName, items, text
@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from pabal.cluster.parts import Parts
 
 _ITERATIONS = 4096  # The fewest that SCRAM allows.
+_MOST_ITERATIONS = 16_384
 _DAY = 86_400
 
 
@@ -164,9 +165,7 @@ def set_passwords(backend: Backend, passwords: Mapping[str, str], deadline: floa
     # Brokers reveal only the iterations of a password, so each change takes another number.
     with backend.new_admin(deadline) as admin:
         before = admin.describe_users()
-        counts = {
-            user: _ITERATIONS + (_ITERATIONS in before.get(user, {}).values()) for user in passwords
-        }
+        counts = {user: _other_count(before.get(user, {}).values()) for user in passwords}
         for user, password in passwords.items():
             admin.set_user(user, password, iterations=counts[user])
 
@@ -177,6 +176,11 @@ def set_passwords(backend: Backend, passwords: Mapping[str, str], deadline: floa
         )
 
     backend.await_change("the users", is_applied, deadline)
+
+
+def _other_count(iterations: Collection[int]) -> int:
+    """A neighbour of the present number, so that a strong hash stays strong."""
+    return min(max(iterations) ^ 1, _MOST_ITERATIONS - 1) if iterations else _ITERATIONS
 
 
 def _lift_bans(parts: Parts, users: Iterable[str], deadline: float) -> None:

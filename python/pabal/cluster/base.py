@@ -9,7 +9,15 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from pabal import _requests
-from pabal._base.arguments import Connected, GroupName, TopicName, flag, text, topic_count
+from pabal._base.arguments import (
+    Connected,
+    GroupName,
+    TopicName,
+    flag,
+    text,
+    topic_count,
+    topic_name,
+)
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import OWN_CLIENT_ID
@@ -295,6 +303,7 @@ class BaseCluster(Connected):
         compact: bool = False,
         exist_ok: bool = False,
         replace: bool = False,
+        dry_run: bool = False,
         timeout: Duration = 30.0,
     ) -> Topic:
         """Create a topic, and return when every partition has a leader and all brokers know it.
@@ -318,6 +327,8 @@ class BaseCluster(Connected):
             difference is a `RuntimeWarning`.
         replace : bool
             Delete a topic that exists, with all its records.
+        dry_run : bool
+            Let the brokers only check the request. The returned topic does not exist then.
         timeout : str, timedelta or float
             How long it may take, in seconds.
 
@@ -342,8 +353,10 @@ class BaseCluster(Connected):
             topic_properties(config, retention, compact),
             exist_ok=flag(exist_ok, "exist_ok"),
             replace=flag(replace, "replace"),
+            validate_only=flag(dry_run, "dry_run"),
         )
-        self._backend.await_new_topic(name, topic_id)
+        if not dry_run:
+            self._backend.await_new_topic(name, topic_id)
         return self._topic(name, topic_id)
 
     def delete_topic(self, name: TopicName, *, timeout: Duration = 30.0) -> None:
@@ -364,7 +377,7 @@ class BaseCluster(Connected):
         pabal.errors.UnknownTopicOrPartitionError
             If there is no such topic.
         """
-        described = _requests.topics.describe(self._backend.admin(), text(name, "name"))
+        described = _requests.topics.describe(self._backend.admin(), topic_name(text(name, "name")))
         return self._topic(described.name, described.id)
 
     def topics(self) -> dict[str, Topic]:

@@ -14,6 +14,7 @@ from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address, ClusterHandle, connected_clusters
 from pabal.cluster import access
 from pabal.cluster.base import BaseCluster, deadline_of
+from pabal.cluster.overview import connected_html
 from pabal.cluster.remote_broker import RemoteBroker, refuse_member_of
 
 if TYPE_CHECKING:
@@ -108,6 +109,9 @@ class ConnectedCluster(BaseCluster):
     def __repr__(self) -> str:
         state = " closed" if self.is_closed else ""
         return f"<pabal.Cluster connected to {self.bootstrap_servers}{state}>"
+
+    def _repr_html_(self) -> str:
+        return connected_html(self._connection)
 
     if not TYPE_CHECKING:  # Type checkers would accept every name.
 

@@ -145,7 +145,7 @@ class Connection(Backend):
             return (None if topic is None else topic.id) == topic_id
 
         with suppress(PabalError):  # The change itself has succeeded.
-            self.await_change("its topics", is_applied, math.inf, is_cut=True)
+            self.await_change("its topics", is_applied, math.inf, is_brief=True)
 
     def await_change(
         self,
@@ -153,13 +153,13 @@ class Connection(Backend):
         is_applied: Callable[[Admin], bool],
         deadline: float,
         *,
-        is_cut: bool = False,
+        is_brief: bool = False,
     ) -> None:
         def is_applied_by(broker: RemoteBroker, limit: float) -> bool:
             with self.new_admin(limit, broker) as admin:
                 return is_applied(admin)
 
-        wait_for_brokers(self.running_brokers(), is_applied_by, what, deadline, is_cut=is_cut)
+        wait_for_brokers(self.running_brokers(), is_applied_by, what, deadline, is_brief=is_brief)
 
     def adopt(self, client: C) -> C:
         self._clients.add(client)

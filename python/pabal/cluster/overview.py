@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import html
+
 from pabal import _requests
+from pabal._base.arguments import address_text
+from pabal.cluster.backend import Backend
 from pabal.cluster.parts import Parts
 from pabal.descriptions import TopicDescription
 from pabal.display import html_table
@@ -37,6 +41,20 @@ def overview_html(parts: Parts) -> str:
         columns = ("topic", "partition", "leader", "replicas", "in sync")
         shown += html_table("", columns, partitions)
     return shown
+
+
+def connected_html(backend: Backend) -> str:
+    """Return tables of the brokers and topics. A real cluster may have too many partitions."""
+    try:
+        admin = backend.admin().within(3.0)
+        brokers = _requests.cluster.describe(admin).brokers
+        topics = [topic for topic in _requests.topics.describe_all(admin) if not topic.internal]
+    except (PabalError, RuntimeError) as error:
+        return html.escape(f"{backend.bootstrap_servers}: {error}")
+    rows = [(node.id, address_text(node.host, node.port), node.rack or "") for node in brokers]
+    shown = html_table("connected cluster", ("broker", "address", "rack"), rows)
+    sizes = [(topic.name, len(topic.partitions)) for topic in topics]
+    return shown + html_table("", ("topic", "partitions"), sizes)
 
 
 def _listed(ids: tuple[int, ...]) -> str:

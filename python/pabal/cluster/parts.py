@@ -281,7 +281,7 @@ class Parts(Backend):
                 return is_applied(admin)
 
         brokers = self.network.best_connected()
-        wait_for_brokers(brokers, is_applied_by, what, deadline, is_cut=self.network.is_cut)
+        wait_for_brokers(brokers, is_applied_by, what, deadline, is_brief=self.network.is_cut)
 
     def check_acls(self) -> None:
         if not self.logins.secured().security._acls:

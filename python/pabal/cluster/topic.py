@@ -820,11 +820,13 @@ class Topic(TopicHandle):
 
         clear(self._admin(), self._name, seconds(timeout, "timeout"))
 
-    def add_partitions(self, total: int, *, timeout: Duration = 30.0) -> None:
+    def add_partitions(
+        self, total: int, *, dry_run: bool = False, timeout: Duration = 30.0
+    ) -> None:
         """Raise the number of partitions to ``total``, and return when each has a leader.
 
         Existing records stay where they are, but keys are spread over the new number of
-        partitions: see `pabal.explore`.
+        partitions: see `pabal.explore`. With ``dry_run``, the brokers only check the request.
 
         Raises
         ------
@@ -832,9 +834,9 @@ class Topic(TopicHandle):
             If the topic has that many partitions already.
         """
         admin = self._admin().within(seconds(timeout, "timeout"))
-        total = whole(total, "total", -INT32, INT32)
+        total, is_trial = whole(total, "total", -INT32, INT32), flag(dry_run, "dry_run")
         try:
-            _requests.topics.add_partitions(admin, self._name, total)
+            _requests.topics.add_partitions(admin, self._name, total, validate_only=is_trial)
         except InvalidPartitionsError as error:
             if not 0 < total <= (count := self.partitions):
                 raise

@@ -97,15 +97,15 @@ def wait_for_brokers(
     what: str,
     deadline: float,
     *,
-    is_cut: bool = False,
+    is_brief: bool = False,
 ) -> None:
     """Return when all running brokers have applied a change. The check gets a deadline.
 
-    If the network ``is_cut``, a broker may never get the change: this returns after three seconds.
+    A wait that ``is_brief`` returns after three seconds, since a broker may be cut off.
     """
     from pabal.errors import PabalError
 
-    if is_cut:
+    if is_brief:
         deadline = min(deadline, monotonic() + _LONGEST_PROPAGATION)
     for broker in brokers:
         failure: Exception | None = None
@@ -117,7 +117,7 @@ def wait_for_brokers(
             except (PabalError, OSError) as error:
                 failure = error
         else:
-            if is_cut:
+            if is_brief:
                 return
             late = f"broker {broker.id} did not update {what} in time"
             raise TimeoutError(f"{late}: {failure}" if failure else late) from failure
@@ -142,4 +142,4 @@ def wait_for_topic(
         return count >= partitions if partitions else count == 0
 
     if sum(broker.is_running and not broker.is_paused for broker in brokers) > 1:
-        wait_for_brokers(brokers, has_topic, "its topics", math.inf, is_cut=True)
+        wait_for_brokers(brokers, has_topic, "its topics", math.inf, is_brief=True)
