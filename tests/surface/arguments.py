@@ -20,7 +20,7 @@ def accepted(path: str, function: Any) -> Iterator[str]:
         parameters = inspect.signature(function).parameters
     except ValueError:
         return
-    names = _visible_names(function)
+    names = visible_names(function)
     for name, parameter in parameters.items():
         text = parameter.annotation
         if not isinstance(text, str):
@@ -46,7 +46,8 @@ def choices(hint: Any) -> Iterator[object]:
             yield from choices(part)
 
 
-def _visible_names(function: Any) -> dict[str, Any]:
+def visible_names(function: Any) -> dict[str, Any]:
+    """The names that the annotations of a function or class can use."""
     owners = reversed(function.__mro__) if inspect.isclass(function) else [inspect.unwrap(function)]
     modules = (sys.modules.get(getattr(owner, "__module__", "")) for owner in owners)
     return {name: value for one in modules if one for name, value in _names_in(one).items()}

@@ -4,14 +4,12 @@ from __future__ import annotations
 
 import argparse
 import asyncio
-import importlib
 import inspect
 import io
 import re
 from collections.abc import Callable, Iterator
 from contextlib import closing, redirect_stdout
 from datetime import datetime, timedelta, timezone
-from functools import cache
 from typing import Any
 from unittest import mock
 from uuid import UUID
@@ -24,7 +22,7 @@ from pabal._client.client_config import resolve
 from pabal.command.cli import _parser, main
 from pabal.streams import StreamsSettings
 from support.clients_world import PATIENCE, fresh
-from surface.offered import MODULES
+from surface.signatures import entry_points
 
 NOW = datetime.now(timezone.utc)
 AGES = [timedelta(days=days) for days in (6, 5, 1, 0)]
@@ -68,22 +66,6 @@ def shell(cluster: pabal.Cluster, line: str, given: str = "") -> list[str]:
         assert main([*line.split(), *login]) == 0
     out.seek(0)
     return out.read().splitlines()
-
-
-@cache
-def entry_points() -> dict[Any, dict[str, inspect.Parameter]]:
-    """The parameters of all public functions, constructors and methods."""
-    modules = map(importlib.import_module, {*MODULES, "pabal.search"})
-    found = {}
-    for one in (getattr(module, name) for module in modules for name in module.__all__):
-        members = vars(one) if inspect.isclass(one) else {"__init__": one}
-        for name, member in members.items():
-            is_written = inspect.isfunction(member) and member.__code__.co_filename.endswith(".py")
-            if is_written and (name == "__init__" or not name.startswith("_")):
-                found[one if name == "__init__" else member] = {
-                    **inspect.signature(member).parameters
-                }
-    return found
 
 
 @pytest.mark.parametrize(

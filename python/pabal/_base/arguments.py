@@ -145,7 +145,7 @@ def is_address(value: object) -> bool:
 
     Examples
     --------
-    >>> is_address(cluster), is_address("kafka:9092"), is_address("orders")
+    >>> is_address(cluster.bootstrap_servers), is_address(cluster), is_address("orders")
     (True, True, False)
     """
     if isinstance(value, str):
