@@ -62,7 +62,9 @@ def revoke(backend: Backend, acls: Iterable[Acl], deadline: float) -> None:
     backend.check_acls()
     with backend.new_admin(deadline) as admin:
         removed = set(admin.delete_acls(items(acls, "acls")))
-    backend.await_change("the ACLs", lambda admin: removed.isdisjoint(admin.describe_acls()), deadline)
+    backend.await_change(
+        "the ACLs", lambda admin: removed.isdisjoint(admin.describe_acls()), deadline
+    )
 
 
 def add_user(parts: Parts, user: str, password: str | None, deadline: float) -> None:
@@ -194,7 +196,9 @@ def _add_acls(backend: Backend, acls: list[Acl], deadline: float) -> list[Acl]:
     backend.check_acls()
     with backend.new_admin(deadline) as admin:
         admin.create_acls(acls)
-    backend.await_change("the ACLs", lambda admin: set(acls) <= set(admin.describe_acls()), deadline)
+    backend.await_change(
+        "the ACLs", lambda admin: set(acls) <= set(admin.describe_acls()), deadline
+    )
     return acls
 
 

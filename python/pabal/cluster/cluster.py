@@ -12,13 +12,7 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any
 
 from pabal._base import reruns
-from pabal._base.arguments import (
-    BrokerId,
-    GroupName,
-    TopicName,
-    items,
-    text,
-)
+from pabal._base.arguments import BrokerId, GroupName, TopicName, items, text
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address
