@@ -397,6 +397,39 @@ def test_a_round_fails_or_stops_or_is_not_judged(
     assert ("not judged" in result.stdout.str()) == (IS_OPEN in lines)
 
 
+def test_a_caught_error_does_not_excuse_the_check_that_follows(search: Search) -> None:
+    source = """
+        @pytest.mark.pabal_faults(rounds=1)
+        def test_it(pabal_cluster, pabal_topic):
+            try:
+                with pabal_cluster.producer() as producer:
+                    producer.send(pabal_topic, b"tea").result()
+            except pabal.errors.KafkaError:
+                assert pabal_topic.count()
+        """
+    search("UnknownServer", source).stdout.fnmatch_lines([FAILS])
+
+
+@pytest.mark.parametrize(("ending", "line"), [("break", IS_OPEN), ("pass", FAILS)])
+def test_a_thread_may_end_in_silence_but_not_carry_on(
+    search: Search, ending: str, line: str
+) -> None:
+    source = f"""
+        def publish(cluster):
+            for _ in range(2):
+                if not send(cluster):
+                    {ending}
+
+        @pytest.mark.pabal_faults(rounds=1)
+        def test_it(pabal_cluster, pabal_topic_factory):
+            assert (orders := pabal_topic_factory("orders")).count() == 0
+            (thread := threading.Thread(target=publish, args=[pabal_cluster])).start()
+            thread.join()
+            assert orders.count() == 2
+        """
+    search("UnknownServer", source).stdout.fnmatch_lines([line])
+
+
 @pytest.mark.parametrize(
     "check", ["assert answer", "answer or stop(EOFError())", "answer or stop(ConnectionError())"]
 )
