@@ -55,7 +55,7 @@ class History:
     def begin(self):
         if self.can_begin():
             self.running.append(call := self.schedule.begin())
-            batch = call.item.records
+            batch = records_of(call.item)
             assert all(self.may_begin(record, batch) for record in batch)
             assert 0 < len(batch) <= self.size
             mark(batch, "running")
@@ -69,14 +69,14 @@ class History:
 
     def end(self, call, outcome, state):
         call.outcome = outcome
-        mark(call.item.records, state)
+        mark(records_of(call.item), state)
         for _ in range(2):  # A call that was given up ends once more.
             self.schedule.end(call)
 
     def succeed(self):
         if self.running:
             call = self.pick(self.running)
-            self.sending.append((call.item, call.item.records.copy()))
+            self.sending.append((call.item, records_of(call.item)))
             self.end(call, "done", "sending")
             if self.size > 1:
                 self.acknowledge()
@@ -121,6 +121,10 @@ class History:
             self.succeed()
             self.acknowledge()
         self.check_commits()
+
+
+def records_of(item):
+    return getattr(item, "records", [item.record])
 
 
 def mark(records, state):

@@ -16,7 +16,7 @@ from pabal._running.failures import LetterWriter, reason_of
 from pabal._running.order import Call, OrderedSchedule
 from pabal._running.plan import Plan
 from pabal._running.progress import Progress
-from pabal._running.window import Item
+from pabal._running.window import Batch, Item
 from pabal._running.work import SLICE_SECONDS, Control, ends_run
 from pabal.serializers import RegistryUnavailableError, SerializationError
 
@@ -53,16 +53,17 @@ class Calls:
         if item.has_timed_out:  # A worker has to fail it, because a dead letter takes time.
             item.has_timed_out = False
             raise TimeoutError(f"it ran longer than job_timeout, {self._plan.job_timeout:g} s")
-        if not self._deserializes:
-            return item.records.copy() if self._has_batches else item.records[0]
+        if not (self._deserializes or self._has_batches):
+            return item.record
         try:
-            if self._has_batches:
-                return list(map(self._feed.deserialized, item.records))
-            return self._feed.deserialized(item.records[0])
+            if not self._has_batches:
+                return self._feed.deserialized(item.record)
+            records = item.records if isinstance(item, Batch) else [item.record]
+            return list(map(self._feed.deserialized, records) if self._deserializes else records)
         except Exception as error:
             call.is_unreadable = True
             if self._plan.spans is not None and item.count == 1:
-                self._plan.spans.note_unreadable(item.records[0], error)
+                self._plan.spans.note_unreadable(item.record, error)
             raise
 
     def conclude_blocks(self, error: BaseException | None, sends: Sends | None) -> bool:
@@ -155,7 +156,7 @@ class Calls:
     def _write_letter(self, letters: LetterWriter, call: Call, error: BaseException) -> None:
         item, reason = call.item, reason_of(error)
         try:
-            sends = letters.send(item.records[0], item.tries, reason)
+            sends = letters.send(item.record, item.tries, reason)
             if not self._have_ended(sends, item):
                 return
             refusal = sends.take_error()

@@ -18,7 +18,7 @@ from typing import Literal
 from pabal._client.feed import Chunk
 from pabal._client.offset_lookups import Partition
 from pabal._core import Record
-from pabal._running.window import Item, Window
+from pabal._running.window import Batch, Item, Window
 
 Order = Literal["key", "partition"] | None
 
@@ -28,13 +28,13 @@ _RECORD_BYTES = 400  # The objects around a record.
 class Call:
     """One try of an item. A call that was given up may still run beside the next one."""
 
-    outcome: Literal["failed", "delayed", "split", "done"] = "failed"
     retry_at = 0.0
     began_at = warned_at = math.inf  # Until the dispatcher has seen it.
     is_unreadable = False  # A deserializer has failed.
 
     def __init__(self, item: Item) -> None:
         self.item = item
+        self.outcome: Literal["failed", "delayed", "split", "done"] = "failed"
 
 
 class OrderedSchedule:
@@ -47,7 +47,8 @@ class OrderedSchedule:
         self._concurrency = concurrency
         self._batch_size = batch_size
         self._count = 0
-        self._ready: list[tuple[int, Item]] = []  # A heap.
+        self._ready: dict[int, Item] = {}  # By their numbers.
+        self._ready_numbers: list[int] = []  # A heap.
         self._delayed: list[tuple[float, int, Item]] = []  # A heap.
         self._is_wound_down = False
 
@@ -61,7 +62,7 @@ class OrderedSchedule:
             self._add_to_batches(window, records, each, now)
             return
         numbered = enumerate(records, self._count)
-        items = [Item(window, [record], number, each, now) for number, record in numbered]
+        items = [Item(window, record, number, each, now) for number, record in numbered]
         self._count += len(items)
         window.items += items
         self._line_up(window, items)
@@ -85,16 +86,11 @@ class OrderedSchedule:
 
     def can_begin(self) -> bool:
         """Return whether `begin` would return a call."""
-        if len(self.running) >= self._concurrency:
-            return False
-        ready = self._ready
-        while ready and ready[0][0] >= ready[0][1].window.limit:
-            heappop(ready)
-        return bool(ready)
+        return len(self.running) < self._concurrency and bool(self._ready)
 
     def begin(self) -> Call:
         """Return a call for the oldest item that may begin."""
-        number, item = heappop(self._ready)
+        item = self._ready.pop(number := heappop(self._ready_numbers))
         if number >= item.window.begun_end:
             item.window.begun_end = number + item.count
         self.running.add(call := Call(item))
@@ -109,14 +105,13 @@ class OrderedSchedule:
         window = item.window
         window.active_count -= 1
         if call.outcome == "done":
-            window.size_bytes -= item.size_bytes
-            item.records.clear()
+            item.release()
             if item.next is None:
                 window.last_of_key.pop(item.key, None)
             else:
                 self._make_ready(item.next)
                 item.next = None
-        elif call.outcome == "split":
+        elif call.outcome == "split" and isinstance(item, Batch):
             self._line_up(window, window.split(item, ([record] for record in item.records)))
         elif call.outcome == "delayed" and window.limit == math.inf:
             heappush(self._delayed, (call.retry_at, item.number, item))
@@ -130,7 +125,9 @@ class OrderedSchedule:
 
     def cut(self, item: Item) -> None:
         """Note that a record stays unfinished, so that no later one helps the commit's offset."""
-        item.window.limit = min(item.window.limit, item.number)
+        if item.number < item.window.limit:
+            item.window.limit = item.number
+            self._apply_limits()
 
     def wind_down(self) -> None:
         """Do `close_gaps` for all partitions, present and future."""
@@ -146,17 +143,18 @@ class OrderedSchedule:
             if item.window.limit == math.inf:
                 heappush(self._delayed, (retry_at, number, item))
             else:
-                self.cut(item)
+                item.window.limit = min(item.window.limit, number)
+        self._apply_limits()
 
     def halt(self, partitions: Iterable[Partition]) -> None:
         """Begin no more records of these partitions."""
         for window in map(self._window, partitions):
             window.limit = 0
+        self._apply_limits()
 
     def is_busy_with(self, partitions: Collection[Partition]) -> bool:
         """Return whether a record of these partitions runs, or waits only for a worker."""
-        items = [item for number, item in self._ready if number < item.window.limit]
-        items += [call.item for call in self.running]
+        items = [*self._ready.values(), *(call.item for call in self.running)]
         return any(item.window.partition in partitions for item in items)
 
     def drop(self, partitions: Collection[Partition]) -> list[Window]:
@@ -177,12 +175,10 @@ class OrderedSchedule:
         if window.batches and (last := window.batches[-1]).number >= window.rises_from:
             # Each batch has `size` numbers, of which its last part may use the rest.
             added = min(-(last.number + last.count) % size, len(records))
-            last.records += records[:added]
-            last.count += added
-            last.size_bytes += added * each
+            last.extend(records[:added], each)
         for start in range(added, len(records), size):
             part = records[start : start + size]
-            window.batches.append(Item(window, part, self._count, each * len(part), now))
+            window.batches.append(Batch(window, part, self._count, each, now))
             window.items.append(window.batches[-1])
             self._count += size
 
@@ -195,11 +191,11 @@ class OrderedSchedule:
         if len(parts) > 1:
             window.batches.extendleft(reversed(window.split(window.batches.popleft(), parts)))
 
-    def _line_up(self, window: Window, items: list[Item]) -> None:
+    def _line_up(self, window: Window, items: Iterable[Item]) -> None:
         order, last_of_key = self._order, window.last_of_key
         for item in items:
             if item.count == 1:
-                item.key = item.records[0].key if order == "key" else order
+                item.key = item.record.key if order == "key" else order
             if (previous := last_of_key.get(item.key)) is None:
                 self._make_ready(item)
             else:
@@ -208,5 +204,13 @@ class OrderedSchedule:
                 last_of_key[item.key] = item
 
     def _make_ready(self, item: Item) -> None:
-        item.window.active_count += 1
-        heappush(self._ready, (item.number, item))
+        if (number := item.number) < item.window.limit:
+            item.window.active_count += 1
+            self._ready[number] = item
+            heappush(self._ready_numbers, number)
+
+    def _apply_limits(self) -> None:
+        self._ready = {
+            number: item for number, item in self._ready.items() if number < item.window.limit
+        }
+        self._ready_numbers = sorted(self._ready)

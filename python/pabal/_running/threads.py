@@ -23,6 +23,7 @@ class Threads:
         self._function = function
         self._most = concurrency
         self._run = run
+        self._calling = run.work.calls
         self._context = copy_context()
         # gevent may have replaced this class since the import.
         self._calls: queue.SimpleQueue[bool] = queue.SimpleQueue()  # False ends a thread.
@@ -74,7 +75,7 @@ class Threads:
 
     def _call(self, item: object, sends: Sends) -> bool:
         """Make a call, and return whether it has sent records."""
-        run, calls, failure = self._run, self._run.work.calls, None
+        run, calls, failure = self._run, self._calling, None
         try:
             if (argument := calls.prepare(item)) is None:
                 return False

@@ -13,27 +13,56 @@ from pabal._core import Record
 
 
 class Item:
-    """What one call gets: a record, or a batch of consecutive ones."""
+    """What one call gets: a record, or a `Batch` that begins with it."""
+
+    tries = 0
+    has_timed_out = False  # Its last call has, and that has not counted as a try yet.
 
     def __init__(
-        self, window: Window, records: list[Record], number: int, size_bytes: int, taken_at: float
+        self, window: Window, record: Record, number: int, size_bytes: int, taken_at: float
     ) -> None:
         self.window = window
-        self.records = records  # Empty once they are handled.
-        self.offset = records[0].offset
-        self.count = len(records)
+        self.record = record
+        self.offset = record.offset
+        self.count = 1
         self.number = number  # In the order of arrival, which a seek does not change.
-        self.size_bytes = size_bytes
+        self.size_bytes = size_bytes  # Zero once it is handled.
         self.taken_at = taken_at
         self.key: object = None  # None if it need not wait for any other record.
         self.next: Item | None = None  # The next record of its key.
-        self.tries = 0
-        self.has_timed_out = False  # Its last call has, and that has not counted as a try yet.
         self.is_finished = False  # It is handled, and its sends are acknowledged.
+
+    def release(self) -> None:
+        """Free the memory of a handled item, which may stay behind an unfinished one."""
+        self.window.size_bytes -= self.size_bytes
+        self.size_bytes = 0
+        del self.record
 
     def __str__(self) -> str:
         subject = "the record" if self.count == 1 else f"the batch of {self.count} records in"
         return "{} {}-{} at offset {}".format(subject, *self.window.partition, self.offset)
+
+
+class Batch(Item):
+    """Consecutive records."""
+
+    def __init__(
+        self, window: Window, records: list[Record], number: int, each_bytes: int, taken_at: float
+    ) -> None:
+        super().__init__(window, records[0], number, each_bytes * len(records), taken_at)
+        self.records = records
+        self.count = len(records)
+
+    def extend(self, records: list[Record], each_bytes: int) -> None:
+        """Add the following records."""
+        self.records += records
+        self.count += len(records)
+        self.size_bytes += each_bytes * len(records)
+
+    def release(self) -> None:
+        """Free the memory of all records."""
+        super().release()
+        del self.records
 
 
 class Window:
@@ -42,7 +71,7 @@ class Window:
     def __init__(self, partition: Partition) -> None:
         self.partition = partition
         self.items: deque[Item] = deque()
-        self.batches: deque[Item] = deque()  # The last items, whose turn has not come.
+        self.batches: deque[Batch] = deque()  # The last items, whose turn has not come.
         self.last_of_key: dict[object, Item] = {}
         self.record_count = 0
         self.size_bytes = 0  # Of the records that are not handled.
@@ -63,16 +92,16 @@ class Window:
         self.end = records[-1].offset + 1
         self.record_count += len(records)
 
-    def split(self, batch: Item, parts: Iterable[list[Record]]) -> list[Item]:
+    def split(self, batch: Batch, parts: Iterable[list[Record]]) -> list[Batch]:
         """Replace a batch with its parts, and return them."""
         each, rest = divmod(batch.size_bytes, batch.count)
         self.size_bytes -= rest
         items, number = [], batch.number
         for records in parts:
-            items.append(Item(self, records, number, each * len(records), batch.taken_at))
+            items.append(Batch(self, records, number, each, batch.taken_at))
             number += len(records)
         others, index = list(self.items), self.items.index(batch)
-        self.items = deque(others[:index] + items + others[index + 1 :])
+        self.items = deque([*others[:index], *items, *others[index + 1 :]])
         return items
 
     def advance(self) -> Item | None:
