@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import AsyncGenerator, Coroutine, Generator
 from functools import lru_cache
+from itertools import compress
 from typing import Any
 
 from pabal._core import DeliveryFuture
@@ -31,9 +32,10 @@ async def await_result(result: object) -> None:
 
 def _futures(result: object) -> list[Any]:
     """Return the futures in a result, or in a list of results. Refuse work that has not begun."""
+    kind: type = type(result)
     if isinstance(result, (list, tuple, set)):
-        undone: list[Any] = [part for part in result if _is_work(type(part))]
-    elif _is_work(type(result)):
+        undone: list[Any] = list(compress(result, map(_is_work, map(type, result))))
+    elif _is_work(kind):
         undone = [result]
     else:
         return []
@@ -44,9 +46,9 @@ def _futures(result: object) -> list[Any]:
             "function returned a coroutine, which did not run: await it in an async def"
         )
     if isinstance(result, _LAZY):
-        kind = type(result).__name__ if isinstance(result, map | filter) else "generator"
+        name = kind.__name__ if isinstance(result, map | filter) else "generator"
         raise NotRunError(
-            f"function returned a {kind}, which did not run: iterate over it in the function"
+            f"function returned a {name}, which did not run: iterate over it in the function"
         )
     return [part for part in undone if hasattr(part, "result")]
 
