@@ -120,9 +120,11 @@ class Edits:
         match before, after:
             case [ast.ClassDef() as old], [ast.ClassDef() as new]:  # New methods change no test.
                 return not parts_of(old) <= parts_of(new)
-            case [], [new] if name != WHOLE_FILE:  # A new fixture may hide that of a conftest.py.
-                return "fixture" in decorators_of(new)
-        return list(map(ast.dump, before)) != list(map(ast.dump, after))
+        old_texts, new_texts = set(map(ast.unparse, before)), set(map(ast.unparse, after))
+        if old_texts <= new_texts and (name == WHOLE_FILE or not before):
+            # Of additional statements, only fixtures and marks reach into a test.
+            return any(re.search("fixture|pytestmark", text) for text in new_texts - old_texts)
+        return old_texts != new_texts
 
     def _names_input(self, file: PurePath, text: str) -> bool:
         """Whether a text in a test is the end of the path of an edited file, or of its folder."""
