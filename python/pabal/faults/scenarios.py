@@ -397,7 +397,7 @@ class _Application:
         is_covered = copies and all(map(self._is_classic, self.groups))
         for second in [*leaving, staying] if self.children.are_services else leaving:
             if self.children.crashable or second.option("then") not in ("crash", "take_over"):
-                rank = "other" if second == add() and is_covered else "slow"
+                rank: Rank = "other" if second == add() and is_covered else "slow"
                 yield Mishap(rank, 1, [*setting, before(skip=1, do=second)])
         yield Mishap(self._if_shutting_down("telling"), 1, [before(skip=1, do=restart)])
 

@@ -63,7 +63,8 @@ def differs(document: Any, shown: Any, path: Path) -> bool:
 
 def _has(document: Any, path: Path) -> bool:
     for step in path:
-        if not isinstance(document, dict if isinstance(step, str) else list):
+        kind: type = dict if isinstance(step, str) else list
+        if not isinstance(document, kind):
             return False
         try:
             document = document[step]
