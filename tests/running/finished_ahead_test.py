@@ -95,17 +95,23 @@ def test_brokers_that_refuse_the_list_still_get_the_offset(caplog):
     assert "offset.metadata.max.bytes" in caplog.text
 
 
-def test_a_run_goes_only_as_far_ahead_as_a_commit_can_list(cluster, producer):
+@pytest.mark.parametrize("size", [None, 6000])
+def test_runs_go_only_as_far_ahead_as_a_commit_can_list(cluster, producer, size):
     topic, seen = cluster.create_topic(fresh()).name, []
     producer.send_many(topic, [b"v"] * 6000, keys=list("ab" * 3000)).result()
 
-    def handle(record):
-        assert record.offset > 0
-        seen.append(record.offset)
+    def handle(given):
+        offsets = [record.offset for record in (given if size else [given])]
+        assert 0 not in offsets
+        seen.extend(offsets)
 
-    reader = member(cluster, topic, max_poll_records=6000)
-    with running(reader, handle, concurrency=6000, tries=2, retry_delay="1h"):
-        eventually(lambda: len(seen) > 1000 and reader.metrics()["oldest_unfinished_seconds"] > 1)
+    def has_stalled():
+        return len(seen) > 1000 and reader.metrics()["oldest_unfinished_seconds"] > 1
+
+    for _ in range(3):
+        reader = member(cluster, topic, max_poll_records=6000)
+        with running(reader, handle, concurrency=6000, batch_size=size, tries=2, retry_delay="1h"):
+            eventually(has_stalled)
     assert sorted(seen + left_for_a_run(cluster, topic)) == list(range(6000))
 
 

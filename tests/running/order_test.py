@@ -12,6 +12,11 @@ from support.seed import SEED
 HANDLED = ("sending", "finished")
 
 
+@pytest.fixture(autouse=True)
+def large_batches(monkeypatch):
+    monkeypatch.setattr("pabal._running.order.POLL_RECORDS", 3)
+
+
 class History:
     """Keeps every record with its state, and finds the answers by searching them all."""
 

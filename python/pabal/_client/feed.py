@@ -32,6 +32,7 @@ class Chunk(NamedTuple):
     topic_id: str
     records: list[Record]
     record_bytes: int
+    listed_end: int = 0  # Below this offset, finished records may have been left out.
 
 
 class Feed:
@@ -76,10 +77,13 @@ class Feed:
         take = partial(self._core.take_chunks, most, self._holder.number)
         taken = self._run(self._poller.await_records(take, timeout, is_over))
         self._is_woken = False
+        ahead = self._ahead
         return [
-            Chunk(partition, topic_id, unfinished, size_bytes // len(records))
-            for partition, topic_id, records, size_bytes in taken
-            if (unfinished := self._ahead.unfinished(partition, topic_id, records))
+            Chunk(
+                partition, topic_id, unfinished, size // len(records), ahead.listed_end(partition)
+            )
+            for partition, topic_id, records, size in taken
+            if (unfinished := ahead.unfinished(partition, topic_id, records))
         ]
 
     def must_release(self) -> bool:

@@ -18,9 +18,11 @@ from pabal import _core, errors
 from pabal._client.offset_lookups import Partition
 from pabal._client.steps import Steps, answer
 
-__all__ = ["PREFIX", "FinishedAhead", "FinishedRanges", "Stamp", "has_room"]
+__all__ = ["POLL_RECORDS", "PREFIX", "FinishedAhead", "FinishedRanges", "Stamp", "has_room"]
 
 PREFIX = "pabal.run/1 "
+#: So many records may still be added while `has_room` is true.
+POLL_RECORDS = 500
 
 _MOST_CHARACTERS = 4096  # The default of offset.metadata.max.bytes.
 _RESERVE = 1590  # Characters for the header, and for the records of one more poll.
@@ -130,6 +132,11 @@ class FinishedAhead:
             return records
         left = [record for record in records[:count] if record.offset not in earlier]
         return left + records[count:]
+
+    def listed_end(self, partition: Partition) -> int:
+        """Return the offset after the last record that an earlier run has finished, or 0."""
+        earlier = self._earlier.get(partition)
+        return 0 if earlier is None else earlier.ranges[-1].stop
 
     def metadata(self, partition: Partition, offset: int) -> str:
         """Return the metadata for a commit."""

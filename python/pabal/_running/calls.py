@@ -135,7 +135,7 @@ class Calls:
         item, retries, reason = call.item, self._plan.retries, reason_of(error)
         self._count_failure()
         if item.count > 1 and (self._survives_failures or call.is_unreadable):
-            _log.warning("%s failed, so its records are tried one by one: %s", str(item), reason)
+            _log.warning("%s failed, so it is split: %s", str(item), reason)
             call.outcome = "split"
             return
         if call.is_unreadable and isinstance(error, RegistryUnavailableError):

@@ -16,6 +16,7 @@ from itertools import groupby
 from typing import Literal
 
 from pabal._client.feed import Chunk
+from pabal._client.finished_ahead import POLL_RECORDS
 from pabal._client.offset_lookups import Partition
 from pabal._core import Record
 from pabal._running.window import Batch, Item, Window
@@ -70,7 +71,9 @@ class OrderedSchedule:
     def offer_batches(self, window: Window, taken_by: float) -> None:
         """Line up the batches whose turn it is, if they are full or were begun by this time."""
         batches = window.batches
-        while batches and (self._order is None or not window.active_count):
+        while (
+            batches and (self._order is None or not window.active_count) and window.may_run_ahead()
+        ):
             is_growing = len(batches) == 1 and batches[0].count < self._batch_size
             if is_growing and batches[0].taken_at > taken_by:
                 return
@@ -112,7 +115,7 @@ class OrderedSchedule:
                 self._make_ready(item.next)
                 item.next = None
         elif call.outcome == "split" and isinstance(item, Batch):
-            self._line_up(window, window.split(item, ([record] for record in item.records)))
+            self._split_failed(item)
         elif call.outcome == "delayed" and window.limit == math.inf:
             heappush(self._delayed, (call.retry_at, item.number, item))
         else:
@@ -181,6 +184,16 @@ class OrderedSchedule:
             window.batches.append(Batch(window, part, self._count, each, now))
             window.items.append(window.batches[-1])
             self._count += size
+
+    def _split_failed(self, batch: Batch) -> None:
+        """A commit could not list the single records of a large batch, so that goes in parts."""
+        window, records = batch.window, batch.records
+        size = POLL_RECORDS if batch.count > POLL_RECORDS else 1
+        parts = window.split(batch, (records[at : at + size] for at in range(0, batch.count, size)))
+        if size == 1 or self._order is None:
+            self._line_up(window, parts)
+        else:
+            window.batches.extendleft(reversed(parts))
 
     def _single_out_waiting_keys(self, window: Window) -> None:
         batch = window.batches[0]

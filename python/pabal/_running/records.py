@@ -13,7 +13,7 @@ from pabal._base import ending
 from pabal._base.plurals import counted
 from pabal._base.real_time import is_true_by, monotonic, time_until
 from pabal._client.feed import Feed, Taker
-from pabal._client.finished_ahead import FinishedRanges, has_room
+from pabal._client.finished_ahead import POLL_RECORDS, FinishedRanges
 from pabal._client.offset_lookups import Partition
 from pabal._running.calls import Calls
 from pabal._running.order import OrderedSchedule
@@ -24,7 +24,6 @@ from pabal._running.work import SLICE_SECONDS, Control
 
 # How far a partition may run ahead of its first unfinished record, besides the running ones.
 _WINDOW_RECORDS = 2_000
-_POLL_RECORDS = 500  # By so many it may exceed that.
 # Above the first size, only partitions with less than their share get records; then none does.
 _SHARED_BYTES, _MOST_BYTES = 32 << 20, 128 << 20
 # For how long an ending still begins overtaken records: briefly if its commit lists them anyway.
@@ -65,7 +64,7 @@ class RecordWork:
         size, interval = plan.batch_size or 1, plan.poll_interval
         call_count = plan.concurrency if size == 1 or plan.order is None else 2
         self._window_records = _WINDOW_RECORDS + call_count * size
-        self._poll_records = max(size, min(plan.options["max_poll_records"], _POLL_RECORDS))
+        self._poll_records = max(size, min(plan.options["max_poll_records"], POLL_RECORDS))
         self._gap_seconds = min(_BRIEF_GAP_SECONDS if plan.commits else _GAP_SECONDS, interval / 2)
         self._patience = max(interval - _RESERVED_SECONDS, interval * 0.75)
 
@@ -170,11 +169,11 @@ class RecordWork:
         return bool(firsts)
 
     def _is_full(self, window: Window) -> bool:
-        if not (items := window.items):
+        if not window.items:
             return False
         if window.record_count >= self._window_records or window.limit != math.inf:
             return True
-        if self._plan.commits and not has_room(len(items), window.end - items[0].offset):
+        if self._plan.commits and not window.may_run_ahead():
             return True
         share = _SHARED_BYTES / len(self.schedule.windows)
         return self._progress.size_bytes >= _SHARED_BYTES and window.size_bytes >= share

@@ -7,7 +7,7 @@ from collections import deque
 from collections.abc import Iterable
 
 from pabal._client.feed import Chunk
-from pabal._client.finished_ahead import FinishedRanges, Stamp
+from pabal._client.finished_ahead import FinishedRanges, Stamp, has_room
 from pabal._client.offset_lookups import Partition
 from pabal._core import Record
 
@@ -81,6 +81,7 @@ class Window:
         self.has_failed = False  # One of its records has stopped the run.
         self.end = 0  # The offset after the last record.
         self.rises_from = 0  # The number from which offsets rise, within one topic.
+        self._listed_end = 0
         self._stamp = Stamp("", -1, -1)
 
     def note(self, chunk: Chunk, number: int) -> None:
@@ -90,6 +91,7 @@ class Window:
             self.rises_from, self._stamp = number, stamp
         self._stamp = self._stamp.joined(stamp)
         self.end = records[-1].offset + 1
+        self._listed_end = chunk.listed_end
         self.record_count += len(records)
 
     def split(self, batch: Batch, parts: Iterable[list[Record]]) -> list[Batch]:
@@ -110,6 +112,14 @@ class Window:
         while items and items[0].is_finished:
             self.record_count -= items.popleft().count
         return items[0] if items else None
+
+    def may_run_ahead(self) -> bool:
+        """Return whether a commit could list any outcome, also with a poll's records more."""
+        if not (count := len(self.items) - len(self.batches)):
+            return True
+        first = self.items[0].offset
+        end = self.batches[0].offset if self.batches else self.end
+        return has_room(count + max(0, min(self._listed_end, end) - first), end - first)
 
     def finished(self) -> FinishedRanges | None:
         """Return the offsets that the next run may skip."""
