@@ -254,3 +254,17 @@ def test_a_group_may_be_named_like_an_address(
     assert not caplog.messages
     pabal.Group(cluster.bootstrap_servers)
     assert "looks like an address" in caplog.text
+
+
+def test_an_object_is_found_where_results_have_its_name() -> None:
+    with pabal.Cluster() as seoul, pabal.Cluster() as tokyo, pabal.Cluster.connect(tokyo) as remote:
+        for cluster in (seoul, remote):
+            topic, group = cluster.create_topic("orders"), cluster.group("kitchen")
+            topic.write(["tea"])
+            assert group.reset(topic, to="latest")[topic, 0] == 1
+            assert topic in cluster.topics()
+            assert group in cluster.groups()
+            assert topic.read()[0].topic == topic != "bills"
+            assert topic.leader(0) in topic.partition(0).isr
+            assert topic.partition(0).leader == cluster.broker(0) != 1
+        assert len({seoul.broker(0), tokyo.broker(0), seoul.topic("orders"), topic}) == 4

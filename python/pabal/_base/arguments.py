@@ -92,20 +92,36 @@ class Connected:
         )
 
 
-class TopicHandle(Connected):
+class _Handle(Connected):
+    """Equal to its name or id, so that it is found in results: ``broker in partition.isr``.
+
+    Two handles are equal only if they are the same object, since their clusters may differ.
+    """
+
+    def __eq__(self, other: object) -> bool:
+        return self._identifier() == other if isinstance(other, str | int) else NotImplemented
+
+    def __hash__(self) -> int:
+        return hash(self._identifier())
+
+    def _identifier(self) -> object:
+        return id_of(named(self))
+
+
+class TopicHandle(_Handle):
     """The base of `pabal.Topic`, which can stand wherever the name of a topic does."""
 
     _name: str
     _owner: object  # Its `pabal.Cluster`; None if that runs elsewhere.
 
 
-class GroupHandle(Connected):
+class GroupHandle(_Handle):
     """The base of `pabal.Group`, which can stand wherever the id of a group does."""
 
     _id: str
 
 
-class BrokerHandle(Connected):
+class BrokerHandle(_Handle):
     """The base of `pabal.Broker`, which can stand wherever the id of a broker does."""
 
     _id: int
