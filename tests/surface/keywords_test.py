@@ -134,6 +134,54 @@ def test_where_in_a_lazy_frame(orders: pabal.Topic, where: Any) -> None:
     assert lazy.head(2).select("offset").collect()["offset"].to_list() == [3, 4]
 
 
+@pytest.mark.parametrize(
+    "where",
+    [
+        "cups > 2",
+        pabal.streams.col("cups") > 2,
+        pl.col("cups") > pl.col("cups").mean(),
+        pl.col("_offset") > 2,
+        lambda row: row["cups"] > 2,
+    ],
+)
+def test_each_reader_of_a_topic_takes_each_filter(orders: pabal.Topic, where: Any) -> None:
+    first = orders.search(where, limit=2)
+    for records in (
+        orders.read(where),
+        orders.wait_for(3, where),
+        orders.assert_count(3, where),
+        orders.search(where, order="oldest", partitions=iter([0])),
+        reversed(first + orders.search(where, start=first.report.rest)),
+    ):
+        assert [record.offset for record in records] == [3, 4, 5]
+    assert orders.search(where, key="ann") == []
+    lazy = orders.scan_polars(where, columns=["offset"])
+    assert lazy.collect()["offset"].to_list() == [3, 4, 5]
+
+
+def test_a_wait_outlasts_a_missing_column(orders: pabal.Topic) -> None:
+    is_paid = pl.col("state").str.contains("paid")
+    with pytest.raises(pl.exceptions.ColumnNotFoundError):
+        orders.assert_count(0, is_paid)
+
+    def pay(cups: pl.Series) -> pl.Series:
+        if len(orders) == 6:
+            orders.write([{"cups": 9, "state": "paid"}])
+        return cups
+
+    with pytest.raises(TimeoutError, match=r"The filter failed: .*state"):
+        orders.wait_for(where=is_paid, timeout=2)
+    is_late = pl.col("cups").map_batches(pay, pl.Int64) == 9  # It arrives during the wait.
+    assert orders.wait_for(where=is_late) == orders.assert_count(1, is_paid)
+
+
+def test_where_in_a_live_search(orders: pabal.Topic) -> None:
+    (record,) = orders.search(lambda row: row["cups"] > 2, order="live", since=0, limit=1)
+    assert record.offset == 3
+    with pytest.raises(ValueError, match="a live search has no end"):
+        orders.search(pl.col("cups") > 2, order="live")
+
+
 def test_retention(cluster: pabal.Cluster) -> None:
     name = fresh()
 

@@ -52,9 +52,3 @@ def test_an_empty_topic_and_a_record_that_does_not_fit(topic: pabal.Topic) -> No
         topic.count(N > 0)
     with pytest.warns(RuntimeWarning, match="skipped 1 record"):
         assert len(topic.to_polars(N > 0, on_error="skip")) == 1
-
-
-@pytest.mark.parametrize("method", ["wait_for", "search"])
-def test_waits_and_searches_refuse_it(numbers: pabal.Topic, method: str) -> None:
-    with pytest.raises(TypeError, match='write where="amount > 100"'):
-        getattr(numbers, method)(where=N > 0)

@@ -53,12 +53,11 @@ if TYPE_CHECKING:
     from pabal.search import Found
     from pabal.serializers import Format, Serializer
     from pabal.settings import AdminSettings, Partitioner, PartitionerName
-    from pabal.streams import Expr
     from pabal.tables import FrameOptions, ReadOptions, Row, Rows, TopicConfig, WaitOptions
     from pabal.tables.arrivals import Arrivals
     from pabal.tables.chunks import Key
     from pabal.tables.frame_reading import FrameReader
-    from pabal.tables.options import Condition, Filter
+    from pabal.tables.options import Filter
     from pabal.tables.partitioner_check import PartitionerCheck
     from pabal.tables.scan import Scan
     from pabal.tables.streaming import TopicStreams
@@ -360,7 +359,7 @@ class Topic(TopicHandle):
         Parameters
         ----------
         where : str, Expr or callable, optional
-            A filter as for `search`, a Polars expression, or a function of a `pabal.tables.Row`.
+            A text filter, a Streams or Polars expression, or a function of a `pabal.tables.Row`.
         **options
             ``partition``, ``since``, ``until``, ``latest``...: see `pabal.tables.ReadOptions`.
 
@@ -438,7 +437,7 @@ class Topic(TopicHandle):
         Parameters
         ----------
         where : str, Expr or callable, optional
-            A filter as for `search`, a Polars expression, or a function of a `pabal.tables.Row`.
+            A text filter, a Streams or Polars expression, or a function of a `pabal.tables.Row`.
         **options
             Those of `read`, and ``metadata``, ``columns`` and ``schema``: see
             `pabal.tables.FrameOptions`.
@@ -483,15 +482,17 @@ class Topic(TopicHandle):
         """
         from pabal.tables.options import is_of_polars
 
-        if is_of_polars(where):
-            return self.scan_polars(sample=sample, **options).filter(where)
+        def new_scan() -> Scan:
+            reader, scan = self._frame_reader(where, options)
+            if is_of_polars(where):
+                reader.narrow(scan)
+            return scan
+
         for name in ("limit", "group", "positions"):
             if options.get(name) is not None:
                 raise TypeError(f"a lazy frame takes no {name}: use to_polars({name}=...)")
         streams, reader = self._planned(options, flag(sample, "sample"))
-        frame: polars.LazyFrame = streams.lazy_frame(
-            reader, lambda: self._frame_reader(where, options)[1]
-        )
+        frame: polars.LazyFrame = streams.lazy_frame(reader, new_scan)
         return frame
 
     def to_pandas(self, where: Filter = None, **options: Unpack[FrameOptions]) -> Any:
@@ -616,7 +617,7 @@ class Topic(TopicHandle):
     def wait_for(
         self,
         count: int = 1,
-        where: Condition = None,
+        where: Filter = None,
         *,
         timeout: Duration = 30.0,
         **options: Unpack[WaitOptions],
@@ -662,7 +663,7 @@ class Topic(TopicHandle):
     def assert_count(
         self,
         count: int,
-        where: Condition = None,
+        where: Filter = None,
         *,
         after: str | Group | None = None,
         inputs: Iterable[str | Topic] = (),
@@ -716,7 +717,7 @@ class Topic(TopicHandle):
         """Reads, writes and waits as coroutines: ``await topic.aio.wait_for(3)``."""
         return AsyncTopic(self)
 
-    def _arrivals(self, where: Condition, options: WaitOptions) -> Arrivals:
+    def _arrivals(self, where: Filter, options: WaitOptions) -> Arrivals:
         from pabal.tables.arrivals import Arrivals
 
         self._complete(options)
@@ -754,10 +755,8 @@ class Topic(TopicHandle):
         expression = where if is_of_polars(where) else None
         return FrameReader(scan, self._written, columns, schema, metadata, expression), scan
 
-    def search(
-        self, where: str | Expr | None = None, *, limit: int | None = 20, **options: Any
-    ) -> Found:
-        """The newest records that match a filter, as a list with a ``report``.
+    def search(self, where: Filter = None, *, limit: int | None = 20, **options: Any) -> Found:
+        """The newest records that match a filter of `read`, as a list with a ``report``.
 
         `pabal.search.Search` lists the other options, such as ``order``, ``start`` and ``key``.
 
@@ -769,9 +768,16 @@ class Topic(TopicHandle):
         [b'{"amount": 120}']
         """
         from pabal.search import search
+        from pabal.tables.options import is_of_polars
+        from pabal.tables.searching import search_by_function, search_by_polars
 
         self._complete(options)
-        return search(topic=self._name, where=where, limit=limit, **self._login(options))
+        arguments = self._login(options) | {"limit": limit}
+        if is_of_polars(where):
+            return search_by_polars(self._name, where, arguments, self._admin)
+        if callable(where):
+            return search_by_function(self._name, where, arguments)
+        return search(topic=self._name, where=where, **arguments)
 
     def plot(
         self, group: str | Group | None = None, *, partitions: Iterable[int] | None = None

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, NamedTuple
 
 from pabal import _core
@@ -35,6 +35,12 @@ class Sifted(NamedTuple):
     records: _core.RecordList
 
 
+class RecordTest(NamedTuple):
+    """A filter that Python judges. Unlike a user's function, it gets undecoded records."""
+
+    matches: Callable[[Record], bool]
+
+
 class Sieve:
     """A filter with its counts, for one thread. ``deserializers`` are those of its reader."""
 
@@ -47,6 +53,7 @@ class Sieve:
     ) -> None:
         self.read_count = 0
         self.read_bytes = 0
+        self.test: RecordTest | None = None  # `poll` applies it last.
         self._filter: _core.FilteringSieve | None = None
         self._decoder: RecordDecoder | None = None
         self._views: dict[Part, PartView] = {}
@@ -93,7 +100,7 @@ class Sieve:
 
     def poll(self, consumer: Consumer, timeout: float) -> list[Sifted]:
         """Return the next matches. The consumer has no group."""
-        most = _MOST if self._decoder is None else _MOST_DECODED
+        most = _MOST if self._decoder is None and self.test is None else _MOST_DECODED
         runs = poller_of(consumer).core.sift(timeout, most, self._core)
         found = []
         for partition, count, size, first_timestamp, last_timestamp, taken in runs:
@@ -104,6 +111,8 @@ class Sieve:
                 records = taken.select(list(map(self.matches, taken)))
             else:
                 records = self.confirmed(taken)
+            if self.test is not None:
+                records = records.select(list(map(self.test.matches, records)))
             found.append(Sifted(partition, first_timestamp, last_timestamp, records))
         return found
 

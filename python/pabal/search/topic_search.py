@@ -27,7 +27,7 @@ from pabal._base.local_clusters import Address
 from pabal._base.positions import Bound, Position, bounds, moment, times_between
 from pabal._base.real_time import monotonic
 from pabal.records import Record
-from pabal.search.filtering import Sieve
+from pabal.search.filtering import RecordTest, Sieve
 from pabal.search.following import follow
 from pabal.search.merging import Merge, Room
 from pabal.search.reader import Reader
@@ -114,7 +114,7 @@ class Search:
         self,
         bootstrap_servers: Address,
         topic: TopicName,
-        where: str | Expr | None = None,
+        where: str | Expr | RecordTest | None = None,
         *,
         limit: int | None = 20,
         order: Order = "newest",
@@ -156,12 +156,14 @@ class Search:
             math.inf if limit is None else whole(limit, "limit", 1),
             math.inf if max_bytes is None else whole(max_bytes, "max_bytes", 1),
         )
+        condition = None if isinstance(where, RecordTest) else where
         if key is None:
-            self._sieve = Sieve(where, registry, self._topic)
+            self._sieve = Sieve(condition, registry, self._topic)
         else:
             from pabal.search.key_choice import KeySieve  # It loads the formats.
 
-            self._sieve = KeySieve(key, where, registry, self._topic)
+            self._sieve = KeySieve(key, condition, registry, self._topic)
+        self._sieve.test = where if isinstance(where, RecordTest) else None
         self._sieve.restrict(times_between(self._since, self._until))
         patience = seconds(timeout, "timeout")
         self._reader = Reader(
@@ -288,7 +290,7 @@ def _checked_start(start: Start) -> int | datetime | dict[int, int] | None:
 def search(
     bootstrap_servers: Address,
     topic: TopicName,
-    where: str | Expr | None = None,
+    where: str | Expr | RecordTest | None = None,
     **options: Any,
 ) -> Found:
     """Return the records that match a filter; by default the newest 20. See `Search` for options.

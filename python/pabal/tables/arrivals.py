@@ -22,7 +22,7 @@ from pabal.group import Group, final_commits_of
 from pabal.records import Record
 from pabal.search.filtering import fields_in
 from pabal.tables.decoding import RowDecoder
-from pabal.tables.options import Condition, WaitOptions, check_options
+from pabal.tables.options import Condition, Filter, WaitOptions, check_options, is_of_polars
 from pabal.tables.row import Row
 from pabal.tables.row_list import Rows
 from pabal.waits.groups import Commits
@@ -43,7 +43,7 @@ class Arrivals:
     """The matching records of a topic so far. As text, it shows what the topic has."""
 
     def __init__(
-        self, topic: str, login: Mapping[str, Any], where: Condition, options: WaitOptions
+        self, topic: str, login: Mapping[str, Any], where: Filter, options: WaitOptions
     ) -> None:
         check_options(options, WaitOptions)
         self._topic = topic
@@ -58,11 +58,18 @@ class Arrivals:
             )
         self._function = where if callable(where) else None
         key = options.get("key")
-        condition = None if callable(where) else where
-        self._decoder = RowDecoder(options, topic, fields_in(condition))
+        condition = None if is_of_polars(where) or callable(where) else where
+        fields = fields_in(condition)
+        self._expression = None
+        if is_of_polars(where):
+            from pabal.tables.held_filter import HeldFilter  # It needs pyarrow.
+
+            self._expression = HeldFilter(where, options.get("on_error", "raise"))
+            fields = self._expression.fields
+        self._decoder = RowDecoder(options, topic, fields)
         self._sieve = self._decoder.sieve(condition)
         self._noun = "record" if where is None and key is None else "matching record"
-        self._matches: dict[TopicPartition, list[Row]] = {}
+        self._matches: dict[TopicPartition, list[Row]] = {}  # Before a Polars expression.
         self._firsts: dict[TopicPartition, int] = {}  # Where the reading began.
         self._unjudged: deque[Record] = deque()  # They outlast an error that passes.
         self._others: deque[Record] = deque(maxlen=_OTHERS_SHOWN)  # The last mismatches.
@@ -136,7 +143,11 @@ class Arrivals:
 
     @property
     def _count(self) -> int:
-        return sum(map(len, self._matches.values()))
+        return sum(map(len, self._chosen()))
+
+    def _chosen(self) -> list[list[Row]]:
+        partitions = list(self._matches.values())
+        return self._expression.matches(partitions) if self._expression else partitions
 
     def _await_matches(self, client: Client, count: int, wait: Wait) -> None:
         """Wait briefly until there are so many, except in the first look."""
@@ -237,9 +248,11 @@ class Arrivals:
         return bool(verdict)
 
     def _rows(self) -> Rows:
-        return Rows(heapq.merge(*self._matches.values(), key=attrgetter("timestamp")))
+        return Rows(heapq.merge(*self._chosen(), key=attrgetter("timestamp")))
 
     def _result(self) -> Rows:
+        if self._expression and self._expression.failure:
+            raise self._expression.failure
         self._decoder.misfits.report()
         for note in self._sieve.findings()[2]:
             warn(f"reading {self._topic}: {note}")
@@ -255,6 +268,10 @@ class Arrivals:
                 others = Rows(RowDecoder({}).rows(self._others))
             which = ", the last of them" if self._other_count > len(others) else ""
             lines += [f"{counted(self._other_count, 'record')} did not match{which}:", repr(others)]
+        if self._expression:
+            judged = counted(sum(map(len, self._matches.values())), "record")
+            failure = self._expression.failure
+            lines.append(f"The filter failed: {failure}" if failure else f"Polars judged {judged}.")
         if self._open:
             names = ", ".join(f"{topic}-{index}" for topic, index in self._open)
             lines.append(f"A transaction is open in {names}, and hides all later records.")

@@ -152,10 +152,14 @@ class FrameReader:
 
     def narrow(self, scan: Scan) -> None:
         """Restrict this reader's scan to the records that match ``where``."""
+        restrict(scan, self.matching_positions())
+
+    def matching_positions(self) -> Any:
+        """Return a frame with the partition and offset of each record that matches ``where``."""
         if not self._where.meta.has_multiple_outputs():
             self._select([])
-        _, positions, matches = self._judged_runs(scan, len, _same)
-        restrict(scan, positions.filter(matches))
+        _, positions, matches = self._judged_runs(len, _same)
+        return positions.filter(matches)
 
     def learn(self, scan: Scan | HeldRows, examples: Sequence[Record] = ()) -> None:
         """Make the columns fit the records of a scan, or only some examples, without keeping them.
@@ -196,16 +200,16 @@ class FrameReader:
         """Return the rows in pieces, and which of them match; None if all do."""
         if self._where is None or isinstance(scan := self._scan, HeldRows):
             return [rows for rows, _ in self._runs(convert, keep)], None
-        runs, positions, matches = self._judged_runs(scan, keep, convert)
+        runs, positions, matches = self._judged_runs(keep, convert)
         return runs, matches if scan.limit is None else within_limit(scan, positions, matches)
 
     def _judged_runs(
-        self, scan: Scan, keep: Callable[[Any], Any], convert: Callable[[Any], Any]
+        self, keep: Callable[[Any], Any], convert: Callable[[Any], Any]
     ) -> tuple[list[Any], Any, Any]:
         """Return the pieces of all rows, their partitions and offsets, and which of them match."""
-        limit, scan.limit = scan.limit, None
+        limit, self._scan.limit = self._scan.limit, None
         runs, evidence = zip(*self._runs(convert, keep), strict=True)
-        scan.limit = limit
+        self._scan.limit = limit
         frame = library("polars", "polars").concat(evidence, rechunk=False)
         positions = frame[:, :2]
         positions.columns = ["partition", "offset"]

@@ -20,6 +20,8 @@ from pabal.tables.row import Row
 class HeldRows:
     """Takes the place of a scan: it has record batches, and the ``options`` that decode them."""
 
+    limit: int | None = None
+
     def __init__(self, rows: Sequence[Row], on_error: Literal["raise", "skip"]) -> None:
         self.topic = " or ".join(sorted({row.topic for row in rows}))
         originals = list(filter(None, map(Original.of, rows)))

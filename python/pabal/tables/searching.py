@@ -1,0 +1,62 @@
+"""Lets a search take the filters that need rows or frames: functions, and Polars expressions."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+from pabal._base.arguments import items
+from pabal._requests import Client
+from pabal.records import Record
+from pabal.search import Found, search
+from pabal.search.filtering import RecordTest
+from pabal.settings import AdminSettings
+from pabal.tables.decoding import RowDecoder
+from pabal.tables.options import ReadOptions
+from pabal.tables.row import Row
+from pabal.tables.scan import Scan
+
+if TYPE_CHECKING:
+    import polars
+
+# What a search and a scan both take. The limit of a search counts in its own order.
+_SHARED_OPTIONS = {
+    *("since", "until", "partition", "partitions", "key"),
+    *("isolation_level", "registry", "timeout"),
+}
+
+
+def search_by_function(
+    topic: str, where: Callable[[Row], object], arguments: dict[str, Any]
+) -> Found:
+    """Search for the records for whose rows a function is true."""
+    decoder = RowDecoder(ReadOptions(registry=arguments["registry"], on_error="skip"), topic)
+
+    def matches(record: Record) -> bool:
+        return (row := decoder.row(record)) is not None and bool(where(row))
+
+    found = search(topic=topic, where=RecordTest(matches), **arguments)
+    decoder.misfits.report()
+    return found
+
+
+def search_by_polars(
+    topic: str, where: polars.Expr, arguments: dict[str, Any], admin: Callable[[], Client]
+) -> Found:
+    """Judge all records within the bounds first, since the expression may compare them."""
+    from pabal.tables.frame_reading import FrameReader  # It needs pyarrow.
+
+    if arguments.get("order") == "live":
+        raise ValueError(
+            "a Polars expression needs all records, but a live search has no end: "
+            "pass a text filter or a function"
+        )
+    if (partitions := arguments.get("partitions")) is not None:  # It may be an iterator.
+        arguments = arguments | {"partitions": items(partitions, "partitions")}
+    options: Any = {"isolation_level": "read_uncommitted", "on_error": "skip"}
+    options |= {name: arguments[name] for name in arguments.keys() & _SHARED_OPTIONS}
+    settings = arguments.keys() & {"bootstrap_servers", *AdminSettings.__annotations__}
+    scan = Scan(topic, {name: arguments[name] for name in settings}, None, options, admin)
+    positions = set(FrameReader(scan, where=where).matching_positions().iter_rows())
+    test = RecordTest(lambda record: (record.partition, record.offset) in positions)
+    return search(topic=topic, where=test, **arguments)
