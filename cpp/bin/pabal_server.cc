@@ -253,7 +253,7 @@ int main(int argument_count, char** arguments) try {
         if (!is_ending_pending()) continue;
         log.info("stopping before the start has finished");
         broker->kill();
-        return 0;
+        return failed ? exit_failure : 0;
     }
     auto started = starting.get();
     if (!started.ok()) {

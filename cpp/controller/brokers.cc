@@ -5,8 +5,10 @@
 #include <string>
 
 #include "base/probe.h"
+#include "controller/directories.h"
 #include "controller/leadership.h"
 #include "metadata/cordon.h"
+#include "metadata/features.h"
 
 namespace pabal::controller {
 namespace {
@@ -37,7 +39,8 @@ ErrorCode check_registration(const wire::BrokerRegistrationRequest& request,
         predecessor == Predecessor::may_live)
         return ErrorCode::duplicate_broker_registration;
 
-    if (request.log_dirs.empty()) return ErrorCode::invalid_registration;
+    if (request.log_dirs.empty() && image.metadata_version() >= first_level_with_directories)
+        return ErrorCode::invalid_registration;
     std::set<DirectoryId> own;
     for (DirectoryId directory : request.log_dirs)
         if (is_reserved(directory) || !own.insert(directory).second)
@@ -122,7 +125,8 @@ Outcome<wire::BrokerRegistrationResponse> register_broker(
         record.features.push_back(
             {feature.name, feature.min_supported_version, feature.max_supported_version});
     record.rack = request.rack;
-    record.log_dirs = request.log_dirs;
+    if (image.metadata_version() >= first_level_with_directories)
+        record.log_dirs = request.log_dirs;
     const BrokerImage* registered = image.broker(request.broker_id);
     if (registered && registered->incarnation == request.incarnation_id &&
         predecessor != Predecessor::is_replaced) {
@@ -211,8 +215,7 @@ Outcome<wire::ControllerRegistrationResponse> register_controller(
         outcome.response.error_message = std::move(why);
         return outcome;
     };
-    constexpr std::int16_t first_level = 15;  // 3.7-IV0
-    if (image.metadata_version() < first_level)
+    if (image.metadata_version() < metadata::controller_registration_level)
         return refuse(
             ErrorCode::unsupported_version,
             "The metadata.version of the cluster is too low for controller registrations.");

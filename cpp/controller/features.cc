@@ -58,9 +58,18 @@ std::string refusal(const std::string& who, const std::map<std::string, VersionR
            std::to_string(range.max);
 }
 
+// Returns the level that `request` asks for, or else `otherwise`.
+std::int16_t requested_level(const wire::UpdateFeaturesRequest& request, std::string_view feature,
+                             std::int16_t otherwise) {
+    for (const auto& update : request.feature_updates)
+        if (update.feature == feature) return update.max_version_level;
+    return otherwise;
+}
+
+// `metadata_version` is the level after the whole request.
 Result<std::optional<Record>> plan(const wire::UpdateFeaturesRequest::FeatureUpdateKey& update,
                                    UpgradeType type, const ClusterImage& image,
-                                   const KraftVersion& kraft) {
+                                   std::int16_t metadata_version, const KraftVersion& kraft) {
     const std::int16_t level = update.max_version_level;
     auto invalid = [&](const std::string& why) {
         return Error{ErrorCode::invalid_update_version,
@@ -101,11 +110,10 @@ Result<std::optional<Record>> plan(const wire::UpdateFeaturesRequest::FeatureUpd
         // The quorum writes its own record; the response waits for this one.
         return std::optional<Record>(wire::NoOpRecord());
     }
-    constexpr std::int16_t eligible_leaders_level = 23;  // 4.0-IV1
     if (update.feature == metadata::eligible_leaders_feature && level > 0 &&
-        image.metadata_version() < eligible_leaders_level)
+        metadata_version < metadata::eligible_replicas_level)
         return invalid("It depends on metadata.version level " +
-                       std::to_string(eligible_leaders_level) + ".");
+                       std::to_string(metadata::eligible_replicas_level) + ".");
     if (update.feature == "metadata.version" && level < current) {
         const bool loses = std::any_of(
             std::begin(levels_that_changed_records), std::end(levels_that_changed_records),
@@ -135,6 +143,8 @@ Outcome<wire::UpdateFeaturesResponse> update_features(const wire::UpdateFeatures
                                                       const ClusterImage& image,
                                                       const KraftVersion& kraft) {
     Outcome<wire::UpdateFeaturesResponse> outcome;
+    const std::int16_t metadata_version =
+        requested_level(request, "metadata.version", image.metadata_version());
     std::set<std::string> seen;
     for (const auto& update : request.feature_updates) {
         UpgradeType type = static_cast<UpgradeType>(update.upgrade_type);
@@ -142,7 +152,7 @@ Outcome<wire::UpdateFeaturesResponse> update_features(const wire::UpdateFeatures
         if (version == 0)
             type = update.allow_downgrade ? UpgradeType::safe_downgrade : UpgradeType::upgrade;
         auto planned = seen.insert(update.feature).second
-                           ? plan(update, type, image, kraft)
+                           ? plan(update, type, image, metadata_version, kraft)
                            : Result<std::optional<Record>>(Error{
                                  ErrorCode::invalid_request,
                                  "Feature '" + update.feature + "' is listed more than once."});
@@ -163,6 +173,11 @@ Outcome<wire::UpdateFeaturesResponse> update_features(const wire::UpdateFeatures
         }
         outcome.records.push_back(std::move(**planned));
     }
+    // The consumer group protocol stays on when the cluster gets the feature that switches it.
+    if (const std::string groups(metadata::group_feature);
+        image.metadata_version() < metadata::group_feature_level &&
+        metadata_version >= metadata::group_feature_level && !seen.contains(groups))
+        outcome.records.emplace_back(wire::FeatureLevelRecord{groups, metadata::group_version});
     if (request.validate_only) outcome.records.clear();
     return outcome;
 }

@@ -141,6 +141,7 @@ void PartitionChange::remember_eligible() {
 }
 
 void PartitionChange::remember_last_leader(const wire::PartitionChangeRecord& record) {
+    if (electable_.image.metadata_version() < metadata::eligible_replicas_level) return;
     const bool stays = record.leader.value() == -2;
     const bool somebody_leads = stays ? partition_.leader != no_broker : record.leader != no_broker;
     if (somebody_leads) {

@@ -16,7 +16,14 @@ struct SupportedFeature {
     VersionRange versions;
 };
 
+// The levels of metadata.version from which controllers register, group.version exists, and
+// partitions can have eligible leader replicas.
+inline constexpr std::int16_t controller_registration_level = 15;  // 3.7-IV0
+inline constexpr std::int16_t group_feature_level = 22;            // 4.0-IV0
+inline constexpr std::int16_t eligible_replicas_level = 23;        // 4.0-IV1
+
 // The consumer group protocol (KIP-848).
+inline constexpr std::string_view group_feature = "group.version";
 inline constexpr std::int16_t group_version = 1;
 // Share groups (KIP-932), and their dead letters (KIP-1191).
 inline constexpr std::string_view share_feature = "share.version";
@@ -40,7 +47,7 @@ inline constexpr std::int16_t eligible_leaders_version = 1;
 // Ordered by name.
 inline constexpr std::array<SupportedFeature, 7> supported_features() {
     return {{{eligible_leaders_feature, {0, eligible_leaders_version}},
-             {"group.version", {0, group_version}},
+             {group_feature, {0, group_version}},
              {kraft_version_feature, {0, 1}},
              {"metadata.version", {lowest_metadata_version, highest_metadata_version}},
              {share_feature, {0, share_version_with_dead_letters}},
@@ -51,5 +58,9 @@ inline constexpr std::array<SupportedFeature, 7> supported_features() {
 // Returns the feature versions that a node registers. Levels of unsupported features that another
 // implementation finalized in this log are accepted, because nothing here uses them.
 std::map<std::string, VersionRange> features_for(const ClusterImage& image);
+
+// Returns UNSUPPORTED_VERSION if the consumer group protocol is switched off. A cluster that is
+// older than group.version has the protocol.
+Status check_group_feature(const ClusterImage& image);
 
 }  // namespace pabal::metadata

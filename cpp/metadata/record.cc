@@ -6,6 +6,7 @@
 
 #include "base/varint.h"
 #include "metadata/cordon.h"
+#include "metadata/features.h"
 #include "wire/reader.h"
 #include "wire/writer.h"
 
@@ -18,7 +19,6 @@ constexpr std::uint32_t frame_version = 1;
 constexpr std::int16_t controlled_shutdown_level = 7;    // 3.3-IV3
 constexpr std::int16_t migration_level = 8;              // 3.4-IV0
 constexpr std::int16_t directory_assignment_level = 17;  // 3.7-IV2
-constexpr std::int16_t eligible_replicas_level = 23;     // 4.0-IV1
 
 template <class Kind>
 int version_of(const Kind&, std::int16_t) {
@@ -43,6 +43,20 @@ int version_of(const wire::BrokerRegistrationChangeRecord& record, std::int16_t)
     if (record.cordoned_log_dirs) return 3;
     if (!record.log_dirs.empty()) return 2;
     return record.in_controlled_shutdown != 0 ? 1 : 0;
+}
+
+template <class Message>
+void encode_message(wire::Writer& writer, const Message& message, int version) {
+    // Version 0 of the records of partitions implies that no replica has a directory assigned.
+    if constexpr (requires { message.directories; }) {
+        if (version == 0) {
+            Message older = message;
+            older.directories = {};
+            encode(writer, older, version);
+            return;
+        }
+    }
+    encode(writer, message, version);
 }
 
 struct Kind {
@@ -118,7 +132,7 @@ Bytes encode(const Record& record, std::int16_t metadata_version) {
             writer.unsigned_varint(frame_version);
             writer.unsigned_varint(static_cast<std::uint32_t>(message.api_key));
             writer.unsigned_varint(static_cast<std::uint32_t>(version));
-            encode(writer, message, version);
+            encode_message(writer, message, version);
         },
         record.content);
     return writer.take_bytes();

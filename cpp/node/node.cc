@@ -11,12 +11,14 @@
 #include "broker/security.h"
 #include "broker/telemetry/client_telemetry.h"
 #include "broker/topic_creation.h"
+#include "controller/directories.h"
 #include "controller/users.h"
 #include "io/gate.h"
 #include "links/links.h"
 #include "metadata/broker_config.h"
 #include "metadata/cluster_delta.h"
 #include "metadata/cordon.h"
+#include "metadata/features.h"
 #include "node/broker_shard.h"
 #include "node/checked_clock.h"
 #include "node/health.h"
@@ -42,6 +44,28 @@ struct Bound {
     std::unique_ptr<io::Listener> listener;
     metadata::Endpoint advertised;  // With the chosen port.
 };
+
+// Logs the settings of this node's file, and the features of the cluster, that have no effect.
+void log_ineffective(const metadata::BrokerConfig& config, const metadata::ClusterImage& image,
+                     const Logger& log) {
+    for (const std::string_view name :
+         {"auto.leader.rebalance.enable", "delete.topic.enable", "unclean.leader.election.enable",
+          "default.replication.factor", "num.partitions"}) {
+        if (!config.is_controller() && config.is_set(name))
+            log.info("the controllers need this setting in their files too", {{"setting", name}});
+    }
+    const auto in_sync = metadata::ConfigView(config, image).broker_integer("min.insync.replicas");
+    if (in_sync < config.integer("min.insync.replicas")) {
+        log.warning("a lower dynamic min.insync.replicas overrides the one in this node's file",
+                    {{"value", in_sync}});
+    }
+    auto supported = metadata::features_for(metadata::ClusterImage());
+    for (const auto& [name, level] : image.features()) {
+        if (level <= supported[name].max) continue;
+        log.warning("a feature level is too new for this version of pabal, and is ignored",
+                    {{"feature", name}, {"value", level}, {"supported", supported[name].max}});
+    }
+}
 
 }  // namespace
 
@@ -82,6 +106,7 @@ struct Node::Parts {
     void serve(bool controllers);
     io::Task<void> end_control();
     io::Task<void> release();
+    Status check_offline_directories() const;
     void failed(const std::string& why);
     io::Task<void> apply_faults();
     io::Task<std::string> render_metrics();
@@ -258,7 +283,10 @@ io::Task<Status> Node::Parts::start() {
     partition_options.directory_failed = [this](DirectoryId directory, const std::string& why) {
         // Without its metadata log, a node cannot work.
         if (directory == directories.metadata_directory) return failed(why);
-        if (lifecycle) lifecycle->directory_failed(directory);
+        if (!lifecycle) return;
+        if (const Status status = check_offline_directories(); !status.ok())
+            return failed(status.error().message);
+        lifecycle->directory_failed(directory);
     };
     partition_options.placed = [this](TopicPartition partition, DirectoryId directory) {
         assignments->report(partition, directory);
@@ -289,6 +317,7 @@ io::Task<Status> Node::Parts::start() {
     controller_options.ignores_case = directories.ignores_case;
     controller_options.log = &log;
     controller_options.time = time.get();
+    controller_options.on_unsupported = [this](const std::string& why) { failed(why); };
     std::vector<metadata::Endpoint> broker_endpoints;
     for (const Bound& each : bound) {
         if (each.config.controller) {
@@ -340,7 +369,9 @@ io::Task<Status> Node::Parts::start() {
     if (config.is_controller()) controller_registration->start();
     if (config.is_broker()) {
         Status joined = co_await lifecycle->start();
+        if (joined.ok()) joined = check_offline_directories();
         if (!joined.ok()) co_return joined;
+        log_ineffective(config, *controller->image(), log);
     }
     serve(false);
     balancer =
@@ -583,6 +614,21 @@ io::Task<void> Node::Parts::release() {
     directories.locks.clear();
     partitions_started = false;
     controller_started = false;
+}
+
+// Before KIP-858, the controller replaces the leaders in an offline directory only if their broker
+// stops.
+Status Node::Parts::check_offline_directories() const {
+    if (runtime::level_of(*publisher->image()) >= controller::first_level_with_directories)
+        return Status();
+    for (const auto& directory : first->partitions->log_directories()) {
+        if (directory->online()) continue;
+        return Error{ErrorCode::kafka_storage_error,
+                     "log directory " + directory->path +
+                         " is offline; to run without it, a broker needs metadata.version 17 "
+                         "(3.7-IV2) or higher"};
+    }
+    return Status();
 }
 
 void Node::Parts::failed(const std::string& why) {

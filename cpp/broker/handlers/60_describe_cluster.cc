@@ -6,7 +6,9 @@
 #include "broker/access.h"
 #include "broker/cluster_view.h"
 #include "broker/dispatch.h"
+#include "metadata/features.h"
 #include "runtime/controller/controller.h"
+#include "runtime/quorum/metadata_publisher.h"
 #include "wire/describe_cluster.h"
 
 namespace pabal::broker {
@@ -63,6 +65,10 @@ io::Task<wire::DescribeClusterResponse> handle_describe_cluster(
             response.brokers.push_back({id, endpoint->host, endpoint->port, broker.rack, fenced});
         }
         response.controller_id = view.any_broker(&context->random);
+    } else if (runtime::level_of(*image) < metadata::controller_registration_level) {
+        response.error_code = ErrorCode::unsupported_version;
+        response.error_message =
+            "Clients can connect to controllers once metadata.version is 15 (3.7-IV0) or higher.";
     } else {
         for (const auto& [id, node] : image->controllers()) {
             const metadata::Endpoint* endpoint = endpoint_of(node.endpoints, listener);

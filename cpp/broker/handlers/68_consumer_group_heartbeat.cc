@@ -12,6 +12,7 @@
 #include "broker/access.h"
 #include "broker/dispatch.h"
 #include "group/member_id.h"
+#include "metadata/features.h"
 #include "runtime/coordinators/group_coordinator.h"
 #include "wire/consumer_group_heartbeat.h"
 
@@ -19,7 +20,8 @@ namespace pabal::broker {
 namespace {
 
 Error refusal(const wire::ConsumerGroupHeartbeatRequest& message, int version, const Access& access,
-              const group::Settings& settings) {
+              const Context& context) {
+    PABAL_TRY(metadata::check_group_feature(*context.image()));
     if (message.subscribed_topic_names) {
         for (const std::string& topic : *message.subscribed_topic_names)
             PABAL_TRY(access.check(AclResource::topic, topic));
@@ -39,7 +41,7 @@ Error refusal(const wire::ConsumerGroupHeartbeatRequest& message, int version, c
                 "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when "
                 "(re-)joining.");
     }
-    const auto& assignors = settings.consumer_assignors;
+    const auto& assignors = context.groups.settings().consumer_assignors;
     if (message.server_assignor && std::find(assignors.begin(), assignors.end(),
                                              *message.server_assignor) == assignors.end()) {
         return Error{ErrorCode::unsupported_assignor,
@@ -53,8 +55,7 @@ Error refusal(const wire::ConsumerGroupHeartbeatRequest& message, int version, c
 io::Task<wire::ConsumerGroupHeartbeatResponse> handle_consumer_group_heartbeat(
     Context* context, RequestContext* request, wire::ConsumerGroupHeartbeatRequest message) {
     wire::ConsumerGroupHeartbeatResponse response;
-    Error refused =
-        refusal(message, request->version, Access(context, request), context->groups.settings());
+    Error refused = refusal(message, request->version, Access(context, request), *context);
     if (refused.code != ErrorCode::none) {
         response.error_code = refused.code;
         response.error_message = std::move(refused.message);

@@ -6,6 +6,7 @@
 #include "broker/dispatch.h"
 #include "broker/refusals.h"
 #include "broker/routing.h"
+#include "metadata/features.h"
 #include "runtime/coordinators/group_coordinator.h"
 #include "wire/consumer_group_describe.h"
 
@@ -32,7 +33,8 @@ io::Task<wire::ConsumerGroupDescribeResponse> handle_consumer_group_describe(
     wire::ConsumerGroupDescribeResponse response;
     for (const std::string& group : message.group_ids) {
         DescribedConsumers described;
-        Status allowed = access.check(AclResource::group, group);
+        Status allowed = metadata::check_group_feature(*context->image());
+        if (allowed.ok()) allowed = access.check(AclResource::group, group);
         if (allowed.ok()) {
             const io::ShardId shard = shard_of_group(*context, group);
             described = co_await ask_groups(context, shard,

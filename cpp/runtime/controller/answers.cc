@@ -357,6 +357,9 @@ io::Task<wire::UpdateFeaturesResponse> Controller::answer(wire::UpdateFeaturesRe
         return outcome;
     };
     auto response = co_await carry_out<wire::UpdateFeaturesResponse>(plan, &context);
+    // The new metadata.version may be the first with registrations. If the log refuses the record,
+    // this node registers with the next active controller.
+    if (active_ && !state_->stopping) static_cast<void>(register_controller());
     co_return response;
 }
 

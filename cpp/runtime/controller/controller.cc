@@ -40,7 +40,7 @@ std::vector<Record> first_features() {
     return {feature_level("metadata.version", metadata::highest_metadata_version),
             feature_level(std::string(metadata::eligible_leaders_feature),
                           metadata::eligible_leaders_version),
-            feature_level("group.version", metadata::group_version),
+            feature_level(std::string(metadata::group_feature), metadata::group_version),
             feature_level(std::string(metadata::share_feature),
                           metadata::share_version_with_dead_letters),
             feature_level(std::string(metadata::streams_feature), metadata::streams_version),
@@ -59,8 +59,10 @@ Result<std::vector<Record>> bootstrap_records(io::Disk& disk, const std::string&
         auto content = io::read_file(disk, path, bootstrap_limit_bytes);
         if (!content.ok()) return Error{ErrorCode::kafka_storage_error, content.error().message};
         std::vector<Record> records;
+        ClusterImage checked;
         auto read = metadata::read_snapshot(Bytes::copy_of(*content), [&](Bytes value) -> Status {
             PABAL_TRY_ASSIGN(Record record, metadata::decode(value));
+            PABAL_TRY(checked.replay(record, nullptr));
             records.push_back(std::move(record));
             return {};
         });
@@ -120,6 +122,8 @@ void Controller::leader_changed(BrokerId leader) {
     if (options_.log)
         options_.log->error("this node cannot be the active controller",
                             {{"reason", status.error().message}});
+    if (status.error().code == ErrorCode::unsupported_version && options_.on_unsupported)
+        options_.on_unsupported(status.error().message);
 }
 
 // The head image holds every record in the log: the first record of this epoch commits them all.
@@ -204,6 +208,7 @@ Status Controller::bootstrap() {
 
 // Nothing of it changes while this process runs.
 Status Controller::register_controller() {
+    if (state_->head.metadata_version() < metadata::controller_registration_level) return {};
     const metadata::ControllerImage* known = state_->head.controllers().find(config_.node_id());
     if (known && known->incarnation == options_.incarnation) return {};
     wire::RegisterControllerRecord record;
@@ -266,6 +271,7 @@ Status Controller::submit_in_parts(const std::vector<Record>& records) {
 
 Status Controller::propose(const std::vector<Record>& records, ClusterImage next,
                            ClusterDelta delta) {
+    if (state_->refusal) return *state_->refusal;
     const std::int16_t level = level_of(next);
     std::vector<Bytes> frames;
     frames.reserve(records.size());

@@ -96,6 +96,8 @@ struct ControllerOptions {
     std::vector<metadata::Record> first_records;
     bool ignores_case = false;  // The file system of one of this node's directories does.
     NodeTime* time = nullptr;   // Outlives the controller. Null if no clocks are compared.
+    // Called if the directory was formatted for a version that pabal does not support. May be null.
+    std::function<void(const std::string& why)> on_unsupported;
 };
 
 // The registration of this node's broker; `image` has the finalized features.

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "controller/directories.h"
 #include "metadata/cordon.h"
 #include "runtime/controller/node_time.h"
 #include "wire/broker_registration.h"
@@ -68,6 +69,12 @@ void BrokerLifecycle::wake() {
 void BrokerLifecycle::published() {
     const auto& image = publisher_->image();
     const metadata::BrokerImage* self = image->broker(config_->node_id());
+    // A registration from before metadata.version had directories is repeated with them (KIP-858).
+    if (serves() && !want_shut_down_ && self->directories.empty() &&
+        image->metadata_version() >= controller::first_level_with_directories) {
+        registered_ = false;
+        heartbeat_due_ = true;
+    }
     // A fenced broker reports at once that it has caught up, and one in shutdown that it has
     // applied the change.
     if (registered_ && (!self || self->fenced || want_shut_down_)) heartbeat_due_ = true;

@@ -47,7 +47,8 @@ io::Task<void> ControllerRegistration::run() {
     while (!stopped_) {
         if (is_registered()) break;
         // Waits until the metadata log was read. An active controller writes its own record.
-        if (publisher_->ready() && !controller_->active()) {
+        if (publisher_->ready() && !controller_->active() &&
+            level_of(*publisher_->image()) >= metadata::controller_registration_level) {
             wire::ControllerRegistrationRequest request;
             request.controller_id = node_id_;
             request.incarnation_id = options_.incarnation;

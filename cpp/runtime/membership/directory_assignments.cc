@@ -4,9 +4,11 @@
 
 #include "base/assert.h"
 #include "base/log.h"
+#include "controller/directories.h"
 #include "io/clock.h"
 #include "io/gate.h"
 #include "runtime/membership/controller_link.h"
+#include "runtime/quorum/metadata_publisher.h"
 #include "wire/assign_replicas_to_dirs.h"
 
 namespace pabal::runtime {
@@ -78,7 +80,8 @@ io::Task<void> DirectoryAssignments::run() {
     io::Turn turn(*clock_);
     co_await turn;
     while (!stopped_ && !unreported_.empty()) {
-        if (epoch_() != BrokerEpoch(-1)) {
+        if (epoch_() != BrokerEpoch(-1) &&
+            level_of(*link_->image()) >= controller::first_level_with_directories) {
             wire::AssignReplicasToDirsRequest asked = request();
             const Instant deadline = clock_->now() + assignment_patience;
             auto response = co_await link_->call<wire::AssignReplicasToDirsResponse>(
