@@ -89,7 +89,9 @@ std::string Login::objection(const Context& context, const RequestContext& reque
         if (api == sasl_handshake) return "";
         if (request.received > expires_)
             return "the session has expired, and the client did not log in again";
-        const auto* image = context.applied_image.get();
+        // A node that is only a controller applies no image to its shards.
+        const auto* image =
+            context.applied_image ? context.applied_image.get() : context.image().get();
         const bool was_removed = account_ && listener_->disconnects_removed_users && image &&
                                  image->offset() > account_offset_ &&
                                  !image->scram_credential(peer_->principal.name(), *account_);

@@ -63,12 +63,17 @@ io::Task<std::map<std::string, Error>> TopicCreation::create(std::vector<Topic> 
 }
 
 wire::CreateTopicsRequest TopicCreation::request_for(const std::vector<std::string>& names) const {
+    // With -1, the controller takes the value from its own file.
+    const auto own_default = [&](std::string_view setting) -> std::int64_t {
+        return config_->is_set(setting) ? config_->integer(setting) : -1;
+    };
     wire::CreateTopicsRequest request;
     for (const std::string& name : names) {
         auto& topic = request.topics.emplace_back();
         topic.name = name;
-        topic.num_partitions = -1;
-        topic.replication_factor = -1;
+        topic.num_partitions = static_cast<std::int32_t>(own_default("num.partitions"));
+        topic.replication_factor = static_cast<std::int16_t>(
+            std::clamp<std::int64_t>(own_default("default.replication.factor"), -1, INT16_MAX));
         const runtime::InternalTopic* internal = runtime::internal_topic(name);
         if (!internal) continue;
         const std::string prefix(internal->settings_prefix);

@@ -39,7 +39,7 @@ Status check_resource(const ConfigResource& resource, const ClusterImage& image)
             if (error != std::errc() || rest != end)
                 return invalid_request("A broker id must be a number, not '" + resource.name +
                                        "'.");
-            if (!image.broker(BrokerId(id)))
+            if (!image.broker(BrokerId(id)) && !image.controllers().find(BrokerId(id)))
                 return Error{ErrorCode::broker_id_not_registered,
                              "Broker " + resource.name + " is not registered."};
             return {};
