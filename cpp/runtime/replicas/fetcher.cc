@@ -79,11 +79,20 @@ void Fetcher::follow(std::shared_ptr<Partition> partition) {
         place->id = partition->id();
         place->partition = partition;
         place->observe(partition->observers(), PartitionObserver::Interest::standing);
+        // Until its first response, a replica that is out of sync counts as behind.
+        place->behind =
+            peer_->options.link.empty() &&
+            std::ranges::count(partition->leadership().in_sync, peer_->options.replica_id) == 0;
     }
     place->awaits_metadata = false;
     place->back_off = Duration();
     place->not_before = Instant();
-    enqueue(place.get());
+    // A change of the metadata ends a back-off, but not the wait for a quota.
+    if (place->behind && !place->in_session && over_quota(*place)) {
+        pause(place.get(), quota_pause);
+    } else {
+        enqueue(place.get());
+    }
     if (running_ || stopping_) return;
     running_ = true;
     io::detach(run());
