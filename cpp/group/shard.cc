@@ -342,6 +342,9 @@ void Shard::join(const wire::JoinGroupRequest& request, const Joiner& joiner, Mo
     }
     if (group && group->consumer()) {
         if (!group->consumer()->is_empty()) {
+            // Without any migration, the group would stay mixed for good.
+            if (!settings_->may_upgrade && !settings_->may_downgrade)
+                return refuse(ErrorCode::inconsistent_group_protocol);
             group->consumer()->join(request, joiner, *image_, moment, &random_, effects);
             if (group->consumer()->became_classic())
                 downgrade(request.group_id, group, {}, moment, effects);

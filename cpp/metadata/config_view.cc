@@ -170,6 +170,12 @@ void add_link_settings(const ConfigMap& settings, ConfigSource source,
     }
 }
 
+// Kafka lists these only while they are set, and programs take that as the sign of a throttle.
+bool is_throttle(std::string_view name) {
+    return name.ends_with(".replication.throttled.rate") ||
+           name == "replica.alter.log.dirs.io.max.bytes.per.second";
+}
+
 ConfigScope scope_of(ResourceType type) {
     switch (type) {
         case ResourceType::topic: return ConfigScope::topic;
@@ -265,6 +271,7 @@ std::vector<EffectiveConfig> ConfigView::describe_broker() const {
         if (row.scope != ConfigScope::broker) continue;
         std::vector<Candidate> candidates;
         add_broker_candidates(config_, image_, row, 1, candidates);
+        if (candidates.empty() && is_throttle(row.name)) continue;
         add_default(row, 1, candidates);
         configs.push_back(effective(row, candidates));
     }

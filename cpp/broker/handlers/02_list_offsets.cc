@@ -29,6 +29,9 @@ constexpr std::int64_t earliest_local = -4;
 constexpr std::int64_t latest_tiered = -5;
 constexpr std::int64_t earliest_pending_upload = -6;
 
+// Tools that compare replicas send this id, which followers answer too.
+constexpr BrokerId debugging_replica_id{-2};
+
 struct LookUp {
     const wire::ListOffsetsRequest::ListOffsetsPartition* requested;
     OffsetResponse* response;
@@ -129,16 +132,19 @@ io::Task<wire::ListOffsetsResponse> handle_list_offsets(Context* context, Reques
             }
         }
     }
+    const bool is_debugging = message.replica_id == debugging_replica_id;
+    const bool by_follower = is_debugging || message.replica_id >= BrokerId(0);
     const runtime::Split<LookUp>::Visit visit = [&](runtime::Partition& partition, LookUp& each) {
         each.response->error_code = partition.check_leads(each.requested->current_leader_epoch);
+        if (is_debugging && each.response->error_code == ErrorCode::not_leader_or_follower)
+            each.response->error_code = partition.unavailable();
         if (each.response->error_code != ErrorCode::none) return;
         if (message.replica_id == metadata::link_replica_id &&
             !(partition.copies() && partition.copy().is_agreed())) {
             each.response->error_code = ErrorCode::offset_not_available;
             return;
         }
-        look_up(partition, each.requested->timestamp, isolation, message.replica_id >= BrokerId(0),
-                each.response);
+        look_up(partition, each.requested->timestamp, isolation, by_follower, each.response);
     };
     co_await split.each(visit);
     for (auto& topic_response : response.topics) {

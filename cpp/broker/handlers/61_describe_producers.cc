@@ -1,5 +1,5 @@
-// DescribeProducers: returns the active producers of partitions that this broker leads, and the
-// start offsets of their open transactions (KIP-664).
+// DescribeProducers: returns the active producers of this broker's replicas, and the start
+// offsets of their open transactions (KIP-664).
 #include "broker/access.h"
 #include "broker/dispatch.h"
 #include "broker/refusals.h"
@@ -12,7 +12,7 @@ namespace {
 using DescribedProducers = wire::DescribeProducersResponse::PartitionResponse;
 
 void describe_producers(runtime::Partition& partition, DescribedProducers* described) {
-    described->error_code = partition.check_leads(no_leader_epoch);
+    described->error_code = partition.unavailable();
     if (described->error_code != ErrorCode::none) return;
     for (const auto& producer : partition.log()->active_producers()) {
         auto& each = described->active_producers.emplace_back();

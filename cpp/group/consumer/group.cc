@@ -711,7 +711,10 @@ wire::ConsumerGroupDescribeResponse::DescribedGroup ConsumerGroup::describe(
         each.client_host = member->client_host;
         each.subscribed_topic_names = member->topic_names;
         if (!member->pattern.empty()) each.subscribed_topic_regex = member->pattern;
-        each.assignment = to_response(member->assigned);
+        Assignment owned = member->assigned;
+        for (const auto& [topic, partitions] : member->pending_revocation)
+            owned[topic].insert(partitions.begin(), partitions.end());
+        each.assignment = to_response(owned);
         const auto target = targets_.find(id);
         if (target != targets_.end()) each.target_assignment = to_response(target->second);
         each.member_type = member->classic ? 0 : 1;
