@@ -21,7 +21,7 @@ from support.seed import SEED
 
 SECTION = read_page("guides/backups").partition("## Back up regularly")[2]
 NIGHTLY = re.findall(r"^\$ pabal (.*)", SECTION, re.MULTILINE)[:3]
-REPLICAS = {"orders": [[0, 1], [1, 2], [2, 0]], "scratch": [[2]]}
+REPLICAS = {"orders": [[0, 1, 2], [1, 2, 0], [2, 0, 1]], "scratch": [[2]]}
 GUIDE_SECONDS = 30 * 86_400
 REQUESTS = ("Metadata", "ListOffsets", "Fetch", "OffsetFetch", "ListGroups", "DescribeConfigs")
 
@@ -120,6 +120,10 @@ class Shop:
             admin.alter_quotas(job, {"consumer_byte_rate": None})
 
     def partition_is_offline(self):
+        with self.cluster.admin() as admin:  # Or else the last transaction could not end.
+            self.cluster.wait_until(
+                lambda: admin.describe_transactions(["till"])["till"].state == "CompleteCommit"
+            )
         self.cluster.topic("scratch").leader(0).stop()
         assert self.night("--timeout 4")[:2] == (3, 0)
         self.cluster.start(timeout=PATIENCE)

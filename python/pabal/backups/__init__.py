@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from pabal._base.arguments import flag
 from pabal._base.duration import Duration, seconds
 from pabal._base.local_clusters import Address
+from pabal._base.positions import Position
 from pabal._requests import Client
 from pabal.backups.collection import Backups, Location, repository_at
 from pabal.backups.reports import BackupError, Report, warn_of
@@ -30,7 +31,7 @@ def backup(
     topics: Patterns = None,
     exclude: Patterns = None,
     groups: Patterns = None,
-    since: str | date | timedelta | None = None,
+    since: Position | None = None,
     full: bool = False,
     force: bool = False,
     timeout: Duration = 30.0,
