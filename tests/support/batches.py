@@ -46,6 +46,7 @@ def record_batch(
     values: list[bytes],
     timestamp: int,
     *,
+    key: bytes | None = None,
     producer_id: int = -1,
     producer_epoch: int = -1,
     sequence: int = -1,
@@ -56,7 +57,8 @@ def record_batch(
     """A record batch of version 2; ``damage`` makes its checksum wrong."""
     records = bytearray()
     for index, value in enumerate(values):
-        body = b"\0" + varint(index) + varint(index) + varint(-1)
+        body = b"\0" + varint(index) + varint(index)
+        body += varint(-1) if key is None else varint(len(key)) + key
         body += varint(len(value)) + value + varint(0)
         records += varint(len(body)) + body
     last = len(values) - 1

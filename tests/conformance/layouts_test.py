@@ -1,0 +1,65 @@
+"""Runs the scripts of ``apis_test.py`` with a separate controller, and at the lowest level."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+import pytest
+
+from conformance.answers import as_json, differing, kept
+from conformance.apis_test import SCRIPTS, run
+from conformance.layouts import COMBINED, LOWEST_LEVEL, format_with
+from support.server_processes import Servers, start
+
+# None of the other features depends on metadata.version.
+OLDEST = {
+    "metadata.version": LOWEST_LEVEL,
+    "group.version": 1,
+    "share.version": 2,
+    "streams.version": 1,
+    "transaction.version": 2,
+}
+# Kafka's stored responses are those of a combined node at the highest level.
+NAME_THE_CONTROLLER = {"describe_quorum", "unregister_controller"}
+DEPEND_ON_THE_LEVEL = {"unregister_controller"}
+NEED_A_MOVABLE_CLOCK = {"share_lock_expiry"}
+
+
+class Layout(NamedTuple):
+    is_separate: bool
+    is_oldest: bool
+
+    def compares(self, script: str) -> bool:
+        return not (
+            script in NEED_A_MOVABLE_CLOCK
+            or (self.is_separate and script in NAME_THE_CONTROLLER)
+            or (self.is_oldest and script in DEPEND_ON_THE_LEVEL)
+        )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "layout",
+    [
+        Layout(is_separate=True, is_oldest=True),
+        pytest.param(Layout(is_separate=True, is_oldest=False), marks=pytest.mark.exhaustive),
+        pytest.param(Layout(is_separate=False, is_oldest=True), marks=pytest.mark.exhaustive),
+    ],
+    ids=["separate-oldest", "separate", "oldest"],
+)
+def test_pabal_responds_as_kafka_does(servers: Servers, layout: Layout) -> None:
+    # The scripts expect broker 1.
+    if layout.is_separate:
+        nodes = servers.cluster("controller", "broker")
+    else:
+        nodes = servers.cluster("broker", COMBINED)[1:]
+    if layout.is_oldest:
+        format_with(OLDEST, *nodes)
+    start(*nodes)
+    found = [
+        f"{script.__name__}: {difference}"
+        for script in SCRIPTS
+        if layout.compares(script.__name__)
+        and (difference := differing(kept(script), as_json(run(script, nodes[-1].process.port))))
+    ]
+    assert not found, "\n".join(found)
