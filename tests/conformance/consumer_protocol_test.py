@@ -5,7 +5,6 @@ from __future__ import annotations
 import pytest
 
 import pabal
-from pabal.errors import InconsistentGroupProtocolError, MemberIdRequiredError
 from support.clients_world import eventually
 from support.wire import Wire
 

@@ -17,7 +17,7 @@ from conformance.layouts import (
     format_with,
     log_of,
 )
-from pabal.errors import PabalError, UnsupportedVersionError
+from pabal.errors import PabalError
 from support.clients_world import eventually, read
 from support.kafka import KafkaNode
 from support.server_processes import CLUSTER_ID, start

@@ -8,7 +8,6 @@ import pytest
 
 import pabal
 from conformance.layouts import COMBINED, directory_of
-from pabal.errors import NotLeaderOrFollowerError
 from support.clients_world import eventually
 from support.damage import stored_values
 from support.server_processes import start

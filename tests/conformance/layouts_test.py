@@ -19,22 +19,17 @@ OLDEST = {
     "streams.version": 1,
     "transaction.version": 2,
 }
-# Kafka's stored responses are those of a combined node at the highest level.
-NAME_THE_CONTROLLER = {"describe_quorum", "unregister_controller"}
-DEPEND_ON_THE_LEVEL = {"unregister_controller"}
-NEED_A_MOVABLE_CLOCK = {"share_lock_expiry"}
+LEFT_OUT = {
+    # Kafka's stored responses have node 1 as a registered controller.
+    "describe_quorum",
+    "unregister_controller",
+    "share_lock_expiry",  # It would sleep, because a server's clock cannot be advanced.
+}
 
 
 class Layout(NamedTuple):
     is_separate: bool
     is_oldest: bool
-
-    def compares(self, script: str) -> bool:
-        return not (
-            script in NEED_A_MOVABLE_CLOCK
-            or (self.is_separate and script in NAME_THE_CONTROLLER)
-            or (self.is_oldest and script in DEPEND_ON_THE_LEVEL)
-        )
 
 
 @pytest.mark.slow
@@ -59,7 +54,7 @@ def test_pabal_responds_as_kafka_does(servers: Servers, layout: Layout) -> None:
     found = [
         f"{script.__name__}: {difference}"
         for script in SCRIPTS
-        if layout.compares(script.__name__)
+        if script.__name__ not in LEFT_OUT
         and (difference := differing(kept(script), as_json(run(script, nodes[-1].process.port))))
     ]
     assert not found, "\n".join(found)

@@ -6,7 +6,6 @@ import pytest
 
 import pabal
 from conformance.layouts import controller_port, log_of
-from pabal.errors import BrokerIdNotRegisteredError
 from support.clients_world import eventually
 from support.server_processes import start
 from support.wire import Wire
