@@ -192,7 +192,7 @@ def _broker_settings() -> Iterator[str]:
         yield f"## {title}"
         yield _table(("Setting", "Default", "Description"), cells)
     yield "## Ignored settings"
-    yield "These settings of Kafka are accepted, but have no effect."
+    yield "These settings of Kafka have no effect. Those of topics and groups are refused."
     for title in scopes:
         scope = title.lower().removesuffix("s")
         ignored = re.findall(rf"^known {scope} (\S+)", table, re.MULTILINE)
