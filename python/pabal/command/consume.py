@@ -15,14 +15,14 @@ from pabal._base.arguments import INT64
 from pabal._base.plurals import counted
 from pabal._base.positions import bounds, times_between
 from pabal._base.real_time import monotonic
-from pabal._client.holders import POLLS
 from pabal.command.clients import add_consumer_options, open_consumer
 from pabal.command.connection import user_errors
 from pabal.command.parser import CommandParser, count
+from pabal.command.record_output import print_polled
 from pabal.command.records import json_of_record
 from pabal.command.terminal import Progress
 from pabal.command.text_serializers import add_serializer_options, printed_part
-from pabal.consumer import Consumer, poller_of
+from pabal.consumer import poller_of
 from pabal.errors import PabalError
 from pabal.records import Record
 from pabal.reset import Shift, parse_place
@@ -121,7 +121,7 @@ def _print_records(options: Namespace, sieve: Sieve, times: range, stop: int) ->
             if options.since is not None or options.until is not None:
                 records = [one for one in records if one.timestamp in times and one.offset < stop]
             records = records[:wanted]
-            _print(records, line_of, consumer)
+            print_polled(consumer, records, (line_of(record) + b"\n" for record in records))
             count += len(records)
             progress.update()
             if options.follow:
@@ -137,19 +137,6 @@ def _print_records(options: Namespace, sieve: Sieve, times: range, stop: int) ->
                 )
                 raise TimeoutError(poller_of(consumer).core.outages.explain(late))
         progress.clear()
-
-
-def _print(records: list[Record], line_of: Callable[[Record], bytes], consumer: Consumer) -> None:
-    out, core, printed = sys.stdout.buffer, poller_of(consumer).core, 0
-    try:
-        for record in records:
-            out.write(line_of(record) + b"\n")
-            printed += 1
-    finally:  # A group must not commit the others, after an error or a signal.
-        out.flush()  # If this fails, the whole batch stays unfinished.
-        for record in records[printed:]:
-            core.rewind((record.topic, record.partition), record.offset)
-        core.finish(POLLS.number, {})
 
 
 def _deserialized_line(

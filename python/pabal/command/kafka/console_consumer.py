@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 import math
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from pabal._base.arguments import INT64
@@ -16,6 +16,7 @@ from pabal.command.clients import closed_in_time, consumer_timeouts
 from pabal.command.kafka.formatters import Formatter, formatter_named
 from pabal.command.kafka.tool import ToolParser, servers_of, tool_parser
 from pabal.command.parser import offset, partition, whole
+from pabal.command.record_output import print_polled
 from pabal.command.terminal import discard_output
 from pabal.consumer import Consumer
 from pabal.errors import PabalError
@@ -151,29 +152,23 @@ class _Printer:
         deadline = monotonic() + self._idle_seconds
         while self.count < self._wanted_count and not self.has_failed:
             if records := self._consumer.poll(_WAIT, min(_MOST, self._wanted_count - self.count)):
-                self._print_all(records)
+                print_polled(self._consumer, records, self._texts_of(records))
                 deadline = monotonic() + self._idle_seconds
             elif monotonic() > deadline:
                 return
 
-    def _print_all(self, records: list[Record]) -> None:
-        remaining = iter(records)
-        try:
-            for record in remaining:
-                self._print(record)
-                if self.has_failed:
-                    break
-        finally:
-            # The group must not commit records that were polled but not printed.
-            for record in reversed(list(remaining)):
-                self._consumer.seek((record.topic, record.partition), record.offset)
-        sys.stdout.buffer.flush()
+    def _texts_of(self, records: list[Record]) -> Iterator[bytes]:
+        for record in records:
+            yield self._text_of(record)
+            if self.has_failed:
+                return
 
-    def _print(self, record: Record) -> None:
+    def _text_of(self, record: Record) -> bytes:
         self.count += 1
         try:
-            sys.stdout.buffer.write(self._formatter(record))
+            return self._formatter(record)
         except ValueError as error:
             place = f"{record.topic}-{record.partition} at offset {record.offset}"
             print(f"ERROR: {place}: {error}", file=sys.stderr)
             self.has_failed = not self._skips_errors
+            return b""
