@@ -772,7 +772,7 @@ class Topic(TopicHandle):
         from pabal.tables.searching import search_by_function, search_by_polars
 
         self._complete(options)
-        arguments = self._login(options) | {"limit": limit}
+        arguments: dict[str, Any] = self._login(options) | {"limit": limit}
         if is_of_polars(where):
             return search_by_polars(self._name, where, arguments, self._admin)
         if callable(where):

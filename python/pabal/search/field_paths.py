@@ -63,8 +63,8 @@ def differs(document: Any, shown: Any, path: Path) -> bool:
 
 def _has(document: Any, path: Path) -> bool:
     for step in path:
-        kind: type = dict if isinstance(step, str) else list
-        if not isinstance(document, kind):
+        is_container = isinstance(document, dict if isinstance(step, str) else list)
+        if not is_container:
             return False
         try:
             document = document[step]
