@@ -1,4 +1,4 @@
-"""Says once that a call meant something else before version 0.2.0, and how to spell each meaning.
+"""Says once that a call meant something else in the first release, and how to spell each meaning.
 
 These are log lines, because a warning would fail the strict tests of programs that are right.
 """
@@ -13,7 +13,7 @@ def log_time_keys(topic: str) -> None:
     """For keys that are times of NumPy."""
     log_once(
         f"NumPy times as keys of {topic} are spelled as in a frame, and may get other partitions "
-        "than before pabal 0.2.0: pass datetime objects for that, or str(time) for the old keys"
+        "than in pabal 0.1: pass datetime objects for that, or str(time) for the old keys"
     )
 
 
@@ -21,7 +21,7 @@ def log_csv_time_keys(topic: str, name: str) -> None:
     """For keys from a CSV file that are times with a fraction of a second."""
     log_once(
         f"the times in {name!r} as keys of {topic} are spelled as in a frame, and may get other "
-        "partitions than before pabal 0.2.0: write a frame for that, or pass a function such as "
+        "partitions than in pabal 0.1: write a frame for that, or pass a function such as "
         f"key=lambda row: row[{name!r}] for the old keys"
     )
 
@@ -60,7 +60,7 @@ def log_schema_types(topic: str, types: Columns) -> None:
             log_once(
                 f"column {name!r} of {topic} has its schema's 32-bit floats or maps: choose with "
                 f"schema={{{name!r}: type}} between pyarrow's float32() or map_(), and float64() "
-                "or struct() as before pabal 0.2.0"
+                "or struct() as in pabal 0.1"
             )
 
 

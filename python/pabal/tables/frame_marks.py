@@ -1,7 +1,7 @@
 """The value of the header FRAME, which spares a query the parsing of large frames.
 
 It is a checksum of the frame's columns and types; the records of a small frame have an empty value.
-Version 0.2.0 added a colon and a count in some records, which readers ignore.
+Older records may also have a colon and a count, which readers ignore.
 """
 
 from __future__ import annotations
