@@ -14,10 +14,11 @@ RUN apt-get update \
 FROM system AS package
 RUN apt-get update && apt-get install -y --no-install-recommends python3-venv
 RUN python3 -m venv /opt/pabal
-COPY dist/pabal-*.whl /wheels/
+COPY dist/ /wheels/
 RUN /opt/pabal/bin/pip install --no-index --find-links /wheels pabal
-# For backups in a bucket.
-RUN /opt/pabal/bin/pip install --only-binary :all: 'obstore>=0.8'
+# For backups in a bucket. `make image` downloads it, since a build may not reach an index.
+RUN /opt/pabal/bin/pip install --no-index --find-links /wheels/image obstore || \
+    /opt/pabal/bin/pip install --only-binary :all: 'obstore>=0.8'
 
 FROM system
 COPY --from=package /opt/pabal /opt/pabal

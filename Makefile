@@ -52,7 +52,8 @@ SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
 .PHONY: demo build test test-all quick lint format wheel wheels docs databases browser sanitize \
     sanitize-build check-all check-compilers check-wheels check-aarch64 check-databases check-seeds \
     check-faults check-exhaustive check-macos check-shop check-reports check-bare bench bench-short \
-    bench-summary check-buckets lab sdist dist image check-image micromamba clean test-released
+    bench-summary check-buckets lab sdist dist image check-image micromamba clean test-released \
+    image-libraries
 
 demo: $(VENV)/.demo $(PRODUCT)
 	$(BIN)/pabal demo
@@ -103,8 +104,11 @@ dist: micromamba sdist
 	CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) $(BIN)/python cmake/check_wheels.py sdist
 
 # Podman's own format has no health check.
-image: wheel
+image: wheel image-libraries
 	BUILDAH_FORMAT=docker $(CONTAINER_ENGINE) build $(if $(BASE),--build-arg BASE=$(BASE)) -t pabal .
+
+image-libraries: $(VENV)/.created
+	$(BIN)/pip download --quiet --only-binary :all: --dest dist/image 'obstore>=0.8'
 
 docs: $(VENV)/.test $(VENV)/.installed
 	$(BIN)/python docs/make/kafka_users.py
@@ -161,7 +165,7 @@ check-wheels: micromamba wheels
 	$(BIN)/python cmake/check_wheels.py $(PYTHONS)
 	$(BIN)/python cmake/check_wheels.py git
 
-check-image: wheel
+check-image: wheel image-libraries
 	sh cmake/system_packages.sh --packages debootstrap buildah iproute2
 	sh cmake/check_image.sh
 
