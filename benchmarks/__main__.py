@@ -26,6 +26,7 @@ TABLES_WITH_OPTIONS = {
     "damage": "damage",
     "links": "links",
     "queues": "queues",
+    "quiet": "quiet.cells",
     "failing_jobs": "failing_jobs",
     "search": "search",
     "tables": "tables",
@@ -68,8 +69,8 @@ def parse_arguments() -> argparse.Namespace:
         action="append",
         default=[],
         metavar="TEXT",
-        help="only rows of summary, shards, matrix, request_cost and streams with TEXT in their "
-        "name; repeatable",
+        help="only rows of summary, shards, matrix, request_cost, quiet and streams with TEXT in "
+        "their name; repeatable",
     )
     add("--resume", action="store_true", help="add to the saved rows of summary or matrix")
     add("--baseline", type=Path, metavar="PROGRAM", help="another pabal-server to compare with")
@@ -86,7 +87,7 @@ def parse_arguments() -> argparse.Namespace:
         type=int,
         metavar="N",
         help="offsets in offsets, partitions in large_image, or each input of summary, streams, "
-        "links, queues, failing_jobs, search, advice, csv_files, reading and tables",
+        "links, queues, quiet, failing_jobs, search, advice, csv_files, reading and tables",
     )
     add = parser.add_argument_group("options of streams --cell keys").add_argument
     add("--jobs", nargs="+", choices=JOBS, default=JOBS, help="the jobs of pabal (default all)")

@@ -21,7 +21,7 @@ from pathlib import Path
 
 from benchmarks.clusters import Cluster, cluster_makers, create_topic
 from benchmarks.java_producer import produce_by_java
-from benchmarks.raw import Program
+from benchmarks.raw import started
 from benchmarks.report import Report
 from support.kafka import QUICK_START, KafkaMissing, KafkaReference
 
@@ -99,22 +99,21 @@ def by_native(probe: Path, schedule: Schedule) -> Delays:
     return Delays.parse(*done.stdout.splitlines())
 
 
+def java_command(source: Path) -> list[str]:
+    """Returns the command that runs a Java client from its source."""
+    return ["java", *JAVA_OPTIONS, "-cp", f"{KafkaReference().libs}/*", str(source)]
+
+
 @contextmanager
 def java_probe() -> Iterator[Probe]:
     """Gives the Java client's probe. All its runs share one JVM, which the first one warms up."""
-    command = ["java", *JAVA_OPTIONS, "-cp", f"{KafkaReference().libs}/*", str(JAVA_SOURCE)]
-    pipe = subprocess.PIPE
-    with subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True) as process:
-        program = Program(process)
+    with started(java_command(JAVA_SOURCE)) as program:
 
         def probe(schedule: Schedule) -> Delays:
             program.send(" ".join(schedule.arguments))
             return Delays.parse(program.receive(), program.receive())
 
-        try:
-            yield probe
-        finally:
-            process.kill()
+        yield probe
 
 
 def measure(report: Report, cluster: Cluster, client: str, probe: Probe, topic: str) -> None:

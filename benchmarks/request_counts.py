@@ -69,14 +69,26 @@ def counting_system_calls(pid: int, counts: Figures) -> Iterator[None]:
         print(f"SYSTEM CALLS ARE NOT COUNTED: {report}", file=sys.stderr)
 
 
+class AllocationCounter:
+    """The allocations of the process whose command begins with `launcher`."""
+
+    def __init__(self, stack: ExitStack) -> None:
+        self._file = Path(stack.enter_context(tempfile.TemporaryDirectory()), "count")
+        self._file.write_bytes(bytes(8))
+        library = raw.compiled("count_allocations")
+        self.launcher = ["env", f"LD_PRELOAD={library}", f"ALLOCATION_COUNT={self._file}"]
+
+    def total(self) -> int:
+        """Returns their number so far."""
+        return int.from_bytes(self._file.read_bytes(), sys.byteorder)
+
+
 class CountedServer:
     """The raw server, or else a ``pabal-server``, with the means to count its work."""
 
     def __init__(self, stack: ExitStack, *, is_raw: bool, program: Path | None = None) -> None:
-        self._allocations = Path(stack.enter_context(tempfile.TemporaryDirectory()), "count")
-        self._allocations.write_bytes(bytes(8))
-        library = raw.compiled("count_allocations")
-        launcher = ["env", f"LD_PRELOAD={library}", f"ALLOCATION_COUNT={self._allocations}"]
+        self._allocations = AllocationCounter(stack)
+        launcher = self._allocations.launcher
         self._metrics_port = 0
         self._target: Target = RawServer(launcher=launcher)
         if not is_raw:
@@ -100,8 +112,7 @@ class CountedServer:
             return {**counts, MESSAGES: self._messages_per_request(clients, rate, seconds / 4)}
 
     def _totals(self, pid: int) -> Figures:
-        allocations = int.from_bytes(self._allocations.read_bytes(), sys.byteorder)
-        return {ALLOCATIONS: allocations, WAKE_UPS: wake_ups(pid)}
+        return {ALLOCATIONS: self._allocations.total(), WAKE_UPS: wake_ups(pid)}
 
     def _messages_per_request(self, clients: Clients, rate: int, seconds: float) -> float:
         """Has a run of its own, because answering for the metrics would add to the other counts."""
@@ -140,8 +151,8 @@ def describe(results: dict[str, dict[str, Figures]]) -> Iterator[str]:
     yield "## What one request takes"
     yield (
         "The Produce loads are cells of the matrix. A Fetch has no session, and reads a few small "
-        "batches. Allocations are calls of `malloc`, and a request for another shard takes two "
-        "messages; in the last row, these are averaged over both requests. "
+        "batches. Allocations are calls of `malloc` and `calloc`, and a request for another shard "
+        "takes two messages; in the last row, these are averaged over both requests. "
         f"Entries are those of **{' / '.join(next(iter(results.values())))}**."
     )
     yield table(

@@ -57,7 +57,7 @@ class Program:
 
     def _failure(self) -> RuntimeError:
         _, errors = self._process.communicate()
-        return RuntimeError(errors.strip() or f"exit status {self._process.returncode}")
+        return RuntimeError((errors or "").strip() or f"exit status {self._process.returncode}")
 
 
 @contextmanager
@@ -68,8 +68,16 @@ def running(
     _, files = resource.getrlimit(resource.RLIMIT_NOFILE)
     command = ["prlimit", f"--nofile={files}", *pinned(cores), *launcher, str(compiled(name))]
     command += [f"{option}={value}" for option, value in options.items()]
+    with started(command) as program:
+        yield program
+
+
+@contextmanager
+def started(command: Sequence[str], *, shows_errors: bool = False) -> Iterator[Program]:
+    """Runs any command, and kills it at the end."""
     pipe = subprocess.PIPE
-    with subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True) as process:
+    errors = None if shows_errors else pipe
+    with subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=errors, text=True) as process:
         try:
             yield Program(process)
         finally:

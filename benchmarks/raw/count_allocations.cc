@@ -1,5 +1,5 @@
-// A library to preload. It counts the calls of malloc, and so of `new`, in the first eight bytes of
-// the file that ALLOCATION_COUNT names.
+// A library to preload. It counts the calls of malloc and calloc, and so of `new`, in the first
+// eight bytes of the file that ALLOCATION_COUNT names.
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -9,6 +9,7 @@
 #include <cstdlib>
 
 extern "C" void* __libc_malloc(std::size_t size);
+extern "C" void* __libc_calloc(std::size_t items, std::size_t size);
 
 namespace {
 
@@ -29,4 +30,9 @@ Count* count = mapped_count();  // Null while other libraries start.
 extern "C" void* malloc(std::size_t size) noexcept {
     if (count) ++*count;
     return __libc_malloc(size);
+}
+
+extern "C" void* calloc(std::size_t items, std::size_t size) noexcept {
+    if (count) ++*count;
+    return __libc_calloc(items, size);
 }

@@ -16,6 +16,7 @@ from benchmarks import clusters, servers
 from benchmarks.clients import LONGEST, send_by_confluent
 from benchmarks.java_producer import produce_by_java
 from benchmarks.latency import Probe, Schedule, java_probe
+from benchmarks.quiet.traffic import Processes, Shape, Topics, Traffic
 from benchmarks.summary.turns import PABAL, Run, Sides, Stage, charged
 from benchmarks.targets import Brokers
 from benchmarks.workload import Workload, event_text
@@ -31,6 +32,7 @@ PARTITIONS = 6
 PACED_RATE = 1000
 PACED_RECORD_BYTES = 8192
 PACED_SEGMENT_BYTES = 64 << 20
+QUIET_PARTITIONS = 1200
 # Each run has a new topic, whose files are deleted at once.
 CONFIG = {
     "log.segment.delete.delay.ms": "100",
@@ -225,6 +227,20 @@ def paced(start: Start, stage: Stage, count: int) -> Sides:
         return run
 
     return {name: partial(measure, side) for name, side in stage.shared(start).items()}
+
+
+def _quiet_topics(stage: Stage, name: str) -> Topics:
+    side = stage.shared(three_brokers)[name]
+    return Topics(side.address, Processes(side.brokers.pids), Shape(QUIET_PARTITIONS))
+
+
+def quiet(consumer: str, stage: Stage, count: int) -> Sides:
+    """A cell of `benchmarks.quiet`. Its topic stays until the stage ends."""
+    sides = {}
+    for name in stage.options.brokers:
+        traffic = Traffic(stage.row, stage.shared(_quiet_topics, name), consumer)
+        sides[name] = partial(traffic.measure, count)
+    return sides
 
 
 def _backlog(stage: Stage, name: str, count: int) -> str:

@@ -28,6 +28,7 @@ class Result:
     name: str
     runs: Mapping[str, Sequence[Run]]
     is_of_brokers: bool = False
+    is_quiet: bool = False
 
     @property
     def peer(self) -> str:
@@ -65,7 +66,7 @@ class Result:
             cells.append(number(own / 1000 if figure == "rate" else own) if own else "")
             cells.append(f"**{_short(median(ratios))}** ({_span(ratios)})" if ratios else "")
         has_compiler = self.compiler_share or self.peer == KAFKA
-        return [*cells, _percent(self.compiler_share) if has_compiler else ""]
+        return [*cells, percent(self.compiler_share) if has_compiler else ""]
 
     def line(self) -> str:
         """The row as it is printed while the others are measured."""
@@ -88,7 +89,8 @@ def _span(ratios: Sequence[float]) -> str:
     return f"{_short(min(ratios))} - {_short(max(ratios))}"
 
 
-def _percent(share: float) -> str:
+def percent(share: float) -> str:
+    """The compiler's share, with a mark if the JVM was not warm."""
     return f"{share:.1%}" + " †" * (share >= WARM_SHARE)
 
 
@@ -154,8 +156,9 @@ def write(path: Path, results: Sequence[Result], conditions: str) -> None:
     """Writes the page, and the picture beside it."""
     brokers = [result for result in results if result.is_of_brokers]
     limit = [result for result in results if result.peer == RAW]
-    others = [result for result in results if not result.is_of_brokers and result.peer != RAW]
-    ordered = [*brokers, *limit, *others]
+    quiet = [result for result in results if result.is_quiet]
+    others = [result for result in results if result not in (*brokers, *limit, *quiet)]
+    ordered = [*brokers, *quiet, *limit, *others]
     text = TEMPLATE.read_text(encoding="utf-8").format(
         headline=_headline(brokers),
         picture=_picture(path.with_suffix(".svg"), ordered),
@@ -167,6 +170,11 @@ def write(path: Path, results: Sequence[Result], conditions: str) -> None:
             ("load", *_latency_columns()),
             ([result.name, *result.cells(PERCENTILES)] for result in brokers if result.own("p99")),
         ),
+        quiet=table(
+            ("load", "processor µs/record", "ratio", "p50 ms", "ratio", "compiler"),
+            ([result.name, *result.cells(("cost", "p50"))] for result in quiet),
+        ),
+        warmth_of_quiet=_warmth(quiet),
         warmth_of_brokers=_warmth(brokers),
         warmth_of_others=_warmth(others),
         others=table(

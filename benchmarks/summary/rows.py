@@ -18,6 +18,7 @@ from typing import Any
 import pabal
 from benchmarks.options import Options
 from benchmarks.page import machine
+from benchmarks.quiet.traffic import RECORDS
 from benchmarks.report import progress
 from benchmarks.summary import page, programs
 from benchmarks.summary.brokers import (
@@ -31,6 +32,7 @@ from benchmarks.summary.brokers import (
     one_broker,
     paced,
     producing,
+    quiet,
     three_brokers,
 )
 from benchmarks.summary.turns import Run, Sides, Stage, compare
@@ -50,6 +52,7 @@ class Row:
     sides: Callable[[Stage, int], Sides]
     count: int  # Records in a run, unless --records is given.
     seconds: float  # Including start and warm-up. Time that is left goes to the next row.
+    is_quiet: bool = False
 
 
 def _producer(client: Client, count: int, seconds: float, **settings: object) -> Row:
@@ -58,6 +61,10 @@ def _producer(client: Client, count: int, seconds: float, **settings: object) ->
 
 def _consumer(client: Client, count: int, seconds: float) -> Row:
     return Row("one", partial(consuming, client, BACKLOG_COUNT), count, seconds)
+
+
+def _quiet(consumer: str, seconds: float) -> Row:
+    return Row("three", partial(quiet, consumer), RECORDS, seconds, is_quiet=True)
 
 
 # A row ends as soon as it has enough warm runs, which usually takes a part of its time. Small
@@ -84,6 +91,9 @@ ROWS = {
         "three", partial(producing, three_brokers, java_producer), 400_000, 900
     ),
     f"3 replicas, {PACED}": Row("three", partial(paced, three_brokers), PACED_COUNT, 600),
+    "quiet partitions, pabal": _quiet("pabal", 300),
+    "quiet partitions, Java": _quiet("Java", 80),
+    "quiet partitions, librdkafka": _quiet("librdkafka", 80),
 }
 
 
@@ -108,8 +118,9 @@ def measure(names: list[str], options: Options) -> Iterator[tuple[str, dict[str,
                 if row.stage != current:
                     current = row.stage
                     stage.close()
-                sides = row.sides(stage, options.records or row.count)
-                runs = compare(sides, options.runs, deadline)
+                with stage.row:
+                    sides = row.sides(stage, options.records or row.count)
+                    runs = compare(sides, options.runs, deadline)
             except Exception:
                 traceback.print_exc()
                 current = ""
@@ -148,7 +159,8 @@ def draw(folder: Path, path: Path | None) -> None:
         page.Result(
             name,
             {side: [Run(**run) for run in runs] for side, runs in sides.items()},
-            is_of_brokers=row.stage in ("one", "three"),
+            is_of_brokers=row.stage in ("one", "three") and not row.is_quiet,
+            is_quiet=row.is_quiet,
         )
         for name, row in ROWS.items()
         if (sides := saved["rows"].get(name))

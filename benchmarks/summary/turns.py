@@ -6,7 +6,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, TypeVar, cast
 
 from benchmarks.options import Options
@@ -31,9 +31,10 @@ class Run:
     p50: float = 0.0
     p99: float = 0.0
     p999: float = 0.0
+    details: dict[str, float] = field(default_factory=dict)  # Further figures, by name.
 
 
-Sides = Mapping[str, Callable[[], Run]]  # By name: `PABAL`, and at most one other.
+Sides = Mapping[str, Callable[[], Run]]  # By name: `PABAL`, and those to compare it with.
 
 
 class Stage(ExitStack):
@@ -42,6 +43,7 @@ class Stage(ExitStack):
     def __init__(self, options: Options) -> None:
         super().__init__()
         self.options = options
+        self.row = ExitStack()  # For what must end with the current row.
         self._made: dict[object, object] = {}
 
     def shared(self, make: Callable[..., T], *arguments: Any) -> T:

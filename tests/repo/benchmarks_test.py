@@ -228,6 +228,28 @@ def test_the_ways_to_read_a_part_of_a_topic_are_measured() -> None:
     run_benchmarks("reading", "--runs", "1", "--records", "1000")
 
 
+def test_a_cell_of_the_quiet_partitions_is_measured() -> None:
+    run_benchmarks("quiet", "--no-kafka", "--runs=1", "--records=20", "--cell=pabal, 12 partitions")
+
+
+@pytest.mark.exhaustive
+@pytest.mark.slow
+@pytest.mark.usefixtures("kafka")
+def test_each_client_receives_all_records_beside_quiet_partitions() -> None:
+    cells = ("--cell=12 partitions", "--cell=pabal, 10 idle members")
+    run_benchmarks("quiet", "--no-kafka", "--runs=1", "--records=20", *cells)
+
+
+def test_the_summary_has_a_table_for_quiet_partitions(tmp_path: Path) -> None:
+    sides = {"pabal": [{"cost": 300, "p50": 1}], "Kafka": [{"cost": 1500, "p50": 2}]}
+    saved = {"conditions": "a test", "rows": {"quiet partitions, Java": sides}}
+    (tmp_path / "summary.json").write_text(json.dumps(saved))
+    draw_page("--output", tmp_path, "--page", tmp_path / "speed.md")
+    page = (tmp_path / "speed.md").read_text(encoding="utf-8")
+    assert page.count("| quiet partitions, Java |") == 1
+    assert "Java | 300 | **0.20** (0.20 - 0.20) | 1 | **0.50** (0.50 - 0.50) |" in page
+
+
 def test_heartbeats_and_commits_are_measured() -> None:
     run_benchmarks("coordinators", "--runs", "1", "--records", "200")
 
