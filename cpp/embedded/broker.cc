@@ -1,15 +1,19 @@
 #include "embedded/broker.h"
 
+#include <algorithm>
 #include <chrono>
 #include <condition_variable>
 #include <cstdlib>
+#include <deque>
 #include <mutex>
 
 #include "base/mistake.h"
 #include "embedded/fault_file.h"
+#include "embedded/sync_delay.h"
 #include "embedded/wires.h"
 #include "kv/rocks_store.h"
 #include "metadata/broker_config.h"
+#include "metadata/cluster_image.h"
 #include "node/log_directories.h"
 #include "node/quorum_recovery.h"
 #include "os/cores.h"
@@ -17,6 +21,7 @@
 #include "os/host_name.h"
 #include "os/node_ports.h"
 #include "os/policy_time.h"
+#include "os/watchdog.h"
 #include "wire/config_table.h"
 
 namespace pabal::embedded {
@@ -53,12 +58,32 @@ std::optional<std::string> unknown_setting(std::string_view name) {
     return wire::unknown_config(scope, name).message;
 }
 
+namespace {
+
+// By then the controller has elected other leaders, which the clients can turn to.
+Duration hang_limit(const metadata::BrokerConfig& config) {
+    const std::int64_t session = config.integer("broker.session.timeout.ms");
+    return Duration::milliseconds(2 * std::max<std::int64_t>(session, 3000));
+}
+
+bool has_replicated_partitions(const metadata::ClusterImage& image, BrokerId broker) {
+    const auto is_shared = [broker](const metadata::PartitionImage& partition) {
+        return partition.replicas.size() > 1 && std::ranges::count(partition.replicas, broker) > 0;
+    };
+    return std::ranges::any_of(image.topics(), [&](const auto& topic) {
+        return std::ranges::any_of(topic->partitions, is_shared);
+    });
+}
+
+}  // namespace
+
 struct Broker::Parts {
     Parts(metadata::BrokerConfig config, Logger log, node::NodeOptions node_options,
           const BrokerOptions& options)
         : ports("pabal-" + std::to_string(config.node_id().value()),
                 options.policy_time ? options.policy_time : std::make_shared<os::PolicyTime>(),
-                options.temporary ? kv::open_temporary_store : kv::open_store) {
+                options.temporary ? kv::open_temporary_store : kv::open_store),
+          id(config.node_id()) {
         auto count = static_cast<std::size_t>(config.integer("pabal.shards"));
         if (count == 0 && options.is_server) count = os::core_count();
         while (config.is_broker() && ports.shard_count() < count) ports.add_shard();
@@ -73,7 +98,13 @@ struct Broker::Parts {
             io::Network& reached = network ? static_cast<io::Network&>(*network) : own.network;
             all.push_back({own.clock, reached, own.disk, own.random, own.open_store, own.compute,
                            own.give_way});
+            if (!options.faults) return;
+            SyncDelay* delay = &sync_delays.emplace_back(options.faults, id, &own.clock);
+            ports.disk(shard).delay_syncs([delay] { return delay->wait(); });
         });
+        if (config.boolean("pabal.shortcuts.enable"))
+            watchdog.emplace(&ports, hang_limit(config), log.with({{"node", id}}));
+        node_options.on_metadata = [this] { update_watchdog(); };
         node = std::make_unique<node::Node>(std::move(all), std::move(config),
                                             std::move(node_options), std::move(log));
     }
@@ -92,12 +123,39 @@ struct Broker::Parts {
             if (networks[shard]) networks[shard]->die();
         });
     }
+    void tell_sync_delays(void (SyncDelay::*event)()) {
+        for (std::size_t shard = 0; shard < sync_delays.size(); ++shard)
+            ports.shard(shard).post([delay = &sync_delays[shard], event] { (delay->*event)(); });
+    }
+    // Runs on the first shard.
+    void update_watchdog() {
+        if (!watchdog || client_listeners.empty()) return;
+        const auto image = node->image();
+        if (image->brokers().size() < 2) return;
+        watchdog->watch(client_listeners,
+                        [image, self = id] { return has_replicated_partitions(*image, self); });
+    }
+    // Runs on the first shard.
+    void node_started() {
+        for (const auto& listener : node->listeners()) client_listeners.push_back(listener.bound);
+        update_watchdog();
+        tell_sync_delays(&SyncDelay::node_started);
+    }
+    void node_stopping() {
+        running = false;
+        if (watchdog) watchdog->stop();
+        tell_sync_delays(&SyncDelay::node_stopping);
+    }
 
     os::NodePorts ports;
+    const BrokerId id;
     std::shared_ptr<Wires> wires;  // Null without faults.
     // Each is used on its shard only, the node on the first.
     std::vector<std::unique_ptr<WiredNetwork>> networks;
+    std::deque<SyncDelay> sync_delays;  // Empty without faults.
     std::unique_ptr<node::Node> node;
+    std::vector<io::Address> client_listeners;  // Empty until the node has started.
+    std::optional<os::Watchdog> watchdog;
     bool running = false;       // True from start until stop or kill.
     std::future<void> stopped;  // Valid once stop was called.
     std::shared_ptr<Pause> pause;
@@ -204,6 +262,7 @@ std::future<Status> Broker::start() {
         const auto serving = [](Broker* broker, node::Node* node) {
             broker->listeners_ = node->listeners();
             broker->cluster_id_ = node->cluster_id();
+            broker->parts_->node_started();
         };
         io::detach(start_node(parts_->node.get(), result, this, serving));
     });
@@ -212,7 +271,7 @@ std::future<Status> Broker::start() {
 
 std::future<void> Broker::stop() {
     resume();
-    parts_->running = false;
+    parts_->node_stopping();
     auto result = std::make_shared<std::promise<void>>();
     auto future = result->get_future();
     auto ended = std::make_shared<std::promise<void>>();
@@ -228,8 +287,8 @@ void Broker::kill() {
         return;
     }
     if (!parts_->running) return;
-    parts_->running = false;
     parts_->ports.cut();
+    parts_->node_stopping();
     resume();
     parts_->kill_ports();
     auto result = std::make_shared<std::promise<void>>();
@@ -250,6 +309,7 @@ void Broker::end_stop() {
 
 std::shared_future<void> Broker::pause() {
     if (parts_->pause) return parts_->pause->held();
+    if (parts_->watchdog) parts_->watchdog->set_paused(true);
     parts_->pause = std::make_shared<Pause>(parts_->ports.shard_count());
     for (std::size_t shard = 0; shard < parts_->ports.shard_count(); ++shard)
         parts_->ports.shard(shard).post([pause = parts_->pause] { pause->hold(); });
@@ -260,11 +320,13 @@ void Broker::resume() {
     if (!parts_->pause) return;
     parts_->pause->end();
     parts_->pause.reset();
+    if (parts_->watchdog) parts_->watchdog->set_paused(false);
 }
 
 void Broker::apply_faults() {
     if (!parts_->running || !parts_->wires) return;
     parts_->wires->refresh();
+    parts_->tell_sync_delays(&SyncDelay::faults_changed);
     parts_->ports.shard().post([node = parts_->node.get()] { io::detach(node->apply_faults()); });
 }
 

@@ -324,7 +324,8 @@ io::Task<Status> Node::Parts::start() {
             controller_options.controller_endpoints.push_back(each.advertised);
         } else {
             broker_endpoints.push_back(each.advertised);
-            listeners.push_back({each.advertised.name, each.advertised.host, each.advertised.port});
+            listeners.push_back({each.advertised.name, each.advertised.host, each.advertised.port,
+                                 each.listener->local()});
         }
     }
     runtime::QuorumOptions quorum_options = runtime::QuorumOptions::of(config);
@@ -443,6 +444,7 @@ void Node::Parts::make_broker(runtime::ControllerOptions controller_options,
     publisher->on_publish([this] {
         security.apply(*controller->image());
         if (knows_partitions) serve(false);
+        if (options.on_metadata) options.on_metadata();
     });
 }
 

@@ -51,6 +51,8 @@ struct NodeOptions {
     // Called once, on the first shard, when the node can no longer serve because its metadata log
     // or its last log directory failed. The owner must then stop the node.
     std::function<void(const std::string& why)> on_failure;
+    // Called on the first shard whenever `Node::image` has become a newer one.
+    std::function<void()> on_metadata;
     // Returns the current values of the properties that come from config providers and that
     // listeners can renew. Called regularly on the disk pool, if it is set.
     std::function<Result<std::map<std::string, std::string, std::less<>>>()> read_provided;
@@ -63,6 +65,7 @@ struct Endpoint {
     std::string name;  // "PLAINTEXT"
     std::string host;
     std::uint16_t port = 0;  // The chosen port if port 0 was requested.
+    io::Address bound;       // The address of its socket.
 };
 
 class Node {

@@ -32,6 +32,8 @@ namespace {
 constexpr std::size_t most_pieces_per_write = 64;
 static_assert(most_pieces_per_write <= IOV_MAX);
 
+thread_local std::uint64_t thread_sync_count = 0;
+
 #ifdef __linux__
 // Before Linux 5.8, syncfs succeeds even if data could not be written.
 bool syncfs_reports_errors() {
@@ -181,6 +183,7 @@ IoResult<std::size_t> File::read(std::uint64_t position, MutableByteView into) c
 }
 
 IoStatus File::sync() {
+    ++thread_sync_count;
     if (power_->is_off()) return killed_error("cannot sync " + path());
     PABAL_TRY_ASSIGN(const auto pin, file_.pin());
     const int error = file_.write_back().sync(pin.descriptor());
@@ -335,6 +338,7 @@ IoStatus Disk::remove(const std::string& path) {
 }
 
 IoStatus Disk::sync_directory(const std::string& path) {
+    ++thread_sync_count;
     if (power_->is_off()) return killed_error("cannot sync the directory " + path);
     const int descriptor = machine_->open_files.open_descriptor(path, O_RDONLY | O_DIRECTORY);
     if (descriptor < 0) return system_error(errno, "cannot open the directory " + path);
@@ -346,6 +350,7 @@ IoStatus Disk::sync_directory(const std::string& path) {
 }
 
 IoStatus Disk::sync_file_system(const std::string& path) {
+    ++thread_sync_count;
 #ifdef __linux__
     if (power_->is_off()) return killed_error("cannot sync the file system of " + path);
     if (!syncfs_reports_errors()) return io::Disk::sync_file_system(path);
@@ -399,7 +404,19 @@ std::string Disk::boot_id() const {
 }
 
 io::Task<void> Disk::run_in(io::DiskQueue queue, std::function<void()> work) {
+    if (sync_delay_) return run_delayed(queue, std::move(work));
     return machine_->disk_pool(queue).run(shard_, std::move(work));
+}
+
+io::Task<void> Disk::run_delayed(io::DiskQueue queue, std::function<void()> work) {
+    bool has_synced = false;
+    std::function<void()> counted = [&work, &has_synced] {
+        const std::uint64_t before = thread_sync_count;
+        work();
+        has_synced = thread_sync_count != before;
+    };
+    co_await machine_->disk_pool(queue).run(shard_, counted);
+    if (has_synced) co_await sync_delay_();
 }
 
 }  // namespace pabal::os

@@ -1,5 +1,5 @@
 // The Disk port on a file system. Owned by a node's ports; its files may outlive it. All functions
-// except `run_in` may be called from any thread.
+// except `run_in` and `delay_syncs` may be called from any thread.
 #pragma once
 
 #include <memory>
@@ -59,10 +59,16 @@ public:
     std::string boot_id() const override;
     io::Task<void> run_in(io::DiskQueue queue, std::function<void()> work) override;
 
+    // Makes each job of `run_in` that has synced await `delay` on the shard before it returns.
+    void delay_syncs(std::function<io::Task<void>()> delay) { sync_delay_ = std::move(delay); }
+
 private:
+    io::Task<void> run_delayed(io::DiskQueue queue, std::function<void()> work);
+
     std::shared_ptr<Machine> machine_;
     std::shared_ptr<const Power> power_;
     Shard* shard_;
+    std::function<io::Task<void>()> sync_delay_;
 };
 
 }  // namespace pabal::os

@@ -93,6 +93,22 @@ void prepare_connection(int socket) {
     set_option(socket, SOL_SOCKET, SO_KEEPALIVE);
 }
 
+bool belongs_to_any(const Address& local, const std::vector<Address>& listeners) {
+    return std::ranges::any_of(listeners, [&local](const Address& listener) {
+        const bool has_every_interface = listener.host == "0.0.0.0" || listener.host == "::";
+        return listener.port == local.port && (has_every_interface || listener.host == local.host);
+    });
+}
+
+void empty_backlog(int listener) {
+    for (int i = 0; i < backlog; ++i) {
+        SocketAddress peer;
+        const int accepted = accept_socket(listener, &peer);
+        if (accepted < 0) return;
+        ::close(accepted);
+    }
+}
+
 // Owns a socket and its entry in the registry.
 class RegisteredSocket {
 public:
@@ -306,6 +322,12 @@ Task<IoResult<std::unique_ptr<io::Stream>>> accept_one(std::shared_ptr<Network::
         SocketAddress peer;
         const int accepted =
             open_private([&] { return accept_socket(listener->descriptor(), &peer); });
+        if (accepted >= 0 && belongs_to_any(local, registry->refusing_listeners)) {
+            close_private(accepted);
+            io::Sleep pause(*shard, shard->now() + refusal_pause);
+            co_await pause;
+            continue;
+        }
         if (accepted >= 0 && !is_too_high_for_connection(accepted)) {
             prepare_connection(accepted);
             auto socket = std::make_shared<Socket>(*shard, power, accepted);
@@ -546,6 +568,18 @@ void Network::reset_all() {
     for (const auto& [key, weak] : registry_->sockets) {
         if (const auto socket = weak.lock()) socket->reset();
     }
+}
+
+void shut_down_connections(const std::vector<Address>& listeners) {
+    for_each_private([&listeners](int descriptor) {
+        if (!belongs_to_any(local_address(descriptor), listeners)) return;
+        SocketAddress peer;
+        if (getpeername(descriptor, peer.get(), &peer.length) == 0) {
+            ::shutdown(descriptor, SHUT_RDWR);
+        } else {
+            empty_backlog(descriptor);
+        }
+    });
 }
 
 }  // namespace pabal::os

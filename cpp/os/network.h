@@ -5,6 +5,7 @@
 
 #include <memory>
 #include <unordered_map>
+#include <vector>
 
 #include "io/network.h"
 
@@ -32,6 +33,7 @@ public:
     // The open sockets of this Network.
     struct Registry {
         std::unordered_map<Socket*, std::weak_ptr<Socket>> sockets;
+        std::vector<io::Address> refusing_listeners;  // They close each new connection.
     };
     const std::shared_ptr<Registry>& registry() const { return registry_; }
     // Returns a socket on this network's shard for a connection that another shard has released.
@@ -43,5 +45,9 @@ private:
     Shard* shard_;
     std::shared_ptr<Registry> registry_;
 };
+
+// Ends the connections to these listeners of the process, also those that wait to be accepted. It
+// needs no shard, and may be called from any thread; the owners still close their descriptors.
+void shut_down_connections(const std::vector<io::Address>& listeners);
 
 }  // namespace pabal::os

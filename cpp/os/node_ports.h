@@ -39,6 +39,8 @@ public:
     // For use on that shard only.
     io::Ports& ports(std::size_t shard = 0) { return shards_[shard].ports; }
     Shard& shard(std::size_t shard = 0) { return shards_[shard].shard; }
+    Network& network(std::size_t shard = 0) { return shards_[shard].network; }
+    Disk& disk(std::size_t shard = 0) { return shards_[shard].disk; }
 
     // Disables all ports at once, whatever the shards are doing. kill() does this too, and then
     // closes the connections.

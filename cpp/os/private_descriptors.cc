@@ -50,4 +50,10 @@ void close_private(int descriptor) {
     ::close(descriptor);
 }
 
+void for_each_private(const std::function<void(int)>& visit) {
+    PrivateDescriptors& all = private_descriptors();
+    const std::lock_guard lock(all.mutex);
+    for (const int descriptor : all.open) visit(descriptor);
+}
+
 }  // namespace pabal::os

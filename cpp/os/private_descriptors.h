@@ -11,5 +11,7 @@ namespace pabal::os {
 int open_private(const std::function<int()>& open);
 // Closes a descriptor of `open_private`. Nothing else may close it.
 void close_private(int descriptor);
+// Visits these descriptors while no thread can fork, close one or reuse its number.
+void for_each_private(const std::function<void(int descriptor)>& visit);
 
 }  // namespace pabal::os

@@ -26,6 +26,8 @@ enum class FaultEffect : std::uint8_t {
     // On the connections from `senders` to `receivers`; see embedded::Wires.
     cut_brokers,
     delay_brokers,
+    // On the syncs of `broker`; see embedded::SyncDelay.
+    delay_disk,
     // Each broker carries these out once.
     disconnect,
     rebalance,
