@@ -42,7 +42,7 @@ FEATURES = {
     "Streams groups (KIP-1071)": "StreamsGroupHeartbeat StreamsGroupDescribe "
     "StreamsGroupTopologyDescriptionUpdate",
     "Moving replicas between log directories": "AlterReplicaLogDirs",
-    "[Client telemetry](../guides/monitoring.md) (KIP-714)": (
+    "[Client telemetry](metrics.md#kafka-clients) (KIP-714)": (
         "GetTelemetrySubscriptions PushTelemetry"
     ),
 }
