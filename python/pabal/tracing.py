@@ -121,7 +121,7 @@ class Sending:
 
         pairs = headers.items() if isinstance(headers, Mapping) else headers
         given: list[Any] = [] if headers is None else items(pairs, "headers")
-        origin = _sender(given)  # Such as that of a row in an outbox.
+        origin = _sender(given)  # The headers may carry a trace, as for a row of an outbox.
         has_parent = trace.get_current_span().get_span_context().is_valid
         self._span = _tracer().start_span(
             f"send {topic}",

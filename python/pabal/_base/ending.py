@@ -195,7 +195,7 @@ class _Exit:
                     error, self.deadline = KeyboardInterrupt(), 0.0
                 except Exception as problem:  # noqa: BLE001 - there is no caller to raise it to
                     problems.append(str(problem))
-        self.main_frame = None  # It keeps the program's variables alive.
+        self.main_frame = None  # The frame would keep the program's variables alive.
         for message in problems:  # Last, because a filter may turn a warning into an exception.
             warnings.warn_explicit(message, RuntimeWarning, "pabal", 1)
 
@@ -247,7 +247,7 @@ class _Exit:
             end()
 
     def _flush_on_sigterm(self) -> None:
-        """The end of ``with multiprocessing.Pool():`` terminates the workers, also idle ones."""
+        """Handle SIGTERM, which ``with multiprocessing.Pool():`` sends to all workers."""
         is_main = threading.current_thread() is threading.main_thread()
         if not is_main or signal.getsignal(signal.SIGTERM) != signal.SIG_DFL:
             return

@@ -40,7 +40,10 @@ def wait_for(wait: Callable[[float], bool], seconds: float) -> bool:
 
 
 def poll_aside(poll: Callable[[Callable[[], bool]], T], goes_on: Callable[[], bool]) -> T:
-    """Return ``poll(goes_on)``. Under gevent, a real thread polls, and ``goes_on`` stays here."""
+    """Return ``poll(goes_on)``. Under gevent, ``poll`` runs in a real thread.
+
+    ``goes_on`` is always called in the caller's greenlet.
+    """
     if not are_threads():
         return poll(goes_on)
     is_over = threading.Event()

@@ -55,7 +55,7 @@ class OpenCluster(Protocol):
 
 
 class LocalCluster(OpenCluster, Protocol):
-    """What they need of a cluster that this process has started."""
+    """What the lower layers need of a cluster that this process has started."""
 
     wait_checks: list[Callable[[], None]]  # Each raises if an application has died.
 
@@ -89,7 +89,7 @@ start_watchers: list[Callable[[Any], None]] = []
 
 
 def backend_of(address: Address) -> OpenCluster | None:
-    """Return the inside of an open cluster that stands for an address."""
+    """Return the backend if the address is an open cluster, and otherwise None."""
     clusters: list[OpenCluster] = [*open_clusters, *connected_clusters]
     return next((one for one in clusters if one.owner is address), None)
 

@@ -127,7 +127,7 @@ class S3Store(Store):
         self._errors = library("obstore.exceptions", "obstore")
         self._settings = settings
         self._seconds = _S3_SECONDS
-        self._clients: dict[float, Any] = {}  # By their time-outs. Views share them.
+        self._clients: dict[float, Any] = {}  # One for each time-out, shared by all views.
         self._lock = threading.Lock()
 
     def within(self, seconds: float) -> Store:

@@ -24,7 +24,7 @@ _UNDELETE = Api("CreateTopics", "undeleting topics", "2.8", "CREATE", lowest_ver
 # A broker may have missed the last elections.
 _SKIPPED_EPOCHS = 10
 
-Notes = Mapping[int, Message]  # Of one partition, by broker.
+Notes = Mapping[int, Message]  # The kept replicas of a partition, by broker.
 
 
 class Undeleted(NamedTuple):

@@ -105,7 +105,7 @@ def leaderless_replicas(client: Client, name: str) -> set[int]:
 
 
 def eligible_leaders(client: Client, name: str) -> dict[int, EligibleLeaders]:
-    """Return them for each partition (KIP-966); nothing from a broker that is too old."""
+    """Return the eligible leaders by partition (KIP-966); empty if the broker is too old."""
     found: dict[int, EligibleLeaders] = {}
     request: Message = {"topics": [{"name": name}], "responsePartitionLimit": _PAGE_PARTITIONS}
     with suppress(errors.UnsupportedVersionError):

@@ -270,7 +270,7 @@ class _Observation:
         has_saved_results = any(at in self._stable for ending in own for at in ending.partitions)
         for group, position in _positions_in(records):
             if has_saved_results or self._source.selection.has_group(group):
-                self._consumed[TopicPartition(*position[:2])][group] = position.offset
+                self._consumed[position.topic_partition][group] = position.offset
 
 
 def _positions_in(records: Iterable[StoredRecord]) -> Iterator[tuple[str, Position]]:

@@ -50,7 +50,7 @@ def _add_groups(manifest: Manifest, previous: Manifest) -> None:
         positions = [
             position
             for position in group.positions
-            if position[:2] in logs and previous.topics[position.topic].id in ids
+            if position.topic_partition in logs and previous.topics[position.topic].id in ids
         ]
         if positions and not (name in manifest.groups and manifest.groups[name].positions):
             manifest.groups[name] = group._replace(positions=positions)

@@ -23,7 +23,7 @@ class Progress:
 
     def add(self, group: str, position: Position) -> None:
         """Set a position, if the backup is about it."""
-        partition = position[:2]
+        partition = position.topic_partition
         is_selected = partition in self._partitions and self._selection.has_group(group)
         if is_selected and position.offset >= 0:
             self.positions.setdefault(group, {})[partition] = position
@@ -56,7 +56,8 @@ def read_progress(source: Source) -> Progress:
 def _all_groups(source: Source) -> list[GroupListing]:
     client = source.client
     if _requests.topics.leaderless_replicas(client, OFFSETS_TOPIC):
-        source.offsets(source.partitions([OFFSETS_TOPIC]))  # Waits for leaders, or does without.
+        # This waits for the leaders, and marks partitions that get none as unreadable.
+        source.offsets(source.partitions([OFFSETS_TOPIC]))
     brokers = _requests.cluster.running_brokers(client)
     listed = _requests.groups.list_by_broker(client.without_retries(client.left / 2), brokers)
     try:

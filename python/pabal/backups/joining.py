@@ -20,7 +20,7 @@ def join(
 ) -> dict[TopicPartition, int]:
     """Change the later manifest, and return where the logs of the earlier one end."""
     (problems, notes), outdated = later.remarks, []
-    logs: dict[TopicPartition, SavedLog] = {}  # The earlier ones whose topics go on.
+    logs: dict[TopicPartition, SavedLog] = {}  # The earlier logs of topics that still exist.
     for name, old in earlier.topics.items():
         topic = later.topics.get(name)
         if not topic or topic.id != old.id or len(topic.partitions) < len(old.partitions):

@@ -45,7 +45,8 @@ def is_same_cluster(manifest: Manifest, cluster_id: str, origin: Origin) -> bool
     """Return whether a backup was made of this cluster; None if that cannot be known."""
     if cluster_id != manifest.cluster_id:
         return False
-    if manifest.origin.internal_topics and origin.internal_topics:  # These outlive all disks.
+    # The ids of internal topics stay the same even when all disks are replaced in turn.
+    if manifest.origin.internal_topics and origin.internal_topics:
         return bool({*manifest.origin.internal_topics} & {*origin.internal_topics})
     if manifest.origin.directories and origin.directories:
         return bool({*manifest.origin.directories} & {*origin.directories})

@@ -95,7 +95,7 @@ class LogCopies:
         self._uploads = uploads
         self._number = number
         self._stored = repository.object_names()
-        self._leftovers = ranges_of(self._stored, number)  # Of runs that were cut off.
+        self._leftovers = ranges_of(self._stored, number)  # The chunks of interrupted runs.
         self._tombstone_seconds: Mapping[str, float] = {}
         self._held_bytes = 0
         self.logs: dict[TopicPartition, LogCopy] = {}

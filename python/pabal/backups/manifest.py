@@ -43,7 +43,7 @@ class SavedLog(NamedTuple):
     end: int
     chunks: list[Chunk]
     undone: list[int]
-    merged_bytes: int = 0  # Of earlier chunks, which this backup has stored again.
+    merged_bytes: int = 0  # The size of the earlier chunks that this backup has stored again.
 
 
 class SavedTopic(NamedTuple):
@@ -76,6 +76,11 @@ class Position(NamedTuple):
     leader_epoch: int
     metadata: str
     jobs: list[Jobs]
+
+    @property
+    def topic_partition(self) -> TopicPartition:
+        """The partition that the offset belongs to."""
+        return TopicPartition(self.topic, self.partition)
 
     def within(self, end: int) -> "Position":
         """Return this position for a log that ends at ``end``."""
@@ -234,5 +239,8 @@ def _check(manifest: Manifest) -> None:
         if starts[1:] != ends or not 0 <= starts[0] <= log.start <= log.end:
             raise ValueError(f"the objects of {name}-{index} do not cover its offsets")
     for name, group in manifest.groups.items():
-        if any(position[:2] not in logs or position.offset < 0 for position in group.positions):
+        if any(
+            position.topic_partition not in logs or position.offset < 0
+            for position in group.positions
+        ):
             raise ValueError(f"group {name!r} has an offset outside of the backup")

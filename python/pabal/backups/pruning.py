@@ -31,7 +31,10 @@ def prune(
 
 
 def _written_topics(manifest: Manifest) -> dict[str, str]:
-    """Return the name by id of each topic that ever had a record. Any selection has the schemas."""
+    """Return the name by id of each topic that ever had a record.
+
+    The topic of schemas is part of every selection, so it does not tell two selections apart.
+    """
     topics = {
         topic.id: name
         for name, topic in manifest.topics.items()

@@ -57,7 +57,7 @@ class Repository:
         return sorted(int(found[1]) for found in map(_MANIFEST.fullmatch, names) if found)
 
     def existing(self, number: int | None = None) -> list[int]:
-        """Return the same, but raise if there is no backup, or none with this number."""
+        """Return the numbers of all backups. Raise if there are none, or ``number`` is missing."""
         if not (numbers := self.numbers()):
             raise BackupError(f"there is no backup in {self.path}")
         if number is not None and whole(number, "number") not in numbers:

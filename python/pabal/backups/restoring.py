@@ -79,7 +79,7 @@ def _chosen(
     repository: Repository, selection: Selection, number: int | None, until: int | None
 ) -> Manifest:
     numbers = repository.existing(number)
-    index = 0  # Of the first backup after the time, unless the caller has chosen one.
+    index = 0  # The position of the first backup after `until`, unless `number` is given.
     if until is not None and number is None:
         index = bisect_left(numbers, until, key=partial(_latest_time, repository, numbers))
         number = numbers[min(index, len(numbers) - 1)]

@@ -179,10 +179,10 @@ def _rewind_groups(manifest: Manifest, earlier: Manifest | None) -> list[str]:
         return [name for name, group in manifest.groups.items() if group.positions]
     logs, inexact = dict(manifest.logs()), []
     for name, group in (earlier.groups | manifest.groups).items():
-        read = {TopicPartition(*position[:2]) for position in group.positions} & logs.keys()
+        read = {position.topic_partition for position in group.positions} & logs.keys()
         positions = {at: Position(*at, logs[at].start, -1, "", []) for at in read}
         for position in earlier.groups[name].positions if name in earlier.groups else ():
-            positions[TopicPartition(*position[:2])] = position
+            positions[position.topic_partition] = position
         manifest.groups[name] = group._replace(positions=sorted(positions.values()))
         if manifest.groups[name] != group:
             inexact.append(name)

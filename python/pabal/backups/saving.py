@@ -135,7 +135,7 @@ def _starts(source: Source, settings: Mapping[str, Settings], since: int | None)
 
 
 def _note_start(manifest: Manifest, since: int) -> None:
-    """A group whose offset lies before its log would skip all saved records."""
+    """Raise the groups' offsets to the log start offsets, or they would skip all saved records."""
     for group in manifest.groups.values():
         for index, position in enumerate(group.positions):
             log = manifest.topics[position.topic].partitions[position.partition]
@@ -204,7 +204,7 @@ def _saved_topic(
     epoch = max(state.leader_epoch for state in topic.partitions)
     own, defaults = _split(settings, "topic")
     if name == SCHEMAS and not settings:
-        own["cleanup.policy"] = "compact"  # A registry refuses any other.
+        own["cleanup.policy"] = "compact"  # A registry refuses any other policy.
     return SavedTopic(topic.id, replicas, epoch, own, defaults, logs)
 
 

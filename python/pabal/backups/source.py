@@ -25,7 +25,7 @@ V = TypeVar("V")
 Offsets = dict[TopicPartition, int]
 
 _PARTITIONS_AT_ONCE = 4
-_FETCH_BYTES = 1 << 20  # For each of them.
+_FETCH_BYTES = 1 << 20  # For each partition.
 _PAUSE_SECONDS = 0.02
 _NOT_OF_A_PARTITION = (errors.UnknownTopicOrPartitionError, errors.UnsupportedVersionError)
 
@@ -154,7 +154,7 @@ class Source:
             asked, results = dict(positions), self._fetch(positions, epochs, fetch_bytes)
             parts = self._checked(results, errors.OffsetOutOfRangeError)
             for mark, broker in results.brokers.items():
-                partition, part = TopicPartition(*mark[:2]), parts.get(mark)
+                partition, part = TopicPartition(mark.topic, mark.partition), parts.get(mark)
                 self._leaders[partition] = broker
                 if part is None or part.get("divergingEpoch", {}).get("endOffset", -1) >= 0:
                     del positions[partition]
@@ -195,4 +195,4 @@ class Source:
             return run if run.content or Run.of(content, mark.offset).content else None
         except ValueError as error:
             reason = f"the log is damaged in the cluster: {error}"
-            raise self._without({TopicPartition(*mark[:2]): reason}) from None
+            raise self._without({TopicPartition(mark.topic, mark.partition): reason}) from None

@@ -45,7 +45,7 @@ class Target:
 
     def check(self, existing: Collection[str]) -> None:
         """Raise an error unless the restore can begin without changing anything that exists."""
-        # It may have a deleted topic's log, and take it for the restored one with the same id.
+        # A broker that is down may mistake a deleted topic's log for that of the restored topic.
         if down := [str(broker.id) for broker in self._brokers if broker.is_fenced]:
             raise BackupError(f"broker {names_of(down)} is down: start or unregister it first")
         first = [str(self._brokers[0].id)]
@@ -75,7 +75,7 @@ class Target:
         self._await("drop the deleted topics", self._has_no_old_logs)
 
     def _check_transactions(self) -> None:
-        """One that has written a deleted topic would commit without those records."""
+        """Refuse if an open transaction wrote to a deleted topic: it would commit only in part."""
         listed = transactions.list_all(self._client, transactions.OPEN_STATES)
         for name, described in transactions.describe_each(self._client, listed).all().items():
             if (
@@ -208,7 +208,7 @@ class Target:
             elif settings.items() - present.items():
                 self._notes.append(f"group {name} keeps its settings, which differ from the backup")
         for name, group in groups.items():
-            saved = {TopicPartition(*position[:2]): position for position in group.positions}
+            saved = {position.topic_partition: position for position in group.positions}
             positions = {at: position.within(ends[at]) for at, position in saved.items()}
             try:
                 (self._add_queue if group.is_queue else self._add_offsets)(name, positions)

@@ -84,7 +84,7 @@ def _consume(options: Namespace) -> int:
     try:
         _print_records(options, sieve, times, stop)
     finally:  # Also after Ctrl-C, which ends --follow.
-        for note in sieve.findings()[2]:
+        for note in sieve.findings().notes:
             print(f"pabal: warning: {note}", file=sys.stderr)
     return 0
 

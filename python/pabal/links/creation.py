@@ -178,7 +178,7 @@ def change_link(
     """Change settings of a link. A new way to the source is tried first."""
     current = session.link(name)
     if source is not None:
-        # A link of its own tries them, because the old secrets cannot be read and set back.
+        # A temporary link tests the new settings, because the old secrets could not be restored.
         trial = f"{name[:200]}-trial"
         with new_link(session, trial, source) as found:
             found_id = found.sources(trial)[0].text("cluster.id")

@@ -344,7 +344,8 @@ class Link(Connected):
         if names is not None:
             moved = found.topics_of(self.name, MOVED_STATES)
             return [one for one in moved if one in names and not found.topics[one].successor]
-        # Next to copies, topics have usually moved for good, and another one needs the truncation.
+        # If the link still has copies, the caller probably wants to truncate one of those, and
+        # the topics that have failed over are meant to stay writable.
         has_copies = bool(found.topics_of(self.name, COPY_STATES))
         return [] if has_copies else found.topics_of(self.name, ["failed-over"])
 

@@ -34,7 +34,7 @@ class AvroDefaults:
         return self._plans[schema_id]
 
     def of_frame(self, schemas: Iterable[Any]) -> Defaults:
-        """Return the defaults for a frame, which also has the fields of these, the newest last."""
+        """Return the defaults for a frame with records of these schemas, given oldest first."""
         found: dict[str, dict[str, Default]] = {}
         for schema in schemas:
             for record, defaults in AvroPlan(schema, for_frames=True).defaults().items():

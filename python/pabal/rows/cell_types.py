@@ -117,7 +117,7 @@ class Column:
             return
         before, longest = self._spellings, max(values, key=_length)
         if before[0].kind == "int64" and all(map(INTEGER.fits, values)):
-            # All spellings of numbers have whole ones, but a float only the short ones.
+            # Integers fit every spelling of numbers, but only short integers fit a float.
             self._spellings = [
                 one
                 for one in before

@@ -106,7 +106,7 @@ class SchemaDeserializer(ABC):
         self._registry = _client(registry)
         self._has_ids = schemas is not None or registry is not None
         self._known: dict[bytes, Any] = {}
-        self._failures: dict[bytes, Exception] = {}  # Of look-ups for an event loop.
+        self._failures: dict[bytes, Exception] = {}  # Errors of look-ups that ran in a thread.
 
     def __call__(
         self, data: bytes, headers: Iterable[tuple[str, bytes | None]] = (), field: Field = "value"

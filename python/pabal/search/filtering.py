@@ -41,6 +41,14 @@ class RecordTest(NamedTuple):
     matches: Callable[[Record], bool]
 
 
+class Findings(NamedTuple):
+    """The records that a filter could not judge, and the sentences that tell the user."""
+
+    undecoded_count: int
+    incomparable_count: int
+    notes: list[str]
+
+
 class Sieve:
     """A filter with its counts, for one thread. ``deserializers`` are those of its reader."""
 
@@ -141,10 +149,10 @@ class Sieve:
             self._failure_count += 1
             self._failure = self._failure or str(error)
 
-    def findings(self) -> tuple[int, int, list[str]]:
-        """Return the numbers of undecoded and incomparable records, and sentences about them."""
+    def findings(self) -> Findings:
+        """Return why the filter may have missed a match so far."""
         if self._filter is None:
-            return 0, 0, []
+            return Findings(0, 0, [])
         incomparable_count, undecoded_count, _ = self._filter.findings()
         notes = []
         if undecoded_count:
@@ -163,7 +171,7 @@ class Sieve:
             f"value.{name} for the field, or _{name} for the record's."
             for name in self._filter.shared_names()
         ]
-        return undecoded_count, incomparable_count, [*notes, *self._unseen()]
+        return Findings(undecoded_count, incomparable_count, [*notes, *self._unseen()])
 
     def misspellings(self) -> list[str]:
         """Return the findings about names that no record has, though some have a similar one."""

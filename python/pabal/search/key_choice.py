@@ -19,7 +19,7 @@ from pabal.rows.protobuf_types import message_fields
 from pabal.rows.python_data import as_data, key_bytes, key_data
 from pabal.rows.registry_formats import SCHEMA_IDS, Part
 from pabal.search.declarations import layout_if_valid
-from pabal.search.filtering import Sieve, condition_of
+from pabal.search.filtering import Findings, Sieve, condition_of
 from pabal.search.number_keys import forms_of
 from pabal.search.terms import KEY, Term, all_of, any_of, call, constant
 from pabal.serializers import Deserializer
@@ -56,7 +56,8 @@ class KeySieve(Sieve):
         self._deserializer = (deserializers or {}).get("key")
         self._ignores_names = ignores_names
         self._needs_registry = needs_registry
-        self._found_shapes: set[frozenset[str] | bool] = set()  # Names, or whether it has quotes.
+        # For each matching key: the names of its fields, or else whether it has quotes.
+        self._found_shapes: set[frozenset[str] | bool] = set()
         ways = [*_tests("equal", *self._forms), *map(_may_spell, self._sought)]
         if registry is not None or topic.startswith("__"):
             has_id = call("maybe", call("has_header", value=SCHEMA_IDS["key"]))
@@ -68,13 +69,13 @@ class KeySieve(Sieve):
     def matches(self, record: Record) -> bool:
         return super().matches(record) and self._has_key(record)
 
-    def findings(self) -> tuple[int, int, list[str]]:
-        undecoded_count, incomparable_count, notes = super().findings()
+    def findings(self) -> Findings:
+        findings = super().findings()
         if isinstance(self._key, list) and not self._found_shapes:
-            notes.append(
+            findings.notes.append(
                 'No match has the list as its key: for several keys, filter by key in ["a", "b"].'
             )
-        return undecoded_count, incomparable_count, notes
+        return findings
 
     def confirmed(self, taken: RecordList) -> RecordList:
         return taken.select(list(map(self._has_key, taken)))
@@ -159,7 +160,7 @@ def _may_spell(key: object) -> Term:
     words = sorted(words, key=len, reverse=True)[:3]
     spelled = _tests("contains", *words)
     for word in words:
-        if re.fullmatch(r"\d{1,6}", word) and "." not in plain:  # Many longer numbers contain it.
+        if re.fullmatch(r"\d{1,6}", word) and "." not in plain:  # 7 is also part of 170.
             spelled.append(call("matches", KEY, value=rf"(^|\D|\\u....){word}(\D|$)"))
     if type(key) in (int, str, bytes):
         spelled.insert(0, any_of(_tests("starts_with", "{", "[", '"')))

@@ -69,7 +69,7 @@ class ClusterCatalog:
         if cluster and cluster.registry:
             return self.described(program_id, replace(reading, registry=cluster.registry))
         reading = replace(reading, found=found)
-        # What a program of format 7 has seen, and so what its state has.
+        # Programs of format 7 saw these coarser types, and have them in their stored state.
         coarse = {
             name: kind.plain if found.needs_translation else type_named(kind.name)
             for name, kind in (found.columns or {}).items()

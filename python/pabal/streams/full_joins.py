@@ -79,7 +79,7 @@ def _fully_joined(join: Join, on: Exprs, left_on: Exprs, right_on: Exprs) -> Nod
 
 
 def _beside(joined: Node, by_key: Node) -> Node:
-    """Return a join with the columns of the one by keys, which can then take its place."""
+    """Return ``joined`` with the columns of ``by_key``, and note that ``by_key`` may replace it."""
     joined = _selected(joined, by_key.names)
     joined.program._steps.add_keyed_join(joined.step, by_key.step)
     return joined

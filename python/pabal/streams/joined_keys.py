@@ -52,7 +52,7 @@ def with_joined_keys(
     """
     program = _Program(steps, sample_of)
     joins = [step for step in steps if step.kind.startswith("join")]
-    # A source that one join makes read its keys has other keys in its other joins too.
+    # Decoding a source's keys for one join changes them for its other joins, so repeat.
     while any(map(program.adapt, joins)):
         pass
     return [*rebuilt(steps, program.checked)]

@@ -35,7 +35,7 @@ class Sample(NamedTuple):
 
     records: Sequence[Message]
     types: Mapping[str, Type] | None = None  # As its source or the registry declares them.
-    may_grow: bool = False  # Nobody will look at the records that come later.
+    may_grow: bool = False  # Whether records may follow that no later sample checks.
 
 
 class SampledKeys:

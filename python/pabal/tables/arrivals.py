@@ -69,7 +69,7 @@ class Arrivals:
         self._decoder = RowDecoder(options, topic, fields)
         self._sieve = self._decoder.sieve(condition)
         self._noun = "record" if where is None and key is None else "matching record"
-        self._matches: dict[TopicPartition, list[Row]] = {}  # Before a Polars expression.
+        self._matches: dict[TopicPartition, list[Row]] = {}  # Not filtered by Polars yet.
         self._firsts: dict[TopicPartition, int] = {}  # Where the reading began.
         self._unjudged: deque[Record] = deque()  # They outlast an error that passes.
         self._others: deque[Record] = deque(maxlen=_OTHERS_SHOWN)  # The last mismatches.
@@ -254,7 +254,7 @@ class Arrivals:
         if self._expression and self._expression.failure:
             raise self._expression.failure
         self._decoder.misfits.report()
-        for note in self._sieve.findings()[2]:
+        for note in self._sieve.findings().notes:
             warn(f"reading {self._topic}: {note}")
         return self._rows()
 
@@ -275,4 +275,4 @@ class Arrivals:
         if self._open:
             names = ", ".join(f"{topic}-{index}" for topic, index in self._open)
             lines.append(f"A transaction is open in {names}, and hides all later records.")
-        return "\n".join([*lines, *self._sieve.findings()[2]])
+        return "\n".join([*lines, *self._sieve.findings().notes])

@@ -92,7 +92,7 @@ class RowDecoder:
         self.has_registry = registry is not None
 
     def has_deserializer(self, part: Part) -> bool:
-        """Return whether the caller has chosen one."""
+        """Return whether the caller has chosen a deserializer for the key or the value."""
         return self._chosen[part] is not None
 
     def sieve(self, where: str | Expr | Term | None, *, ignores_names: bool = False) -> Sieve:

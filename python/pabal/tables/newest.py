@@ -72,7 +72,7 @@ class _Keys:
         self._decoded: dict[object, bytes | None] = {}
 
     def identifier(self, record: Record, shape: bytes) -> tuple[_Identify | None, Recipe | None]:
-        """Return a function or a recipe for all records like this one; neither for their bytes."""
+        """Return how to identify such records: by a function, a recipe, or else the key's bytes."""
         layout = layout_if_valid(record)
         if layout.row_key or record.key is None:
             return _identity if layout.row_key else None, None

@@ -259,7 +259,7 @@ class Scan:
                 yield reader, advance
             finally:
                 if not reader.problems:
-                    self._warn(*reader.notes(), *sieve.findings()[2])
+                    self._warn(*reader.notes(), *sieve.findings().notes)
 
     def _ranges(self, reader: Reader, partitions: list[int]) -> dict[int, range]:
         firsts = self._firsts | self._bookmark.load()

@@ -25,7 +25,7 @@ from pabal.rows.arrow_types import pa
 
 # Numbers with many divisors, so that groups of several sizes can share them evenly.
 _COUNTS = (1, 2, 3, 4, 6, 8, 10, 12, 16, 20, 24, 30, 36, 48, 60, 72, 96, 120, 180, 240)
-_LARGE_COUNTS = (360, 480, 720, 960)  # Tried if the traffic needs a quarter of the largest above.
+_LARGE_COUNTS = (360, 480, 720, 960)  # Tried if the traffic needs a quarter of max(_COUNTS).
 _MOST_PARTITIONS = 100_000
 _FEWEST_RECORDS = 100
 _FEWEST_PERIODS = 5

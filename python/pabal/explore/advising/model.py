@@ -67,8 +67,8 @@ class _Outcome(NamedTuple):
 
     record_counts: list[int]
     size_bytes: list[int]
-    grown_wait: int  # The longest, with the work that is tried.
-    wait: int  # The longest, with today's work.
+    grown_wait: int  # The longest wait with the work that is tried.
+    wait: int  # The longest wait with today's work.
     peak_count: int
     serial_count: int
 
