@@ -102,6 +102,7 @@ def _accept(
     except errors.TopicAuthorizationFailedError as error:
         _log.info("topic %s exists, and its settings cannot be compared: %s", name, error)
         actual = dict(config)
+    topics.log_unused_retention(name, config, actual)
     differences += [
         f"{setting}={actual.get(setting)}, not {value}"
         for setting, value in config.items()

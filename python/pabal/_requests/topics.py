@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from pabal import errors
 from pabal._base.arguments import MAX_STRING_BYTES
+from pabal._base.notices import log_once
 from pabal._base.topic_changes import Audience, Deleted, Grown
 from pabal._requests.client import Client
 from pabal._requests.results import Message, Results, error_in
@@ -30,6 +31,7 @@ __all__ = [
     "describe_each",
     "eligible_leaders",
     "leaderless_replicas",
+    "log_unused_retention",
     "setting",
 ]
 
@@ -158,6 +160,9 @@ def create(
     }
     response = send(client, _CREATE, {"topics": [topic], "validateOnly": validate_only}, name)
     if not validate_only:
+        # The policy may be the brokers' default, which only the response shows (KIP-525).
+        reported = _settings_in(response["topics"][0])
+        log_unused_retention(name, config or {}, reported)
         # The right to create a topic does not include the right to describe it.
         with suppress(errors.TopicAuthorizationFailedError):
             return await_creation(client, name)
@@ -168,8 +173,21 @@ def defaults(client: Client, name: str) -> tuple[int, dict[str, str]]:
     """Return the replication factor and the settings that a new topic would get (KIP-525)."""
     topic = {"name": name, "numPartitions": 1, "replicationFactor": -1}
     (result,) = send(client, _CREATE, {"topics": [topic], "validateOnly": True}, name)["topics"]
-    settings = {one["name"]: one["value"] for one in result["configs"] or ()}
-    return result["replicationFactor"], settings
+    return result["replicationFactor"], _settings_in(result)
+
+
+def _settings_in(result: Message) -> dict[str, str]:
+    return {one["name"]: one["value"] for one in result.get("configs") or ()}
+
+
+def log_unused_retention(name: str, given: Mapping[str, str], actual: Mapping[str, str]) -> None:
+    """Log a warning if the caller has limited the retention of a topic that is only compacted."""
+    policy = actual.get("cleanup.policy", given.get("cleanup.policy"))
+    if policy == "compact" and given.get("retention.ms", "-1") != "-1":
+        log_once(
+            f"retention has no effect on topic {name}, which is only compacted: to delete its old "
+            'keys, set cleanup.policy to "compact,delete"'
+        )
 
 
 def await_creation(client: Client, name: str) -> str:
