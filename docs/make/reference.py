@@ -12,6 +12,7 @@ import functools
 import importlib
 import inspect
 import re
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
@@ -22,6 +23,7 @@ import griffe
 import pabal
 from pabal import config, pytest_plugin, settings
 from pabal.command import cli
+from pabal.command.http_options import add_http_options
 from pabal.command.kafka import tool
 from pabal.command.parser import CommandParser
 from pabal.connect import ConnectorOptions, Connectors, Worker
@@ -43,6 +45,12 @@ MODULES = [
     *sorted({f"pabal.{name}" for name in _LISTED_MODULES + _FURTHER_MODULES.split()}),
 ]
 
+# The settings that all connectors of a family have in common are listed once.
+_CONNECTOR_FAMILIES = {
+    "database sinks": ("postgres-sink", "mysql-sink", "sqlite-sink", "duckdb-sink"),
+    "file sinks": ("parquet-sink", "csv-sink", "jsonl-sink"),
+}
+_FEWEST_SHARING_COMMANDS = 3
 
 RETURNED = "Returned objects"
 # Apart from reports, the methods of connectors return what only the worker uses.
@@ -128,6 +136,7 @@ def members_of(owner: type) -> list[str]:
             names.update(name for entry in _attributes(base.__doc__) for name in entry[0])
     if issubclass(owner, BaseException) and len(_own_bases(owner)) > 1:
         names -= {*members_of(_own_bases(owner)[1])}  # Or each of Kafka's errors would repeat them.
+    names -= {"n_fields", "n_sequence_fields", "n_unnamed_fields"}  # Of every native named tuple.
     return sorted(name for name in names if not name.startswith("_"))
 
 
@@ -248,24 +257,41 @@ def _connector_settings() -> Iterator[str]:
     yield _settings("Workers", Worker)
     yield _settings("Workers and Connectors", Connectors)
     yield _settings("All connectors", ConnectorOptions)
-    for name in catalog.BUILT_IN:
+    head = ("Setting", "Default", "Description")
+    rows = {name: _connector_rows(catalog.find(name)) for name in catalog.BUILT_IN}
+    see_also = {}
+    for title, family in _CONNECTOR_FAMILIES.items():
+        shared = [row for row in rows[family[0]] if all(row in rows[name] for name in family)]
+        yield f"## All {title}"
+        yield _table(head, shared)
+        for name in family:
+            rows[name] = [row for row in rows[name] if row not in shared]
+            link = f"[all {title}](#all-{title.replace(' ', '-')})"
+            see_also[name] = f" It also has the settings of {link}."
+    for name, own in rows.items():
         connector = catalog.find(name)
-        texts = {
-            field: text
-            for base in reversed(connector.__mro__)
-            for fields, _, text in _described(base)
-            for field in fields
-        }
-        fields = sorted(dataclasses.fields(connector), key=lambda field: field.kw_only)
-        rows = [
-            (f"`{field.name}`", _default(field), texts[field.name])
-            for field in fields
-            if field.init
-        ]
         yield f"## {connector.__name__}"
         purpose = _sentence(_summary(connector).partition(". ")[0])
-        yield f'{purpose} In a file: `class = "{name.rpartition("-")[0]}"`.'
-        yield _table(("Setting", "Default", "Description"), rows)
+        yield f'{purpose} In a file: `class = "{name.rpartition("-")[0]}"`.{see_also.get(name, "")}'
+        yield _table(head, own)
+
+
+def _connector_rows(connector: Any) -> list[tuple[str, str, str]]:
+    """Return the rows of a connector's table. Fields that are described together share a row."""
+    texts = {
+        field: text
+        for base in reversed(connector.__mro__)
+        for fields, _, text in _described(base)
+        for field in fields
+    }
+    by_text = defaultdict(list)
+    for field in sorted(dataclasses.fields(connector), key=lambda field: field.kw_only):
+        if field.init:
+            by_text[texts[field.name]].append(field)
+    return [
+        (_code(field.name for field in fields), ", ".join(map(_default, fields)), text)
+        for text, fields in by_text.items()
+    ]
 
 
 def _default(field: dataclasses.Field[Any]) -> str:
@@ -302,6 +328,7 @@ def _pytest_settings() -> Iterator[str]:
 def _commands() -> Iterator[str]:
     shared = CommandParser()
     shared.add_request_options(lambda _: 0)
+    add_http_options(shared)
     yield "## Shared options"
     yield _table(("Argument", "Description"), _arguments(shared))
     yield from _command(cli._parser(None), _arguments(shared))
@@ -336,12 +363,33 @@ def _command(parser: CommandParser, shared: Sequence[tuple[str, str]]) -> Iterat
     rows = _arguments(parser)
     if own := [row for row in rows if row[1] and row not in shared]:
         yield _table(("Argument", "Description"), own)
-    if names := [row[0].strip("`").split()[0].rstrip(",") for row in rows if row in shared]:
+    if names := [_first_name(row) for row in rows if row in shared]:
         yield f"Shared options: {_code(names)}."
     if parser.epilog:
         yield f"```text\n{parser.epilog}\n```" if "\n" in parser.epilog else _help(parser.epilog)
-    for child in dict.fromkeys(parser._commands.choices.values() if parser._commands else ()):
+    children = list(dict.fromkeys(parser._commands.choices.values() if parser._commands else ()))
+    if parser.prog != "pabal" and (repeated := _repeated_options(children, shared)):
+        yield _table(("Shared option", "Description"), repeated)
+        shared = [*shared, *repeated]
+    for child in children:
         yield from _command(child, shared)
+
+
+def _repeated_options(
+    commands: Iterable[CommandParser], shared: Sequence[tuple[str, str]]
+) -> list[tuple[str, str]]:
+    """Return the options that several commands describe alike, under names that are still free."""
+    by_name = {_first_name(row): row for row in shared}
+    counts = Counter(row for command in commands for row in _arguments(command))
+    for row, count in counts.most_common():
+        if count >= _FEWEST_SHARING_COMMANDS and _first_name(row).startswith("-"):
+            by_name.setdefault(_first_name(row), row)
+    return [row for row in by_name.values() if row not in shared]
+
+
+def _first_name(row: tuple[str, str]) -> str:
+    usage, _ = row
+    return usage.strip("`").split()[0].rstrip(",")
 
 
 def _arguments(parser: CommandParser) -> list[tuple[str, str]]:
