@@ -8,13 +8,17 @@
 
 namespace pabal::application {
 
-// Returns an error that ends the application, for a cause that has no code in Kafka.
+// A cause that has no code in Kafka. No broker sends this value, and only its message is reported.
+inline constexpr auto application_failed = static_cast<ErrorCode>(-2);
+
+// Returns an error that ends the application.
 inline Error fatal(std::string message) {
-    return {ErrorCode::invalid_config, std::move(message)};
+    return {application_failed, std::move(message)};
 }
 
 // Returns true if the error would come again until somebody changes the program or the cluster.
 inline bool is_fatal(ErrorCode code) {
+    if (code == application_failed) return true;
     switch (code) {
         case ErrorCode::cluster_authorization_failed:
         case ErrorCode::group_authorization_failed:

@@ -2,8 +2,6 @@
 
 #include <cerrno>
 
-#include "application/errors.h"
-
 namespace pabal::application {
 namespace {
 
@@ -26,9 +24,9 @@ Result<std::unique_ptr<StateDirectory>> StateDirectory::open(io::Ports* ports,
         return needs_store ? directory->open_store(ports) : IoStatus();
     }();
     if (status.ok()) return directory;
-    Error error = fatal("cannot use the state directory " + path + ": " + status.error().message);
-    if (status.error().errno_value == EAGAIN) error.code = ErrorCode::resource_not_found;
-    return error;
+    const bool is_in_use = status.error().errno_value == EAGAIN;
+    return Error{is_in_use ? ErrorCode::resource_not_found : ErrorCode::invalid_config,
+                 "cannot use the state directory " + path + ": " + status.error().message};
 }
 
 // The file has two lines: the process id and the application id. A loss of power may damage it,
