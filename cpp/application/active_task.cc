@@ -61,6 +61,12 @@ ActiveTask::~ActiveTask() {
     for (const Input& input : inputs_) around_.reader->remove(input.partition);
 }
 
+std::vector<Reader::Partition> ActiveTask::partitions() const {
+    std::vector<Reader::Partition> partitions;
+    for (const Input& input : inputs_) partitions.push_back(input.partition);
+    return partitions;
+}
+
 streams::Task::Options ActiveTask::task_options(const Start& start) {
     const Settings& settings = around_.context->settings;
     std::vector<streams::State*> states;
@@ -97,7 +103,9 @@ bool ActiveTask::find_positions() {
 bool ActiveTask::work() {
     if (!has_positions_ && !find_positions()) return false;
     for (std::size_t index = 0; index < inputs_.size(); ++index) {
-        if (!inputs_[index].partition->ready.empty()) task_.fell_behind(index);
+        if (inputs_[index].partition->ready.empty()) continue;
+        inputs_[index].has_seen_end = false;
+        task_.fell_behind(index);
     }
     bool has_read = false;
     // A slow function gets the rows that wait for it before more of them pile up.
@@ -134,6 +142,7 @@ bool ActiveTask::read(std::size_t index) {
     }
     if (const auto at = around_.reader->take_end(partition)) {
         if (input.was_truncated) input.end = std::min(input.end, input.position);
+        input.has_seen_end = true;
         task_.reached_end(index, *at, partition->high_watermark > partition->last_stable_offset);
         return true;
     }
@@ -213,6 +222,15 @@ Status ActiveTask::status() const {
     }
     if (task_.error()) return fatal(*task_.error());
     return {};
+}
+
+// A global task is never quiet, because the look-ups of other tasks load its state.
+bool ActiveTask::is_quiet() const {
+    const auto is_drained = [](const Input& input) {
+        return input.is_finished || (input.has_seen_end && input.partition->ready.empty());
+    };
+    return !part_.is_global && !is_advancing_ && std::ranges::all_of(inputs_, is_drained) &&
+           !needs_commit() && status().ok();
 }
 
 bool ActiveTask::needs_commit() const {
@@ -312,6 +330,12 @@ Status ActiveTask::shrink(std::size_t most_bytes) {
 
 void ActiveTask::list_sizes(std::vector<std::size_t>* sizes) const {
     for (const auto& local : states_) sizes->push_back(local->memory_bytes());
+}
+
+std::size_t ActiveTask::state_bytes() const {
+    std::size_t bytes = 0;
+    for (const auto& local : states_) bytes += local->memory_bytes();
+    return bytes;
 }
 
 void ActiveTask::list_consumed(std::vector<client::CommittedPosition>* positions) const {

@@ -51,6 +51,7 @@ public:
     ~ActiveTask();
 
     streams::Task& task() { return task_; }
+    std::vector<Reader::Partition> partitions() const;
     // Processes one batch of each input. Returns true if there may be more to do.
     bool work();
     // Makes the next `work` let time go on, even if nothing was read.
@@ -62,6 +63,8 @@ public:
     bool has_caught_up() const { return has_caught_up_; }
     // Errors are fatal.
     Status status() const;
+    // Returns true if it has nothing to do or to commit, until records arrive or time passes.
+    bool is_quiet() const;
 
     bool needs_commit() const;
     // Returns true if a later commit would take too long, because it calls a function.
@@ -78,6 +81,7 @@ public:
     Status shrink(std::size_t most_bytes);
     // Appends the memory that each store takes.
     void list_sizes(std::vector<std::size_t>* sizes) const;
+    std::size_t state_bytes() const;
 
     // Appends the committed positions in repartition topics.
     void list_consumed(std::vector<client::CommittedPosition>* positions) const;
@@ -94,6 +98,7 @@ private:
         std::int64_t end = -1;
         std::size_t record_bytes = 0;  // The mean of the last batch.
         bool has_moved = false;  // Since the last commit.
+        bool has_seen_end = false;  // Since its last records.
         bool is_finished = false;
         bool was_truncated = false;  // So it may never reach `end`.
     };

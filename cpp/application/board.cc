@@ -14,7 +14,7 @@ Report Board::report(Instant now) const {
     for (const Posted& thread : threads_) {
         report.threads.push_back(thread.report);
         report.threads.back().age = std::max(now - thread.at.value_or(now), Duration());
-        report.tasks.insert(report.tasks.end(), thread.tasks.begin(), thread.tasks.end());
+        for (const auto& [id, task] : thread.tasks) report.tasks.push_back(task);
     }
     return report;
 }
@@ -42,9 +42,13 @@ void Board::update(const std::function<void(Report&)>& change) {
 }
 
 void Board::post(std::size_t thread, ThreadReport report, std::vector<TaskReport> tasks,
-                 Instant now) {
+                 bool has_all_tasks, Instant now) {
     const std::lock_guard lock(mutex_);
-    threads_[thread] = {std::move(report), std::move(tasks), now};
+    Posted& posted = threads_[thread];
+    posted.report = std::move(report);
+    posted.at = now;
+    if (has_all_tasks) posted.tasks.clear();
+    for (TaskReport& task : tasks) std::swap(posted.tasks[task.id], task);
 }
 
 }  // namespace pabal::application

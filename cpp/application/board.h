@@ -5,6 +5,7 @@
 #include <atomic>
 #include <condition_variable>
 #include <functional>
+#include <map>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -36,12 +37,14 @@ public:
     bool is_abandoned() const { return is_abandoned_; }
     // Lets `change` edit the parts of the report that are not about threads.
     void update(const std::function<void(Report&)>& change);
-    void post(std::size_t thread, ThreadReport report, std::vector<TaskReport> tasks, Instant now);
+    // Unless `has_all_tasks`, the thread's other tasks keep their earlier reports.
+    void post(std::size_t thread, ThreadReport report, std::vector<TaskReport> tasks,
+              bool has_all_tasks, Instant now);
 
 private:
     struct Posted {
         ThreadReport report;
-        std::vector<TaskReport> tasks;
+        std::map<streams::TaskId, TaskReport> tasks;
         std::optional<Instant> at;
     };
 

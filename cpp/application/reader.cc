@@ -62,6 +62,15 @@ void Reader::set_paused(const Partition& partition, bool is_paused) {
     fetched_->partition_changed(fetched_->lock());
 }
 
+std::vector<Reader::Partition> Reader::with_records() {
+    std::vector<Partition> partitions;
+    const auto lock = fetched_->lock();
+    for (const auto& [name, partition] : fetched_->assigned(lock)) {
+        if (!partition->paused && !partition->ready.empty()) partitions.push_back(partition);
+    }
+    return partitions;
+}
+
 std::span<const streams::Record> Reader::take(const Partition& partition, std::size_t most) {
     slices_.clear();
     const std::size_t count = fetched_->take_from(fetched_->lock(), partition, most, &slices_);

@@ -34,6 +34,8 @@ public:
     void seek(const Partition& partition, std::int64_t offset);
     void set_paused(const Partition& partition, bool is_paused);
 
+    // Returns the partitions that have fetched batches and are not paused.
+    std::vector<Partition> with_records();
     // Returns the next records, which are valid until the next call. The position may move even if
     // there are none.
     std::span<const streams::Record> take(const Partition& partition, std::size_t most);

@@ -32,6 +32,7 @@ public:
     // Applies a batch of each changelog, within `most_bytes` of state in memory. Returns true if
     // there may be more to do.
     bool work(std::size_t most_bytes);
+    bool has_records() { return !reader_.with_records().empty(); }
     // Returns the global tasks that can start, or the others, and stops following them.
     std::vector<Start> take_ready(bool is_global);
     // Errors are fatal.

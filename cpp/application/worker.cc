@@ -1,7 +1,6 @@
 #include "application/worker.h"
 
 #include <algorithm>
-#include <numeric>
 
 #include "application/errors.h"
 #include "application/purge.h"
@@ -39,7 +38,8 @@ Worker::Worker(io::Ports* ports, const Context* context, std::size_t thread,
       thread_(thread),
       progressed_(std::move(progressed)),
       random_(ports->random.fork("worker")),
-      background_(&clock_) {
+      background_(&clock_),
+      tasks_(context->plan()) {
     for (std::size_t part = 0; part < context_.plan().parts.size(); ++part) {
         if (context_.plan().parts[part].is_global) global_ids_.insert({part, 0});
     }
@@ -76,7 +76,7 @@ io::Task<Status> Worker::run() {
         io::Sleep sleep(clock_, clock_.now() + pause);
         co_await sleep;
     }
-    if (status.ok() && !tasks_.empty()) {
+    if (status.ok() && !tasks_.all().empty()) {
         status = co_await commit();
         if (status.ok()) status = save();
     }
@@ -123,18 +123,18 @@ io::Task<Status> Worker::turn() {
     Status status;
     if (applied_.number != orders_.number) status = co_await apply_orders();
     if (!status.ok()) co_return status;
-    bool has_worked = restorer_->work(restoring_budget());
-    if (outbox_->is_ready()) {
-        start_ready_tasks();
-        has_worked = process() || has_worked;
-    }
+    // Restoring and reporting progress visit each standby, so most turns leave them out.
+    const bool restores = !is_steady() || restorer_->has_records() || clock_.now() >= next_restore_;
+    bool has_worked = restores && restore();
+    if (outbox_->is_ready()) has_worked = process() || has_worked;
     status = check();
     if (status.ok()) status = co_await commit_if_due();
     if (!status.ok()) co_return status;
     purge_if_due();
+    tasks_.rest(&task_reports_);
     const Instant now = clock_.now();
     if (now >= next_report_) post_report();
-    tell_progress();
+    if (restores) tell_progress();
     if (has_worked || is_woken_) {
         io::Turn others(clock_);
         co_await others;
@@ -148,8 +148,23 @@ io::Task<Status> Worker::turn() {
     co_return Status();
 }
 
+// Returns true if the instance knows that all tasks run, and does not wait for their end.
+bool Worker::is_steady() const {
+    return progress_.is_running && progress_.number == applied_.number &&
+           progress_.abort_count == report_.totals.abort_count && !context_.settings.stops_at_end;
+}
+
+// Returns true if there may be more to do.
+bool Worker::restore() {
+    next_restore_ = clock_.now() + report_interval;
+    const bool has_worked = restorer_->work(restoring_budget());
+    if (outbox_->is_ready()) start_ready_tasks();
+    restorer_bytes_ = restorer_->state_bytes();
+    return has_worked;
+}
+
 Status Worker::check() {
-    for (const auto& [id, task] : tasks_) PABAL_TRY(task->status());
+    for (const auto& [id, task] : tasks_.awake()) PABAL_TRY(task->status());
     PABAL_TRY(restorer_->status());
     for (Reader* reader : {inputs_.get(), global_inputs_.get()}) {
         const Status fetched = reader->take_error();
@@ -180,29 +195,33 @@ Status Worker::drop_globals(const Error& truncation) {
 
 io::Task<Status> Worker::apply_orders() {
     const Orders orders = orders_;
-    const auto is_revoked = [&](const auto& entry) {
-        return !global_ids_.contains(entry.first) && !orders.active.contains(entry.first);
-    };
     if (orders.term != applied_.term) {
         restorer_->forget_positions();
-        const bool has_tasks = !std::ranges::all_of(
-            tasks_, [&](const auto& entry) { return global_ids_.contains(entry.first); });
-        if (has_tasks) {
+        if (!tasks_outside({}).empty()) {
             applied_ = orders;
             co_return tasks_lost();
         }
     }
-    if (std::ranges::any_of(tasks_, is_revoked)) {
+    if (const TaskSet revoked = tasks_outside(orders.active); !revoked.empty()) {
         Status status = co_await commit();
         if (status.ok()) status = save();
         if (!status.ok()) co_return status;
         REACHED("task-is-handed-over");
-        std::erase_if(tasks_, is_revoked);
+        tasks_.remove(revoked);
     }
     applied_ = orders;
     follow_missing();
     next_report_ = Instant();
     co_return Status();
+}
+
+// Returns the running tasks that are neither global nor in `kept`.
+TaskSet Worker::tasks_outside(const TaskSet& kept) const {
+    TaskSet others;
+    for (const auto& [id, task] : tasks_.all()) {
+        if (!global_ids_.contains(id) && !kept.contains(id)) others.insert(id);
+    }
+    return others;
 }
 
 // Has the restorer prepare the tasks that should run and do not.
@@ -212,12 +231,13 @@ void Worker::follow_missing() {
     (applied_.abort_count == report_.totals.abort_count ? missing : standby)
         .insert(applied_.active.begin(), applied_.active.end());
     if (applied_.number > 0) missing.insert(global_ids_.begin(), global_ids_.end());
-    std::erase_if(missing, [&](TaskId id) { return tasks_.contains(id); });
+    std::erase_if(missing, [&](TaskId id) { return tasks_.all().contains(id); });
     restorer_->follow(standby, missing, applied_.coordinator);
+    must_report_all_ = true;
 }
 
 void Worker::start_ready_tasks() {
-    const auto global = [this](std::size_t part) { return &tasks_.at({part, 0})->task(); };
+    const auto global = [this](std::size_t part) { return &tasks_.all().at({part, 0})->task(); };
     const auto speaks = [this] { return applied_.speaks_for_globals; };
     for (const bool is_global : {true, false}) {
         if (!is_global && !are_globals_ready()) return;
@@ -233,7 +253,7 @@ void Worker::start_ready_tasks() {
                                                         .global = global,
                                                         .speaks_for_globals = speaks};
             const TaskId id = start.id;
-            tasks_[id] = std::make_unique<ActiveTask>(surroundings, std::move(start));
+            tasks_.add(id, std::make_unique<ActiveTask>(surroundings, std::move(start)));
             next_report_ = Instant();
         }
     }
@@ -241,23 +261,26 @@ void Worker::start_ready_tasks() {
 
 bool Worker::are_globals_ready() const {
     return std::ranges::all_of(global_ids_, [&](TaskId id) {
-        const auto found = tasks_.find(id);
-        return found != tasks_.end() && found->second->has_caught_up();
+        const auto found = tasks_.all().find(id);
+        return found != tasks_.all().end() && found->second->has_caught_up();
     });
 }
 
-// Gives each task a turn, as far as time and memory allow. Returns true if there may be more to do.
+// Gives each task that is awake a turn, as far as time and memory allow. Returns true if there may
+// be more to do.
 bool Worker::process() {
     const Instant began = clock_.now();
     if (began >= next_beat_) {
         next_beat_ = began + std::min(context_.plan().beat, report_interval);
-        for (const auto& [id, task] : tasks_) task->beat();
+        tasks_.beat(began);
     }
+    tasks_.wake_readers_of(inputs_->with_records());
+    const auto& awake = tasks_.awake();
     bool has_worked = false;
-    auto next = tasks_.lower_bound(next_task_);
-    for (std::size_t count = 0; count < tasks_.size(); ++count, ++next) {
+    auto next = awake.lower_bound(next_task_);
+    for (std::size_t count = 0; count < awake.size(); ++count, ++next) {
         if (outbox_->is_full()) return false;
-        if (next == tasks_.end()) next = tasks_.begin();
+        if (next == awake.end()) next = awake.begin();
         next_task_ = {next->first.part, next->first.partition + 1};
         if (!next->second->work()) continue;
         has_worked = true;
@@ -265,23 +288,24 @@ bool Worker::process() {
     }
     // Inputs that wait must not take the memory from those that they wait for.
     if (!has_worked && (inputs_->is_full() || global_inputs_->is_full())) {
-        for (const auto& [id, task] : tasks_) task->shed();
+        for (const auto& [id, task] : awake) task->shed();
     }
     return has_worked;
 }
 
 void Worker::drop_tasks() {
     // The others refer to the global ones.
-    std::erase_if(tasks_, [&](const auto& entry) { return !global_ids_.contains(entry.first); });
-    tasks_.clear();
+    tasks_.remove(tasks_outside({}));
+    tasks_.remove(global_ids_);
 }
 
 Answer Worker::answer(TaskId task, const Query& query) {
-    const auto found = tasks_.find(task);
-    if (found == tasks_.end() || !found->second->has_caught_up()) {
+    const auto found = tasks_.all().find(task);
+    if (found == tasks_.all().end() || !found->second->has_caught_up()) {
         const bool is_coming = orders_.active.contains(task) || global_ids_.contains(task);
         return {is_coming && !is_stopping_ ? Answer::Kind::restoring : Answer::Kind::elsewhere};
     }
+    tasks_.wake(task);
     Answer answer = query_table(&found->second->task(), query);
     if (found->second->status().ok()) return answer;
     wake();
@@ -292,9 +316,10 @@ Answer Worker::answer(TaskId task, const Query& query) {
 
 io::Task<Status> Worker::commit_if_due() {
     const Instant now = clock_.now();
-    const bool is_short_of_memory = task_bytes() > task_budget() + excess_bytes_;
+    const bool is_short_of_memory = tasks_.state_bytes() > task_budget() + excess_bytes_;
     const auto any_task = [&](auto is_so) {
-        return std::ranges::any_of(tasks_, [&](const auto& entry) { return is_so(*entry.second); });
+        return std::ranges::any_of(tasks_.awake(),
+                                   [&](const auto& entry) { return is_so(*entry.second); });
     };
     const bool is_urgent =
         is_short_of_memory || any_task(std::mem_fn(&ActiveTask::is_commit_urgent));
@@ -316,13 +341,13 @@ io::Task<Status> Worker::commit_if_due() {
 
 io::Task<Status> Worker::commit() {
     const Instant began = clock_.now();
-    for (const auto& [id, task] : tasks_) task->flush();
+    for (const auto& [id, task] : tasks_.awake()) task->flush();
     Status status = check();
     if (status.ok()) status = co_await outbox_->delivered();
     if (!status.ok()) co_return status;
     if (context_.board->is_abandoned()) co_return tasks_lost();
     std::vector<client::CommittedPosition> positions;
-    for (const auto& [id, task] : tasks_) task->list_flushed(&positions);
+    for (const auto& [id, task] : tasks_.awake()) task->list_flushed(&positions);
     const bool has_positions = !positions.empty();
     if (has_positions && !context_.settings.commit_log.empty()) outbox_->log_commit(positions);
     if (has_positions) status = co_await commit_positions(std::move(positions));
@@ -332,7 +357,7 @@ io::Task<Status> Worker::commit() {
         status = co_await outbox_->producer().end_transaction(true, limit);
     }
     if (!status.ok()) co_return status;
-    for (const auto& [id, task] : tasks_) task->committed();
+    for (const auto& [id, task] : tasks_.awake()) task->committed();
     if (has_positions) failure_count_ = 0;
     next_report_ = Instant();
     if (!has_positions && global_ids_.empty()) co_return Status();
@@ -381,7 +406,11 @@ io::Task<Status> Worker::commit_positions(std::vector<client::CommittedPosition>
 // Saving many keys takes long, so it is then done less often.
 Status Worker::save() {
     const Instant began = clock_.now();
-    for (const auto& [id, task] : tasks_) PABAL_TRY(task->save());
+    for (const auto& [id, task] : tasks_.all()) {
+        if (task->is_saved()) continue;
+        tasks_.wake(id);
+        PABAL_TRY(task->save());
+    }
     const Duration took = clock_.now() - began;
     next_save_ =
         clock_.now() +
@@ -391,32 +420,26 @@ Status Worker::save() {
 
 Status Worker::shrink() {
     REACHED("state-is-evicted");
-    const std::size_t share = fair_share(state_sizes(), task_budget());
-    for (const auto& [id, task] : tasks_) PABAL_TRY(task->shrink(share));
-    excess_bytes_ = task_bytes() > task_budget() ? task_bytes() : 0;
-    return {};
-}
-
-std::vector<std::size_t> Worker::state_sizes() const {
     std::vector<std::size_t> sizes;
-    for (const auto& [id, task] : tasks_) task->list_sizes(&sizes);
-    return sizes;
-}
-
-std::size_t Worker::task_bytes() const {
-    const std::vector<std::size_t> sizes = state_sizes();
-    return std::reduce(sizes.begin(), sizes.end());
+    for (const auto& [id, task] : tasks_.all()) {
+        tasks_.wake(id);
+        task->list_sizes(&sizes);
+    }
+    const std::size_t share = fair_share(std::move(sizes), task_budget());
+    for (const auto& [id, task] : tasks_.awake()) PABAL_TRY(task->shrink(share));
+    excess_bytes_ = tasks_.state_bytes() > task_budget() ? tasks_.state_bytes() : 0;
+    return {};
 }
 
 // Tasks that restore get a quarter of the memory for state, and whatever the others leave.
 std::size_t Worker::task_budget() const {
     const std::size_t all = context_.budget.state_bytes;
-    return all - std::min(restorer_->state_bytes(), all / 4);
+    return all - std::min(restorer_bytes_, all / 4);
 }
 
 std::size_t Worker::restoring_budget() const {
     const std::size_t all = context_.budget.state_bytes;
-    return all - std::min(task_bytes(), all - all / 4);
+    return all - std::min(tasks_.state_bytes(), all - all / 4);
 }
 
 io::Task<void> Worker::replace_outbox() {
@@ -440,7 +463,7 @@ void Worker::purge_if_due() {
     if (clock_.now() < next_purge_) return;
     next_purge_ = clock_.now() + purge_interval;
     std::vector<client::CommittedPosition> consumed;
-    for (const auto& [id, task] : tasks_) task->list_consumed(&consumed);
+    for (const auto& [id, task] : tasks_.all()) task->list_consumed(&consumed);
     background_.start(purge(&inputs_->consumer().brokers(), std::move(consumed)));
 }
 
@@ -450,10 +473,10 @@ void Worker::tell_progress() {
     if (restorer_->is_releasing()) return;
     Progress progress{applied_.number, report_.totals.abort_count, restorer_->warm()};
     progress.is_running =
-        tasks_.size() == applied_.active.size() + global_ids_.size() && are_globals_ready();
+        tasks_.all().size() == applied_.active.size() + global_ids_.size() && are_globals_ready();
     progress.is_finished = progress.is_running && context_.settings.stops_at_end &&
                            std::ranges::all_of(applied_.active, [&](TaskId id) {
-                               return tasks_.at(id)->task().is_finished();
+                               return tasks_.all().at(id)->task().is_finished();
                            });
     if (progress == progress_) return;
     progress_ = progress;
@@ -463,13 +486,18 @@ void Worker::tell_progress() {
 
 void Worker::post_report() {
     next_report_ = clock_.now() + report_interval;
-    std::vector<TaskReport> tasks;
-    for (const auto& [id, task] : tasks_) tasks.push_back(task->report());
+    std::vector<TaskReport> tasks = std::exchange(task_reports_, {});
+    const bool has_all_tasks = std::exchange(must_report_all_, false);
+    if (has_all_tasks) {
+        tasks.clear();
+        for (const auto& [id, task] : tasks_.all()) tasks_.wake(id);
+    }
+    for (const auto& [id, task] : tasks_.awake()) tasks.push_back(task->report());
     restorer_->report(&tasks);
     report_.failed_commit_count = static_cast<std::size_t>(failure_count_);
-    report_.memory_bytes = task_bytes() + inputs_->fetched_bytes() +
+    report_.memory_bytes = tasks_.state_bytes() + inputs_->fetched_bytes() +
                            global_inputs_->fetched_bytes() + restorer_->memory_bytes();
-    context_.board->post(thread_, report_, std::move(tasks), clock_.now());
+    context_.board->post(thread_, report_, std::move(tasks), has_all_tasks, clock_.now());
 }
 
 }  // namespace pabal::application

@@ -10,8 +10,9 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
-#include "application/active_task.h"
+#include "application/active_tasks.h"
 #include "application/assignor.h"
 #include "application/context.h"
 #include "application/restorer.h"
@@ -66,9 +67,12 @@ public:
 
 private:
     io::Task<Status> turn();
+    bool is_steady() const;
+    bool restore();
     Status check();
     Status drop_globals(const Error& truncation);
     io::Task<Status> apply_orders();
+    TaskSet tasks_outside(const TaskSet& kept) const;
     void follow_missing();
     void start_ready_tasks();
     bool process();
@@ -79,8 +83,6 @@ private:
     io::Task<Status> commit_positions(std::vector<client::CommittedPosition> positions);
     Status save();
     Status shrink();
-    std::vector<std::size_t> state_sizes() const;
-    std::size_t task_bytes() const;
     std::size_t task_budget() const;
     std::size_t restoring_budget() const;
 
@@ -106,19 +108,23 @@ private:
     std::unique_ptr<Outbox> outbox_;
     client::TaskGroup background_;
     TaskSet global_ids_;
-    std::map<TaskId, std::unique_ptr<ActiveTask>> tasks_;  // Global ones too.
+    ActiveTasks tasks_;  // Global ones too.
     std::map<TaskId, Paces> paces_;
 
     Orders orders_;   // The latest.
     Orders applied_;  // Those that the tasks follow.
     Progress progress_;
     ThreadReport report_;
+    std::vector<TaskReport> task_reports_;  // Not posted yet. Later ones replace earlier ones.
+    bool must_report_all_ = false;          // The board may list tasks that are gone.
     TaskId next_task_;  // A turn begins with this task or the one after it.
     Instant next_beat_;
+    Instant next_restore_;
     Instant next_report_;
     Instant next_commit_;
     Instant next_save_;
     Instant next_purge_;
+    std::size_t restorer_bytes_ = 0;  // Of its state, after the last `restore`.
     std::size_t excess_bytes_ = 0;   // What the tasks took, if the last eviction did not suffice.
     int failure_count_ = 0;          // Since the last commit.
     io::Condition woken_;

@@ -132,12 +132,12 @@ def _feeding(
     task: TaskReport, names: set[str], partitions: dict[tuple[str, int], PartitionTime]
 ) -> Iterator[PartitionTime]:
     """The partitions that are not idle and whose rows can reach this task, of these sources."""
-    own = {(lane["topic"], lane["partition"]) for lane in task["lanes"]}
+    own = [(lane["topic"], lane["partition"]) for lane in task["lanes"]]
     repartitioned = names - {topic for topic, _ in own}
-    for key, partition in partitions.items():
+    for key in partitions if repartitioned else own:
         reaches = key[0] in repartitioned or key[0] in names and key in own
-        if reaches and partition.state != "idle":
-            yield partition
+        if reaches and partitions[key].state != "idle":
+            yield partitions[key]
 
 
 def _rank(partition: PartitionTime) -> datetime:

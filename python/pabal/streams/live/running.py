@@ -57,6 +57,7 @@ STOP_SECONDS = 30.0
 _BRIEF_SECONDS = 2.0  # After Ctrl-C, and for what need not succeed.
 _SIGNAL_SECONDS = 0.05  # How long a native wait may delay Ctrl-C.
 _WATCH_SECONDS = 1.0
+_WATCH_SECONDS_PER_TASK = 0.005  # A report of many tasks is costly, so it is made less often.
 ENDED = ("stopped", "failed")
 _WORKING = ("rebalancing", "running")
 
@@ -388,12 +389,15 @@ class Running(Connected):
 
     def _watch(self) -> None:
         """Log what a user who does not call `wait` would miss."""
-        watch = Watch(self.id)
+        watch, next_report = Watch(self.id), 0.0
         while self._core.wait_until_ended(_WATCH_SECONDS) not in ENDED and not self._is_stopped:
             self._core.outages.warn()
             if self._failures is not None:
                 self._failures.sum_up()
+            if monotonic() < next_report:
+                continue
             report = self._report()
+            next_report = monotonic() + len(report["tasks"]) * _WATCH_SECONDS_PER_TASK
             watch.look_at(report, self._stall(report), monotonic())
             watch.look_for_silence(report, monotonic())
         if self.state == "failed":
