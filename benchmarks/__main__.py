@@ -56,7 +56,7 @@ def parse_arguments() -> argparse.Namespace:
         "--short",
         action="store_true",
         help=f"short forms of {', '.join(page.SHORT_SECTIONS)}, in about ten minutes; "
-        "with the name streams, the table of the manual",
+        "with the name streams, the figures of the manual",
     )
     add(
         "--seconds",

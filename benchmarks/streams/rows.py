@@ -43,7 +43,7 @@ ROWS = {
 
 
 def run(options: Options) -> None:
-    """Prints each line as soon as it is measured. With --short, this is the manual's table."""
+    """Prints each line as soon as it is measured. The manual quotes those of --short."""
     names = options.select([name for name in ROWS if ROWS[name].short_count or not options.short])
     header = HEADER[:-1] if options.short else HEADER  # The goals are for the full sizes.
     loads = [os.getloadavg()[0]]

@@ -19,6 +19,13 @@ TEMPLATE = Path(__file__).with_name("template.txt")
 LABELS = {"rate": "throughput", "cost": "processor time"}
 PERCENTILES = {"p50": "p50", "p99": "p99", "p999": "p99.9"}
 MARGIN = 1.1  # Two runs of the same program differ by about this factor.
+# The typical loads that the README quotes, by row and figure.
+HEADLINES = {
+    ("Java producer", "cost"): "Under Kafka's Java producer at full speed, a pabal broker needs "
+    "**{} times the processor time** of a warm Kafka's.",
+    ("1 replica, 1,000 records/s", "p99"): "At 1,000 records a second, it has "
+    "**{} times the p99 latency**.",
+}
 
 
 @dataclass(frozen=True)
@@ -95,23 +102,13 @@ def percent(share: float) -> str:
 
 
 def _headline(brokers: Sequence[Result]) -> str:
-    warm = [one for one in brokers if one.peer and one.compiler_share < WARM_SHARE]
-    if not warm:
-        return "These figures contain no comparison with a warm Apache Kafka."
-
-    def span(figure: str) -> str:
-        medians = [median(ratios) for result in warm if (ratios := result.ratios(figure))]
-        ends = (_short(end(medians)) for end in (min, max)) if medians else ()
-        return " to ".join(dict.fromkeys(ends))
-
-    text = "With real clients, pabal's brokers need "
-    text += f"**{span('cost')} times the processor time** of a warm Kafka's"
-    if rates := span("rate"):
-        text += f", at **{rates} times the throughput**"
-    if tails := span("p99"):
-        text += f". At a fixed rate, they have **{tails} times the p99 latency**"
-    has_cold_rows = any(result.compiler_share >= WARM_SHARE for result in brokers)
-    return f"{text}." + " These ranges leave out the rows with †." * has_cold_rows
+    warm = {one.name: one for one in brokers if one.peer and one.compiler_share < WARM_SHARE}
+    sentences = [
+        sentence.format(_short(median(warm[name].ratios(figure))))
+        for (name, figure), sentence in HEADLINES.items()
+        if name in warm
+    ]
+    return " ".join(sentences) or "The typical loads were not compared with a warm Apache Kafka."
 
 
 def _warmth(results: Sequence[Result]) -> str:
