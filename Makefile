@@ -39,6 +39,7 @@ PYTEST = env -u PYTHONDONTWRITEBYTECODE $(BIN)/python -m pytest -n $$(($(JOBS) +
     --dist loadgroup --no-loadscope-reorder
 PYTEST_WITH_EXHAUSTIVE = $(PYTEST) -m ""
 SERVERS = $(CURDIR)/build/servers
+SPARK = build/pyspark-4.3.0
 MINUTES ?= 10
 SEEDED = PYTHONPATH=tests $(BIN)/python -m connect.seeded --minutes $(MINUTES)
 CONFIGURE = cmake -S . -G Ninja -DPython3_EXECUTABLE=$(shell $(PYTHON) -c 'import sys; print(sys.executable)')
@@ -53,7 +54,7 @@ SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
     sanitize-build check-all check-compilers check-wheels check-aarch64 check-databases check-seeds \
     check-faults check-exhaustive check-macos check-shop check-reports check-bare bench bench-short \
     bench-summary check-buckets lab sdist dist image check-image micromamba clean test-released \
-    image-libraries
+    image-libraries check-engines
 
 demo: $(VENV)/.demo $(PRODUCT)
 	$(BIN)/pabal demo
@@ -127,7 +128,7 @@ sanitize-build: build/.system-clang
 
 check-all: demo lint wheel test-all sanitize check-seeds check-wheels check-databases check-aarch64 \
     check-exhaustive check-macos check-compilers check-faults check-shop check-reports check-bare \
-    check-buckets check-image test-released
+    check-buckets check-image check-engines test-released
 
 check-exhaustive: databases $(VENV)/.test build/.tests
 	$(CTEST) build/release -L exhaustive
@@ -184,6 +185,10 @@ check-databases: $(addprefix $(SERVERS)/,postgresql-18 mysql-server-8.4 mysql-se
 # Backups in an S3 server that checks signatures.
 check-buckets: $(SERVERS)/seaweedfs-4 $(VENV)/.test $(VENV)/.installed
 	PABAL_WEED=$(SERVERS)/seaweedfs-4/bin/weed $(PYTEST_WITH_EXHAUSTIVE) tests/backups/bucket_test.py
+
+# The jobs of docs/guides/spark-and-flink.md, while brokers are killed.
+check-engines: $(SPARK) $(VENV)/.test-short $(PRODUCT)
+	PABAL_SPARK_HOME=$(CURDIR)/$(SPARK)/pyspark $(PYTEST_WITH_EXHAUSTIVE) -n 0 tests/ecosystem/engines_test.py
 
 # One test starts its own program again, which a process under qemu cannot do.
 check-aarch64: export GTEST_FILTER = -RocksStoreTest.a_killed_process_leaves_a_prefix_of_each_kind
@@ -251,6 +256,9 @@ micromamba:
 $(SERVERS)/%: | micromamba
 	micromamba create --yes --quiet --prefix $@ --override-channels --channel conda-forge \
 	    $$(echo $* | sed 's/-\([0-9.]*\)$$/=\1/') || { rm -rf $@; exit 1; }
+
+build/pyspark-%: | $(VENV)/.created
+	$(BIN)/pip install --quiet --no-compile --target $@ pyspark==$* || { rm -rf $@; exit 1; }
 
 $(VENV)/.created: build/.system
 	@echo "Creating the Python environment $(VENV)"
