@@ -1,6 +1,11 @@
 # Stops the build with one message that names every missing package of packages.txt, and the command
 # that installs them. It looks only for files, so it also works without a compiler.
 
+string(CONCAT PABAL_CONDA_ADVICE
+    "To get all that pabal needs from conda-forge, without root, run this in a fresh clone:\n"
+    "  micromamba create --file environment.yml\n"
+    "  micromamba run --name pabal pip install -v .")
+
 # pabal_require_packages(COMPILER [PREFIX...])
 function(pabal_require_packages compiler)
     list(APPEND CMAKE_PREFIX_PATH ${ARGN})
@@ -43,18 +48,15 @@ function(pabal_require_packages compiler)
         "pabal cannot be compiled, because these are missing:${files}\n"
         "Install them, and try again:\n"
         "  ${command}${packages}\n"
-        "If they are outside the system's folders, set CMAKE_PREFIX_PATH. Without root, install "
-        "micromamba or conda, and run `make clean build` in a clone of pabal.")
+        "If they are outside the system's folders, set CMAKE_PREFIX_PATH. ${PABAL_CONDA_ADVICE}")
 endfunction()
 
 # pabal_require_version(NAME VERSION OLDEST): the compiler would fail only after minutes.
 function(pabal_require_version name version oldest)
     if(version VERSION_LESS oldest)
         message(FATAL_ERROR
-            "pabal needs ${name} ${oldest} or newer, but this system has ${version}. To get all "
-            "that it needs from conda-forge, run this in a fresh clone of pabal:\n"
-            "  micromamba create --file environment.yml\n"
-            "  micromamba run --name pabal pip install .")
+            "pabal needs ${name} ${oldest} or newer, but this system has ${version}. "
+            "${PABAL_CONDA_ADVICE}")
     endif()
 endfunction()
 

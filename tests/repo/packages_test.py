@@ -55,6 +55,11 @@ def test_one_command_installs_everything_that_is_missing(tmp_path, manager, comm
     assert "gtest" not in error
 
 
+def test_a_user_without_root_is_told_how_to_install_with_pip(tmp_path):
+    error = failed_configuration(tmp_path, *bare_system(tmp_path), "-DSKBUILD=2")
+    assert re.search("without root.* micromamba run --name pabal pip install", error), error
+
+
 @pytest.mark.parametrize("hint", ["CMAKE_PREFIX_PATH", "OPENSSL_ROOT_DIR", "OpenSSL_ROOT"])
 @pytest.mark.parametrize("in_environment", [False, True])
 def test_a_library_under_a_prefix_is_not_called_missing(tmp_path, hint, in_environment):
