@@ -1,5 +1,5 @@
-# Makes the files of a release for a tag such as v1.2.3, and keeps them as artifacts. It publishes
-# nothing. This workflow passes actionlint, but it has never run.
+# Makes the files of a release for a tag such as v1.2.3, and attaches them to the repository's
+# release. Nothing goes to a package index. This workflow passes actionlint, but it has never run.
 name: Release files
 
 on:
@@ -48,3 +48,27 @@ jobs:
           name: dist-${{ matrix.processor }}
           path: dist/${{ matrix.files }}
           if-no-files-found: error
+
+  # A job of its own, so that the build and its dependencies get no token that can write.
+  attach:
+    needs: dist
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      contents: write
+    env:
+      GH_REPO: ${{ github.repository }}
+      GH_TOKEN: ${{ github.token }}
+    steps:
+      - uses: actions/download-artifact@v5
+        with:
+          path: dist
+          merge-multiple: true
+      # The release exists if the tag was made on its web page, or if this job runs again.
+      - name: Attach the files to the release
+        run: |
+          if gh release view "$GITHUB_REF_NAME" >/dev/null 2>&1; then
+            gh release upload "$GITHUB_REF_NAME" dist/pabal-* --clobber
+          else
+            gh release create "$GITHUB_REF_NAME" dist/pabal-* --verify-tag --notes "See docs/upgrading.md."
+          fi

@@ -4,15 +4,21 @@ from __future__ import annotations
 
 import email
 import json
+import os
 import platform
 import re
+import shutil
 import subprocess
 import sys
+import venv
 import zipfile
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+
+from changes import git
+from support.manual import blocks, read_page
 
 ROOT = Path(__file__).parents[2]
 
@@ -104,6 +110,36 @@ def test_the_programs_in_the_wheel_run(bare: Path) -> None:
             timeout=60,
         )
         assert re.fullmatch(rf"{program} \d+\.\d+\.\d+ \(commit \S+\)\n", done.stdout)
+
+
+def test_the_guides_recipe_for_ci_builds_the_wheel_once(wheel: Path, tmp_path: Path) -> None:
+    (recipe,) = (code for code in blocks(read_page("guides/install"), "sh") if "PABAL_URL" in code)
+    # In this repository, `make wheel` copies what the real one has built.
+    origin = tmp_path / "origin"
+    git(tmp_path, "init", "--initial-branch=pinned", str(origin))
+    (origin / "Makefile").write_text(f"wheel:\n\tmkdir dist && cp '{wheel}' dist\n")
+    git(origin, "add", ".")
+    author = ("-c", "user.name=Test", "-c", "user.email=test@example.org")
+    git(origin, *author, "commit", "--no-gpg-sign", "--message=Build")
+
+    def install_on(machine: Path) -> None:
+        venv.create(machine, symlinks=True)
+        variables = {
+            "HOME": tmp_path,
+            "TMPDIR": tmp_path,
+            "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
+            "PIP_PYTHON": machine,
+            "PIP_COMPILE": "no",
+            "PABAL_URL": origin,
+            "PABAL_COMMIT": "pinned",
+        }
+        subprocess.run(["sh", "-c", recipe], cwd=machine, env=variables, check=True)
+        version = subprocess.check_output([machine / "bin" / "pabal-server", "--version"], env={})
+        assert version.decode().split()[1] == wheel.name.split("-")[1]
+
+    install_on(tmp_path / "first")
+    shutil.rmtree(origin)
+    install_on(tmp_path / "second")
 
 
 def test_the_wheel_has_the_notebooks(bare: Path, tmp_path: Path) -> None:
