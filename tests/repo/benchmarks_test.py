@@ -178,6 +178,7 @@ def page_of_shards(folder: Path, *cells: str) -> str:
     return (folder / "figures.md").read_text(encoding="utf-8")
 
 
+@pytest.mark.exhaustive
 def test_one_and_two_shards_are_measured_beside_a_neighbour(tmp_path: Path) -> None:
     assert "(figures/neighbour.svg)" in page_of_shards(tmp_path, "neighbour")
 

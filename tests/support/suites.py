@@ -64,6 +64,13 @@ EXCEPT = (
     # A compiler.
     "broker/wrong_clock_test.py",
     "cluster/macos_test.py",
+    # Time: these are searches and matrices for features that also have short tests.
+    "client/copying_service_test.py::test_the_services_of_the_guides_",
+    "client/odd_arguments_test.py::test_odd_arguments_never_",
+    "explore/advice_holds_test.py::test_a_harder_task_",
+    "explore/advice_holds_test.py::test_a_higher_rate_",
+    "running/deployments_test.py::test_no_ending_",
+    "tables/every_reader_test.py::test_what_read_shows_",
 )
 LONG_MARKERS = {"exhaustive", "reference", "slow"}
 LONG_FIXTURES = {"kafka", "mariadb", "mypy", "old_kafka", "s3", "shared_postgres"}
