@@ -283,7 +283,9 @@ $(addprefix $(VENV)/.,cross demo dist lab lint test test-short wheel): $(VENV)/.
 	@touch $@
 
 # Sources that change during a build are newer than it: the mark gets the time at which it started.
-INSTALL = CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) $(BIN)/python cmake/install.py
+# build/release keeps its PABAL_WARNINGS. No target changes it, which would compile everything again.
+INSTALL = CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) $(BIN)/python cmake/install.py \
+    $(if $(PABAL_WARNINGS),-Ccmake.define.PABAL_WARNINGS=$(PABAL_WARNINGS))
 
 $(VENV)/.product: $(VENV)/.created $(SOURCES)
 	@touch $@.begun

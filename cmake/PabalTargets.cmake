@@ -2,9 +2,13 @@
 # cpp/README.md, checked here by the linker and in tests/repo/tidy_test.py by reading the includes.
 
 add_library(pabal_flags INTERFACE)
-target_compile_options(pabal_flags INTERFACE
-    -Wall -Wextra -Wpedantic -Wshadow -Wnon-virtual-dtor -Werror=return-type
-    -fno-strict-aliasing -fno-omit-frame-pointer)
+if(PABAL_WARNINGS)
+    target_compile_options(pabal_flags INTERFACE
+        -Wall -Wextra -Wpedantic -Wshadow -Wnon-virtual-dtor -Werror=return-type)
+else()
+    target_compile_options(pabal_flags INTERFACE -w)
+endif()
+target_compile_options(pabal_flags INTERFACE -fno-strict-aliasing -fno-omit-frame-pointer)
 # On aarch64, a multiplication and an addition would be fused, and round differently than on x86-64.
 target_compile_options(pabal_flags INTERFACE -ffp-contract=off)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")

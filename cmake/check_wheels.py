@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 import pwd
+import re
 import shutil
 import subprocess
 import sys
@@ -66,10 +67,17 @@ def check_sdist(work: Path) -> None:
         raise SystemExit("dist/ has no sdist: run `make sdist`")
     subprocess.run(["tar", "-xf", sdists[0]], cwd=work, check=True)
     (tree,) = work.iterdir()
-    # With the same relative paths as in the checkout, ccache finds the compiled core.
-    build_dir = "--config-settings=build-dir=build/release"
-    check_source(work / "venv", tree, build_dir, CCACHE_BASEDIR=str(tree))
+    # With the same relative paths and warnings as in the checkout, ccache finds the compiled core.
+    settings = ["build-dir=build/release", f"cmake.define.PABAL_WARNINGS={warnings_of_checkout()}"]
+    options = (f"--config-settings={setting}" for setting in settings)
+    check_source(work / "venv", tree, *options, CCACHE_BASEDIR=str(tree))
     check_commit(work / "venv")
+
+
+def warnings_of_checkout() -> str:
+    cache = ROOT / "build" / "release" / "CMakeCache.txt"
+    found = cache.exists() and re.search(r"PABAL_WARNINGS:\w+=(\w+)", cache.read_text("utf-8"))
+    return found[1] if found else "OFF"
 
 
 def check_source(venv: Path, *arguments: str | Path, **variables: str) -> None:
