@@ -8,7 +8,7 @@ function(pabal_extension target headers suffix component)
     file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
     set(cold
         bind_acls.cc bind_admin.cc bind_broker.cc bind_faults.cc bind_properties.cc
-        bind_security.cc
+        bind_security.cc module.cc options.cc
         streams/bind_application.cc streams/bind_plan.cc streams/expression_object.cc
         streams/report_object.cc streams/step_object.cc streams/table_page.cc)
     pabal_cold(${target} sources ${cold})

@@ -135,6 +135,19 @@ def test_records_reach_no_cold_function():
     assert not leaks, "\n".join(leaks)
 
 
+def test_the_messages_of_running_clients_are_not_cold():
+    binary = binary_of(CORE)
+    codecs = (
+        re.match(r"pabal::wire::(?:de|en)code\(.*::(\w+)Re(?:quest|sponse)\b", name)
+        for address, name in functions(binary.path, "Tt", "-C")
+        if binary.is_cold_at(address)
+    )
+    cold_apis = {codec[1] for codec in codecs if codec}
+    assert "CreateTopics" in cold_apis
+    frequent = re.compile("Acknowledge|Commit|Fetch|Heartbeat|InitProducerId|Metadata|Produce$|Txn")
+    assert list(filter(frequent.search, cold_apis)) == []
+
+
 def test_no_function_has_grown_huge_by_inlining():
     """One such function takes minutes to compile."""
     listing = output("nm", "-S", "-C", binary_of(CORE).path, binary_of(EXTENSION).path)

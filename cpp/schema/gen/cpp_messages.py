@@ -3,7 +3,7 @@
 from grammar import SCALARS
 from text import cpp_string, generated_from, snake
 
-PARTS = 14
+PARTS = 9
 NEVER = "never_flexible"
 VERSION = "[[maybe_unused]] int version"
 
@@ -22,6 +22,21 @@ SCALAR_TYPES = {
 }
 PLAIN_STRONG = {"TopicName", "GroupId", "TransactionalId"}  # Strings, which are std::string in C++.
 METHOD = {"bool": "boolean"}
+# The codecs of these APIs are cold code; see docs/decisions/0030.
+ADMIN_APIS = """
+    AddRaftVoter AlterClientQuotas AlterConfigs AlterPartitionReassignments AlterReplicaLogDirs
+    AlterShareGroupOffsets AlterUserScramCredentials AssignReplicasToDirs BrokerRegistration
+    ConsumerGroupDescribe ControllerRegistration CreateAcls CreateDelegationToken CreatePartitions
+    CreateTopics DeleteAcls DeleteGroups DeleteShareGroupOffsets DeleteShareGroupState
+    DeleteTopics DescribeAcls DescribeClientQuotas DescribeCluster DescribeConfigs
+    DescribeDelegationToken DescribeGroups DescribeLogDirs DescribeProducers DescribeQuorum
+    DescribeShareGroupOffsets DescribeTopicPartitions DescribeTransactions
+    DescribeUserScramCredentials ElectLeaders Envelope ExpireDelegationToken IncrementalAlterConfigs
+    ListConfigResources ListGroups ListPartitionReassignments ListTransactions OffsetDelete
+    ReadShareGroupStateSummary RemoveRaftVoter RenewDelegationToken ShareGroupDescribe
+    StreamsGroupDescribe StreamsGroupTopologyDescriptionUpdate UnregisterBroker UnregisterController
+    UpdateFeatures UpdateRaftVoter
+""".split()
 
 
 def header_path(message):
@@ -490,6 +505,9 @@ def outputs(apis, records):
         by_header.setdefault(header_path(message), []).append(message)
     for path, group in by_header.items():
         made[path] = header(group)
-    for index, part in enumerate(parts(messages, PARTS)):
+    cold = all_messages([api for api in apis if api.name in ADMIN_APIS], [])
+    hot = all_messages([api for api in apis if api.name not in ADMIN_APIS], records)
+    made["wire/admin_messages.inc"] = source(cold)
+    for index, part in enumerate(parts(hot, PARTS)):
         made[f"wire/messages_{index:02}.cc"] = source(part)
     return made
