@@ -4,6 +4,7 @@
 
 #include <cstring>
 
+#include "broker/fetch_sessions.h"
 #include "broker/routing.h"
 #include "broker/share_sessions.h"
 #include "runtime/coordinators/group_coordinator.h"
@@ -50,6 +51,7 @@ Connection::~Connection() {
 }
 
 void Connection::leave_shard() {
+    shared_.context->fetch_sessions.close_implicit(&peer_);
     if (long_frame_) shared_.budget->release(long_frame_->reserved_bytes);
     stream_->leave_shard();
 }
@@ -197,6 +199,7 @@ io::Task<std::optional<io::ShardId>> Connection::run() {
     }
     release_delayed();
     while (running_count_ > 0 || watching_) co_await changed_.wait(&shared_.context->clock);
+    shared_.context->fetch_sessions.close_implicit(&peer_);
     if (const std::uint64_t id = peer_.share_connection; id != 0) {
         shared_.context->siblings.notify(io::first_shard, [id](Context* first) {
             first->share_sessions->connection_closed(id);

@@ -5,8 +5,8 @@
 #include <set>
 #include <tuple>
 
+#include "broker/request.h"
 #include "io/gate.h"
-#include "wire/fetch.h"
 
 namespace pabal::broker {
 namespace {
@@ -14,8 +14,23 @@ namespace {
 // A session can be evicted when it is unused for this time. A larger session can replace it only
 // after it has reached this age.
 constexpr Duration eviction_age = Duration::seconds(120);
+// Implicit sessions take no slots, which would be missing for clients that ask for a session. The
+// number of slots only scales their memory: a partition takes about 300 bytes.
+constexpr std::size_t implicit_partitions_per_slot = 250;
 
 }  // namespace
+
+BrokerId follower_of(const wire::FetchRequest& request, int version) {
+    const auto id = version >= 15 ? request.replica_state.replica_id : request.replica_id;
+    return id >= BrokerId(0) ? id : no_broker;
+}
+
+bool FetchedPartition::is_quiet_for(const wire::FetchRequest::FetchPartition& requested) const {
+    return sent_is_lasting && !pending_ && reported_ == Reported::nothing &&
+           fetch_offset == requested.fetch_offset && max_bytes == requested.partition_max_bytes &&
+           current_leader_epoch == requested.current_leader_epoch &&
+           last_fetched_epoch == requested.last_fetched_epoch;
+}
 
 void FetchedPartition::partition_changed(bool wake) {
     if (!home_ || home_->shard() == shard) return session_->add_pending(this, wake);
@@ -28,7 +43,7 @@ void FetchedPartition::partition_changed(bool wake) {
 }
 
 void FetchedPartition::watch(runtime::Partition* found, Interest interest) {
-    reported_ = Reported::nothing;
+    reported_.store(Reported::nothing, std::memory_order_relaxed);
     if (found == partition.get()) return;
     unobserve();
     partition = found ? found->shared_from_this() : nullptr;
@@ -112,6 +127,80 @@ bool FetchSession::remove(std::string_view topic_name, const TopicId& topic_id,
     return true;
 }
 
+// Clients repeat their order of partitions, or rotate it.
+FetchedPartition* FetchSession::find(std::string_view topic_name, const TopicId& topic_id,
+                                     PartitionIndex index) {
+    FetchedPartition* partition = next_place_ < order_.size() ? order_[next_place_] : nullptr;
+    const bool is_next =
+        partition && partition->index == index &&
+        (uses_topic_ids_ ? partition->topic_id == topic_id : partition->topic_name == topic_name);
+    if (!is_next) {
+        const auto found = partitions_.find(key_of(topic_name, topic_id, index));
+        if (found == partitions_.end()) return nullptr;
+        partition = found->second.get();
+        next_place_ = partition->place_;
+    }
+    ++next_place_;
+    return partition;
+}
+
+FetchedPartition* FetchSession::add_requested(const wire::FetchRequest::FetchTopic& topic,
+                                              const wire::FetchRequest::FetchPartition& requested) {
+    auto* partition = add(topic.topic, topic.topic_id, requested.partition);
+    partition->fetch_offset = requested.fetch_offset;
+    partition->max_bytes = requested.partition_max_bytes;
+    partition->current_leader_epoch = requested.current_leader_epoch;
+    partition->last_fetched_epoch = requested.last_fetched_epoch;
+    partition->log_start_offset = requested.log_start_offset;
+    partition->position_is_new = true;
+    // A follower ignores the response to an outdated request, so these values must be sent again.
+    if (requested.log_start_offset >= Offset(0)) {
+        partition->sent_high_watermark = Offset(-1);
+        partition->sent_log_start_offset = Offset(-1);
+    }
+    return partition;
+}
+
+void FetchSession::update(const wire::FetchRequest& request) {
+    for (const auto& topic : request.topics) {
+        for (const auto& requested : topic.partitions) add_requested(topic, requested);
+    }
+    for (const auto& topic : request.forgotten_topics_data) {
+        for (const auto index : topic.partitions) remove(topic.topic, topic.topic_id, index);
+    }
+}
+
+void FetchSession::replace(const wire::FetchRequest& request) {
+    std::vector<FetchedPartition*> named;
+    named.reserve(size());
+    for (const auto& topic : request.topics) {
+        for (const auto& requested : topic.partitions) {
+            FetchedPartition* partition = find(topic.topic, topic.topic_id, requested.partition);
+            if (!partition || !partition->is_quiet_for(requested))
+                partition = add_requested(topic, requested);
+            if (!std::exchange(partition->named_, true)) named.push_back(partition);
+        }
+    }
+    if (named.size() < size()) remove_unnamed();
+    order_ = std::move(named);
+    for (std::size_t i = 0; i < order_.size(); ++i) {
+        order_[i]->place_ = i;
+        order_[i]->named_ = false;
+    }
+}
+
+// Leaves `order_` to the caller.
+void FetchSession::remove_unnamed() {
+    std::vector<FetchedPartition*> unnamed = in_order();
+    std::erase_if(unnamed, [](const FetchedPartition* each) { return each->named_; });
+    std::erase_if(changed_, [](const FetchedPartition* each) { return !each || !each->named_; });
+    let_go(unnamed);
+    for (FetchedPartition* each : unnamed) {
+        remove_pending(each);
+        partitions_.erase(partitions_.find(key_of(each->topic_name, each->topic_id, each->index)));
+    }
+}
+
 const std::vector<FetchedPartition*>& FetchSession::in_order() {
     if (order_holes_ > 0) {
         std::erase(order_, nullptr);
@@ -156,6 +245,14 @@ void FetchSession::move_to_end(FetchedPartition* partition) {
     partition->previous_ = pending_last_;
     pending_last_->next_ = partition;
     pending_last_ = partition;
+}
+
+void FetchSession::sort_pending() {
+    if (pending_first_ == pending_last_) return;
+    std::vector<FetchedPartition*> pending;
+    for (FetchedPartition* each = pending_first_; each; each = each->next_) pending.push_back(each);
+    std::ranges::sort(pending, {}, &FetchedPartition::place_);
+    for (FetchedPartition* each : pending) move_to_end(each);
 }
 
 std::vector<FetchedPartition*> FetchSession::take_changed() {
@@ -249,6 +346,34 @@ void FetchSessions::close(std::int32_t id) {
 bool FetchSessions::contains(std::int32_t id, std::string_view principal) const {
     const auto found = sessions_.find(id);
     return found != sessions_.end() && found->second->principal == principal;
+}
+
+std::shared_ptr<FetchSession> FetchSessions::take_implicit(Peer* peer,
+                                                           const wire::FetchRequest& request,
+                                                           int version, io::Mailbox* mailbox) {
+    std::shared_ptr<FetchSession> session = peer->implicit_session;
+    close_implicit(peer);
+    FetchSession::Terms terms{version, request.isolation_level, follower_of(request, version),
+                              request.rack_id};
+    if (!session || session->terms_ != terms) {
+        session = std::make_shared<FetchSession>(version >= 13, mailbox);
+        session->terms_ = std::move(terms);
+    }
+    session->replace(request);
+    return session;
+}
+
+void FetchSessions::keep_implicit(Peer* peer, std::shared_ptr<FetchSession> session) {
+    close_implicit(peer);
+    if (implicit_partition_count_ + session->size() > max_sessions_ * implicit_partitions_per_slot)
+        return;
+    implicit_partition_count_ += session->size();
+    peer->implicit_session = std::move(session);
+}
+
+void FetchSessions::close_implicit(Peer* peer) {
+    if (const auto closed = std::exchange(peer->implicit_session, nullptr))
+        implicit_partition_count_ -= closed->size();
 }
 
 void FetchSessions::name_partitions(std::string_view principal, wire::FetchRequest* request) const {

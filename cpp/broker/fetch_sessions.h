@@ -2,9 +2,11 @@
 // fetches, so that requests and responses contain only partitions that changed. Its partitions
 // observe their logs, and those with something to send are on a list, the pending partitions.
 // Therefore a fetch of 10,000 idle partitions costs nothing while it waits. A fetch without a
-// session uses a temporary one. Lives on the shard of its connection.
+// session uses an implicit one, which its connection keeps for the next fetch. Lives on the shard
+// of its connection.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -20,16 +22,18 @@
 #include "io/mailbox.h"
 #include "metadata/acls.h"
 #include "runtime/partitions/partition.h"
+#include "wire/fetch.h"
 
 namespace pabal::io {
 class Gate;
 }
-namespace pabal::wire {
-struct FetchRequest;
-}
 namespace pabal::broker {
 
 class FetchSession;
+struct Peer;
+
+// Returns the id of the follower that sends the request, or -1 for a consumer.
+BrokerId follower_of(const wire::FetchRequest& request, int version);
 
 // What a session remembers about one partition's requests and responses.
 struct FetchPosition {
@@ -44,6 +48,8 @@ struct FetchPosition {
     // The values in the latest response; -1 if the next response must include the partition.
     Offset sent_high_watermark{-1};
     Offset sent_log_start_offset{-1};
+    Offset sent_last_stable_offset{-1};
+    bool sent_is_lasting = false;  // They hold until the partition reports a change.
 };
 
 // One partition of a session. It is pending, a member of the session's list, while the next
@@ -64,6 +70,8 @@ public:
     std::shared_ptr<runtime::Partition> partition;
     // Reports the next change of `found`, which may be null, to the session. Called for each read.
     void watch(runtime::Partition* found, Interest interest);
+    // Returns whether the latest response, which had no records, also answers `requested`.
+    bool is_quiet_for(const wire::FetchRequest::FetchPartition& requested) const;
 
     // Bytes that the waiting fetch found at its last read of this partition.
     std::int64_t available_bytes = 0;
@@ -72,9 +80,10 @@ private:
     friend class FetchSession;
     void partition_changed(bool wake) override;
 
-    // What the reading shard has sent to the session since its last read.
+    // What the reading shard has sent to the session since its last read. The session's shard reads
+    // it too, because a request can overtake the report of a write that was acknowledged.
     enum class Reported : std::uint8_t { nothing, change, wake };
-    Reported reported_ = Reported::nothing;
+    std::atomic<Reported> reported_ = Reported::nothing;
     io::Mailbox* home_ = nullptr;  // Of the session's shard.
 
     FetchSession* session_ = nullptr;  // Null once the partition is removed.
@@ -84,6 +93,7 @@ private:
     FetchedPartition* next_ = nullptr;
     bool pending_ = false;
     bool changed_ = false;  // Changed since the last call of take_changed.
+    bool named_ = false;    // By the request that `replace` is applying.
 };
 
 class FetchSession {
@@ -106,8 +116,16 @@ public:
     FetchedPartition* add(std::string_view topic_name, const TopicId& topic_id,
                           PartitionIndex index);
     bool remove(std::string_view topic_name, const TopicId& topic_id, PartitionIndex index);
+    // Returns null if there is no such partition. Fastest for the successor of the last one found.
+    FetchedPartition* find(std::string_view topic_name, const TopicId& topic_id,
+                           PartitionIndex index);
 
-    // Returns all partitions, in the order in which they were added.
+    // Applies an incremental request.
+    void update(const wire::FetchRequest& request);
+    // Takes the partitions of a full request, in its order. Those that are not quiet are pending.
+    void replace(const wire::FetchRequest& request);
+
+    // Returns all partitions, in the order of the last full request, then of their addition.
     const std::vector<FetchedPartition*>& in_order();
 
     // The pending partitions, in the order in which they should be served.
@@ -121,6 +139,8 @@ public:
     static bool has_changed(const FetchedPartition* partition) { return partition->changed_; }
     // Moves a partition that was served behind the others, so that all get their turn.
     void move_to_end(FetchedPartition* partition);
+    // Puts the pending partitions into the order of `in_order`.
+    void sort_pending();
 
     // Returns the partitions that changed since the last call.
     std::vector<FetchedPartition*> take_changed();
@@ -139,6 +159,14 @@ public:
 private:
     friend class FetchSessions;
     friend class FetchedPartition;
+    // What the answer for a partition depends on, besides its position and the client's rights.
+    struct Terms {
+        int version = 0;
+        std::int8_t isolation_level = 0;
+        BrokerId replica_id = no_broker;
+        std::string rack_id;
+        bool operator==(const Terms&) const = default;
+    };
     struct Key {
         std::string_view name;  // Refers to FetchedPartition::topic_name; empty with topic ids.
         TopicId id;
@@ -149,11 +177,15 @@ private:
         std::size_t operator()(const Key& key) const;
     };
     Key key_of(std::string_view topic_name, const TopicId& topic_id, PartitionIndex index) const;
+    FetchedPartition* add_requested(const wire::FetchRequest::FetchTopic& topic,
+                                    const wire::FetchRequest::FetchPartition& requested);
+    void remove_unnamed();
     void add_pending(FetchedPartition* partition, bool wake = true);
     void unlink(FetchedPartition* partition);
     void let_go(const std::vector<FetchedPartition*>& partitions);
 
     io::Mailbox* mailbox_;
+    Terms terms_;  // Of an implicit session.
     std::int32_t id_ = 0;
     std::int32_t epoch_ = 1;
     bool uses_topic_ids_;
@@ -163,6 +195,7 @@ private:
     std::unordered_map<Key, std::shared_ptr<FetchedPartition>, KeyHash> partitions_;
     std::vector<FetchedPartition*> order_;  // Null for removed partitions.
     std::size_t order_holes_ = 0;
+    std::size_t next_place_ = 0;  // Where `find` looks first.
     FetchedPartition* pending_first_ = nullptr;
     FetchedPartition* pending_last_ = nullptr;
     std::vector<FetchedPartition*> changed_;  // Null for removed partitions.
@@ -194,6 +227,15 @@ public:
     void close_all() { sessions_.clear(); }
     bool contains(std::int32_t id, std::string_view principal) const;
 
+    // Returns the implicit session for a full fetch: the connection's last one, if that was read in
+    // the same way, or else a new one.
+    std::shared_ptr<FetchSession> take_implicit(Peer* peer, const wire::FetchRequest& request,
+                                                int version, io::Mailbox* mailbox);
+    // Leaves it with the connection, unless the shard's connections keep too many partitions.
+    void keep_implicit(Peer* peer, std::shared_ptr<FetchSession> session);
+    // Must be called before the connection ends or leaves this shard.
+    void close_implicit(Peer* peer);
+
     // Adds to a request the partitions that it only implies by its session.
     void name_partitions(std::string_view principal, wire::FetchRequest* request) const;
 
@@ -217,6 +259,7 @@ private:
     Prng random_;
     std::map<std::int32_t, std::shared_ptr<FetchSession>> sessions_;
     std::uint64_t evicted_count_ = 0;
+    std::size_t implicit_partition_count_ = 0;
 };
 
 }  // namespace pabal::broker

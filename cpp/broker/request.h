@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -24,6 +25,7 @@
 
 namespace pabal::broker {
 
+class FetchSession;
 class Login;
 
 // Decides which APIs a listener serves.
@@ -45,6 +47,8 @@ struct Peer {
     std::optional<group::LastHeartbeat> group_heartbeat;
     FirstHeartbeat first_heartbeat;
     std::uint64_t share_connection = 0;  // Set once it has opened a share session.
+    // That of its last full fetch. Only FetchSessions sets it.
+    std::shared_ptr<FetchSession> implicit_session;
     Affinity affinity;
     AppendLane append_lane;
     Gathering gathering;

@@ -4,6 +4,7 @@
 
 #include "broker/context.h"
 #include "broker/faults/subjects.h"
+#include "broker/fetch_sessions.h"
 #include "metadata/cluster_image.h"
 #include "wire/consumer_group_heartbeat.h"
 #include "wire/consumer_protocol.h"
@@ -60,11 +61,20 @@ void FactFinder::note_request() {
     visit_joining(exchange,
                   [&](const auto& request, const auto&) { joining_ = membership_in(request); });
     if (joining_) note(*joining_);
-    if (wire::ApiKey{call_->request.api_key} != wire::ApiKey::fetch) return;
-    shared_->subjects_of(call_->request.api_key)
-        .visit_request(exchange, [&](const Subject& subject) {
-            note_partition(ClientFact::Kind::fetched, subject);
-        });
+    const auto* fetch = exchange.messages<wire::FetchRequest, wire::FetchResponse>();
+    if (!fetch) return;
+    FetchSession* last = call_->request.peer->implicit_session.get();
+    for (const auto& [name, id, partitions] : fetch->request.topics) {
+        for (const auto& requested : partitions) {
+            // The connection's last fetch has noted the same fact.
+            const auto* known = last ? last->find(name, id, requested.partition) : nullptr;
+            if (known && known->is_quiet_for(requested)) continue;
+            note_partition(ClientFact::Kind::fetched, {.topic = name,
+                                                       .topic_id = id,
+                                                       .partition = requested.partition.value(),
+                                                       .offset = requested.fetch_offset.value()});
+        }
+    }
 }
 
 void FactFinder::note_response(const LoggedRequest& logged) {

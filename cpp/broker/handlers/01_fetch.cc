@@ -7,7 +7,7 @@
 //
 // A fetch waits in its session until min_bytes can be read, an error occurs, or max_wait_ms has
 // passed. A partition that changes becomes pending in the session, and only pending partitions are
-// read, each on its own shard.
+// read, each on its own shard. For the others, a full response repeats what the last one said.
 //
 // A follower's fetch tells the leader which records the follower holds, reads up to the log end
 // offset, and waits for appends. Its wait also ends when the follower sends another request. If the
@@ -44,6 +44,7 @@ struct Found {
     runtime::ReadOutcome outcome{};
     bool urgent = false;    // The response must not wait.
     bool elsewhere = true;  // Not read yet, or asked of a shard that does not own it.
+    bool lasting = false;   // The outcome holds until the partition reports a change.
     ErrorCode refusal = ErrorCode::none;
 };
 
@@ -64,27 +65,19 @@ public:
         max_bytes_ = std::clamp(message.max_bytes, 0, context->partitions.fetch_max_bytes());
         min_bytes_ = std::min(message.min_bytes, max_bytes_);
         is_extended_ = message.is_extended;
+        requested_ = message.topics;
     }
 
-    // Returns the follower's id, or -1 for a consumer.
-    static BrokerId follower_of(const wire::FetchRequest& message, int version) {
-        const auto id = version >= 15 ? message.replica_state.replica_id : message.replica_id;
-        return id >= BrokerId(0) ? id : no_broker;
-    }
     bool is_follower() const { return follower_.follower != no_broker; }
 
     // Reads the records for the response, within the limits of the request.
     io::Task<void> read_all() {
         found_.clear();
         for (auto* partition : session_->take_changed()) partition->available_bytes = 0;
-        if (full_) {
-            found_.reserve(session_->size());
-            for (auto* partition : session_->in_order()) found_.push_back({partition});
-        } else {
-            for (auto* partition = session_->first_pending(); partition;
-                 partition = FetchSession::next_pending(partition))
-                found_.push_back({partition});
-        }
+        if (full_) session_->sort_pending();
+        for (auto* partition = session_->first_pending(); partition;
+             partition = FetchSession::next_pending(partition))
+            found_.push_back({partition});
         co_await read_found();
         bytes_ = 0;
         respond_now_ = false;
@@ -121,43 +114,65 @@ public:
     bool is_held_back() const { return is_held_back_; }
     void drop_found() { found_.clear(); }
 
-    // Moves the records into the response. Leaves out partitions that did not change.
+    // Whether this broker has all partitions, and the client may read them.
+    bool has_found_all() const {
+        return std::ranges::all_of(found_,
+                                   [](const Found& found) { return found.partition->observes; });
+    }
+
+    // Moves the records into the response. Unless it is full, leaves out unchanged partitions.
     void answer(wire::FetchResponse* response) {
-        if (full_ && !session_->uses_topic_ids()) response->responses.reserve(4);
-        std::uint64_t bytes_out = 0;
-        for (Found& found : found_) {
-            FetchedPartition* partition = found.partition;
-            runtime::ReadOutcome& outcome = found.outcome;
-            bytes_out += outcome.records.size();
-            if (outcome.throttled) {
-                context_->partitions.leader_quota().record(outcome.records.size(),
-                                                           context_->clock.now());
-            }
-            const bool has_records = !outcome.records.empty();
-            const bool failed = outcome.error != ErrorCode::none;
-            const bool more =
-                !failed && !outcome.diverging &&
-                (outcome.held_back || partition->fetch_offset < outcome.readable_end);
-            const bool include = full_ || has_records || failed || outcome.diverging ||
-                                 outcome.preferred_read_replica != no_broker ||
-                                 outcome.high_watermark != partition->sent_high_watermark ||
-                                 outcome.log_start_offset != partition->sent_log_start_offset;
-            // After an error, the next successful response must include the partition.
-            const bool resend = failed || outcome.diverging;
-            partition->sent_high_watermark = resend ? Offset(-1) : outcome.high_watermark;
-            partition->sent_log_start_offset = outcome.log_start_offset;
-            if (has_records) {
-                session_->move_to_end(partition);
-                request_->peer->affinity.used(partition->shard);
-            } else if (!failed && !more && !FetchSession::has_changed(partition)) {
-                session_->remove_pending(partition);
-            }
-            if (include) write(partition, &outcome, response);
+        if (!full_) {
+            for (Found& found : found_) answer_read(found, response);
+            return;
         }
-        context_->partitions.count_out(bytes_out);
+        response->responses.reserve(requested_.size());
+        auto next_read = found_.begin();
+        runtime::ReadOutcome quiet;
+        for (FetchedPartition* partition : session_->in_order()) {
+            if (next_read != found_.end() && next_read->partition == partition) {
+                answer_read(*next_read++, response);
+                continue;
+            }
+            quiet.high_watermark = partition->sent_high_watermark;
+            quiet.last_stable_offset = partition->sent_last_stable_offset;
+            quiet.log_start_offset = partition->sent_log_start_offset;
+            write(partition, &quiet, response);
+        }
     }
 
 private:
+    void answer_read(Found& found, wire::FetchResponse* response) {
+        FetchedPartition* partition = found.partition;
+        runtime::ReadOutcome& outcome = found.outcome;
+        context_->partitions.count_out(outcome.records.size());
+        if (outcome.throttled) {
+            context_->partitions.leader_quota().record(outcome.records.size(),
+                                                       context_->clock.now());
+        }
+        const bool has_records = !outcome.records.empty();
+        const bool failed = outcome.error != ErrorCode::none;
+        const bool more = !failed && !outcome.diverging &&
+                          (outcome.held_back || partition->fetch_offset < outcome.readable_end);
+        const bool include = full_ || has_records || failed || outcome.diverging ||
+                             outcome.preferred_read_replica != no_broker ||
+                             outcome.high_watermark != partition->sent_high_watermark ||
+                             outcome.log_start_offset != partition->sent_log_start_offset;
+        // After an error, the next successful response must include the partition.
+        const bool resend = failed || outcome.diverging;
+        partition->sent_high_watermark = resend ? Offset(-1) : outcome.high_watermark;
+        partition->sent_log_start_offset = outcome.log_start_offset;
+        partition->sent_last_stable_offset = outcome.last_stable_offset;
+        partition->sent_is_lasting = found.lasting && !resend;
+        if (has_records) {
+            session_->move_to_end(partition);
+            request_->peer->affinity.used(partition->shard);
+        } else if (!failed && !more && !FetchSession::has_changed(partition)) {
+            session_->remove_pending(partition);
+        }
+        if (include) write(partition, &outcome, response);
+    }
+
     void count(const Found& found) {
         const auto size = static_cast<std::int64_t>(found.outcome.records.size());
         bytes_ += size - std::exchange(found.partition->available_bytes, size);
@@ -248,8 +263,13 @@ private:
     void read_one(const Context& owner, Found* found, std::int64_t* bytes) const {
         const auto left = static_cast<std::int32_t>(std::max<std::int64_t>(max_bytes_ - *bytes, 0));
         found->outcome.error = resolve(owner, found);
-        if (found->outcome.error == ErrorCode::none)
+        if (found->outcome.error == ErrorCode::none) {
             found->outcome = read(owner, *found->partition, left, *bytes == 0);
+            // A partition reports neither that a nearer replica has caught up, nor that it is a
+            // follower with damage. A follower's fetch must reach it each time.
+            found->lasting =
+                !is_follower() && rack_.empty() && found->partition->partition->leads();
+        }
         found->urgent = is_urgent(*found->partition, found->outcome);
         *bytes += static_cast<std::int64_t>(found->outcome.records.size());
     }
@@ -349,6 +369,8 @@ private:
             auto& topic = topics.emplace_back();
             topic.topic = fetched->topic_name;
             topic.topic_id = fetched->topic_id;
+            if (full_ && topics.size() <= requested_.size())
+                topic.partitions.reserve(requested_[topics.size() - 1].partitions.size());
         }
         auto& data = topics.back().partitions.emplace_back();
         data.partition_index = fetched->index;
@@ -391,6 +413,7 @@ private:
     RequestContext* request_;
     const Access* access_;
     FetchSession* session_;
+    std::span<const wire::FetchRequest::FetchTopic> requested_;
     bool full_;  // The response contains all partitions, not only those that changed.
     bool is_extended_ = false;  // The request asks for pabal's own fields.
     Isolation isolation_;
@@ -404,26 +427,6 @@ private:
     bool respond_now_ = false;
     bool is_held_back_ = false;
 };
-
-void add_requested(const wire::FetchRequest& message, FetchSession* session) {
-    for (const auto& topic : message.topics) {
-        for (const auto& requested : topic.partitions) {
-            auto* partition = session->add(topic.topic, topic.topic_id, requested.partition);
-            partition->fetch_offset = requested.fetch_offset;
-            partition->max_bytes = requested.partition_max_bytes;
-            partition->current_leader_epoch = requested.current_leader_epoch;
-            partition->last_fetched_epoch = requested.last_fetched_epoch;
-            partition->log_start_offset = requested.log_start_offset;
-            partition->position_is_new = true;
-            // A follower ignores the response to an outdated request, so these values must be sent
-            // again.
-            if (requested.log_start_offset >= Offset(0)) {
-                partition->sent_high_watermark = Offset(-1);
-                partition->sent_log_start_offset = Offset(-1);
-            }
-        }
-    }
-}
 
 // Brings a session here that another shard has, because the client's connection was there.
 io::Task<void> claim_session(Context* context, std::int32_t id, std::string principal) {
@@ -483,8 +486,6 @@ io::Task<wire::FetchResponse> handle_fetch(Context* context, RequestContext* req
     bool full = true;
     if (message.session_epoch == initial_epoch || message.session_epoch == final_epoch) {
         if (message.session_id != 0) sessions.close(message.session_id);
-        session = std::make_shared<FetchSession>(by_id, context->siblings.mailbox());
-        add_requested(message, session.get());
     } else {
         auto continued = sessions.resume(message.session_id, message.session_epoch, by_id, now);
         if (continued.error != ErrorCode::none) {
@@ -493,21 +494,21 @@ io::Task<wire::FetchResponse> handle_fetch(Context* context, RequestContext* req
             co_return response;
         }
         session = std::move(continued.session);
-        add_requested(message, session.get());
-        for (const auto& topic : message.forgotten_topics_data) {
-            for (const auto index : topic.partitions)
-                session->remove(topic.topic, topic.topic_id, index);
-        }
+        session->update(message);
         full = session->size() == 0;
         if (full) sessions.close(session->id());
     }
     const bool continues = !full;
-    const auto epoch = session->epoch();
     if (request->throttle > Duration()) {
         if (continues) response.session_id = session->id();
         co_return response;
     }
 
+    if (!session) {
+        session = sessions.take_implicit(request->peer, message, request->version,
+                                         context->siblings.mailbox());
+    }
+    const auto epoch = session->epoch();
     if (access.is_restricted()) session->judge_by(access.image().acls());
     Fetch fetch(context, request, &access, session.get(), message, full);
     co_await fetch.read_all();
@@ -543,6 +544,8 @@ io::Task<wire::FetchResponse> handle_fetch(Context* context, RequestContext* req
         session->principal = principal;
         response.session_id = sessions.keep(session, context->clock.now());
     }
+    // Made-up partitions must not take memory beyond their request.
+    if (session->id() == 0 && fetch.has_found_all()) sessions.keep_implicit(request->peer, session);
     co_return response;
 }
 
