@@ -58,6 +58,13 @@ Status ShareRequest::check_readable(const TopicPartition& id) const {
     return Status();
 }
 
+bool ShareRequest::note_rights() {
+    if (!access_.is_restricted()) return false;
+    if (request_->peer->share_connection != session_->connection) return true;
+    const metadata::Acls& acls = access_.image().acls();
+    return !acls.is_copy_of(std::exchange(session_->judged_by, acls));
+}
+
 Error ShareRequest::route(Part* part, Split* split) const {
     // The metadata has the partition, so if this broker lacks it, others hold it.
     split->add(context_->partitions.topic(part->id.topic), part->id.partition, part);

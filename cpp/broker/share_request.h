@@ -61,6 +61,8 @@ public:
     std::map<TopicPartition, Part>& parts() { return parts_; }
     // Returns why the client may not read the partition, or why there is none.
     Status check_readable(const TopicPartition& id) const;
+    // Returns whether the client may have other rights than the session's previous fetch had.
+    bool note_rights();
 
     // Applies the acknowledgements, and ends when they are stored.
     io::Task<void> acknowledge();

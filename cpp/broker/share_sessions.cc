@@ -8,7 +8,7 @@ namespace pabal::broker {
 namespace {
 
 void end_share_fetch(ShareSession* session) {
-    if (const auto wakeup = std::exchange(session->wakeup, nullptr)) wakeup->ring();
+    if (const auto wakeup = std::exchange(session->watch->wakeup, nullptr)) wakeup->ring();
 }
 
 }  // namespace
@@ -27,12 +27,14 @@ Result<ShareSessions::Pointer> ShareSessions::open(const std::string& group,
         session->group = group;
         session->member = member;
         session->holder = ++last_id_;
+        session->watch = std::make_shared<runtime::ShareWatch>();
     }
     if (*connection == 0) *connection = ++last_id_;
     end_share_fetch(session.get());
     session->connection = *connection;
     session->next_epoch = 1;
     session->partitions.clear();
+    session->watch->pending.clear();
     return session;
 }
 

@@ -12,10 +12,11 @@
 
 #include "base/ids.h"
 #include "base/result.h"
+#include "metadata/acls.h"
 #include "share/deliveries.h"
 
 namespace pabal::runtime {
-struct Wakeup;
+struct ShareWatch;
 }
 
 namespace pabal::broker {
@@ -36,8 +37,9 @@ struct ShareSession {
     std::uint64_t connection = 0;
     std::int32_t next_epoch = 1;
     std::map<TopicPartition, Partition> partitions;
-    std::size_t fetch_count = 0;              // Decides which partition is asked first.
-    std::shared_ptr<runtime::Wakeup> wakeup;  // Of its newest fetch; earlier ones end.
+    std::size_t fetch_count = 0;  // Decides which partition is asked first.
+    std::shared_ptr<runtime::ShareWatch> watch;
+    metadata::Acls judged_by;  // When all partitions were last checked.
     bool is_closed = false;
     Duration lock_duration;  // As of this offset of the metadata:
     Offset configured_at{-2};

@@ -77,7 +77,7 @@ bool SharePartition::review() {
 
 void SharePartition::partition_changed(bool) {
     const bool matters =
-        !queue_.empty() || !measuring_.empty() || !is_current() ||
+        !queue_.empty() || !measuring_.empty() || !watches_.empty() || !is_current() ||
         (deliveries_ && partition_->log()->log_start_offset() > deliveries_->start());
     if (!matters || std::exchange(has_noted_change_, true)) return;
     context_->clock().post([self = shared_from_this()] {
@@ -110,6 +110,7 @@ void SharePartition::advance() {
     if ((has_changes || needs_read_) && !std::exchange(is_storing_, true))
         io::detach(keep_stored());
     if (const Waiter* next = next_in_turn()) ring(next->wakeup);
+    if (!watches_.empty() && !is_quiet()) notify_watches();
     if (const auto next = measuring_.empty() ? std::nullopt : next_available()) {
         const share::Span available{next->first, readable_end()};
         if (std::exchange(measured_, available) != available) {
@@ -137,6 +138,29 @@ void SharePartition::ring(const std::shared_ptr<Wakeup>& wakeup) const {
 void SharePartition::ring_all() {
     for (const Waiter& each : queue_) ring(each.wakeup);
     for (const auto& each : measuring_) ring(each);
+    notify_watches();
+}
+
+bool SharePartition::is_quiet() const {
+    return is_current() && is_ready() && failure_.ok() && untold_deleted_count_ == 0 &&
+           !next_available(false) && !next_available(true) &&
+           check_within_log(*deliveries_, *partition_->log()).ok();
+}
+
+void SharePartition::watch_if_quiet(const Demand& demand, Supply* supply) {
+    supply->is_watched = supply->outcome.ok() && is_quiet();
+    if (!supply->is_watched) return;
+    std::erase(watches_, demand.watch);
+    watches_.push_back(demand.watch);
+}
+
+// The session that has watched for longest is the first to fetch.
+void SharePartition::notify_watches() {
+    if (watches_.empty()) return;
+    context_->partitions->siblings().notify(
+        io::first_shard, [watches = std::exchange(watches_, {}), id = key_.partition](Partitions*) {
+            for (const auto& watch : watches) watch->add(id);
+        });
 }
 
 // --- fetches
@@ -196,6 +220,7 @@ void SharePartition::take(Demand* demand, Supply* supply) {
     if (supply->is_queued && place == queue_.end())
         queue_.push_back({demand->wakeup, demand->is_extended});
     if (!supply->is_queued && place != queue_.end()) queue_.erase(place);
+    if (!supply->is_queued && supply->acquired.empty()) watch_if_quiet(*demand, supply);
     if (is_current()) advance();
 }
 
@@ -282,10 +307,11 @@ void SharePartition::measure(const Demand& demand, Supply* supply) {
     supply->is_queued = true;
 }
 
-void SharePartition::leave_queue(const Demand& demand) {
+void SharePartition::leave_queue(const Demand& demand, Supply* supply) {
     std::erase(measuring_, demand.wakeup);
     const auto is_own = [&](const Waiter& each) { return each.wakeup == demand.wakeup; };
     if (std::erase_if(queue_, is_own) > 0) advance();
+    watch_if_quiet(demand, supply);
 }
 
 // --- acknowledgements

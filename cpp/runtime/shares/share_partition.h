@@ -1,14 +1,16 @@
 // One partition as one share group reads it, on the partition's leader and for one leader epoch.
 // Hands out the records that share::Deliveries selects, sends its changes to the share coordinator,
 // one request at a time, and has its dead letters written. Fetches that find nothing wait in a
-// queue and are served in turn. Lives on the partition's shard, which does not change meanwhile;
-// held by shared_ptr, since its tasks may outlive it.
+// queue and are served in turn. While there is nothing to hand out, their sessions only watch the
+// partition. Lives on the partition's shard, which does not change meanwhile; held by shared_ptr,
+// since its tasks may outlive it.
 #pragma once
 
 #include <cstdint>
 #include <deque>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -36,6 +38,18 @@ struct Wakeup {
     }
 };
 
+// The partitions of a share session that a fetch has to visit. Each of the others adds itself when
+// it changes. Used only on the first shard.
+struct ShareWatch {
+    std::set<TopicPartition> pending;
+    std::shared_ptr<Wakeup> wakeup;  // Of the session's newest fetch; earlier ones end.
+
+    void add(const TopicPartition& partition) {
+        pending.insert(partition);
+        if (wakeup && wakeup->gate) wakeup->gate->open();
+    }
+};
+
 // What a fetch still wants from its partitions together.
 struct Demand {
     share::Holder holder = 0;
@@ -45,6 +59,7 @@ struct Demand {
     std::int64_t bytes = 0;
     bool has_records = false;
     std::shared_ptr<Wakeup> wakeup;
+    std::shared_ptr<ShareWatch> watch;
 };
 
 // What one partition gives to a fetch.
@@ -55,6 +70,7 @@ struct Supply {
     Status outcome;
     bool is_queued = false;   // Until `leave_queue`.
     bool is_pending = false;  // The state is being read, or other fetches are served first.
+    bool is_watched = false;  // The partition will report its next change to the session.
     std::int64_t available_bytes = 0;
     Rope records;
     std::vector<share::Acquired> acquired;
@@ -79,7 +95,7 @@ public:
     void take(Demand* demand, Supply* supply);
     // Only counts the bytes that are available, and wakes the demand when there may be more.
     void measure(const Demand& demand, Supply* supply);
-    void leave_queue(const Demand& demand);
+    void leave_queue(const Demand& demand, Supply* supply);
 
     // Identifies the write that stores all changes so far.
     struct Receipt {
@@ -131,6 +147,10 @@ private:
     void advance();
     void ring(const std::shared_ptr<Wakeup>& wakeup) const;
     void ring_all();
+    // Whether a fetch would get nothing: no record, no error and no count of deleted records.
+    bool is_quiet() const;
+    void watch_if_quiet(const Demand& demand, Supply* supply);
+    void notify_watches();
 
     // --- share_partition_state.cc
     io::Task<void> keep_stored();
@@ -157,6 +177,7 @@ private:
     std::int64_t untold_deleted_count_ = 0;
 
     std::deque<Waiter> queue_;
+    std::vector<std::shared_ptr<ShareWatch>> watches_;  // Emptied by each read of the state.
     std::vector<std::shared_ptr<Wakeup>> measuring_;
     share::Span measured_;  // What was available when those last looked.
     io::TimerId timer_ = 0;
