@@ -4,6 +4,7 @@
 
 #include <cstring>
 
+#include "broker/access.h"
 #include "broker/fetch_sessions.h"
 #include "broker/routing.h"
 #include "broker/share_sessions.h"
@@ -24,6 +25,8 @@ std::int32_t frame_length(const std::uint8_t* at) {
 constexpr std::size_t first_look_bytes = 4096;
 // Shorter reads are copied, so that a small request that waits does not hold a whole read buffer.
 constexpr std::size_t copied_below_bytes = 4096;
+// What a connection reads beyond the budget to learn whether it is a node's.
+constexpr std::size_t greeting_bytes = 1024;
 
 constexpr std::int32_t tls_handshake = 0x1603;  // Its first two bytes.
 
@@ -45,21 +48,21 @@ Connection::Connection(const ConnectionShared& shared, std::unique_ptr<io::Strea
 }
 
 Connection::~Connection() {
-    if (long_frame_) shared_.budget->release(long_frame_->reserved_bytes);
+    if (long_frame_) budget()->release(long_frame_->reserved_bytes);
     ASSERT(running_count_ == 0, "a connection outlives its requests");
-    for (auto& work : calls_) shared_.budget->release(work->reserved_bytes);
+    for (auto& work : calls_) budget()->release(work->reserved_bytes);
 }
 
 void Connection::leave_shard() {
     shared_.context->fetch_sessions.close_implicit(&peer_);
-    if (long_frame_) shared_.budget->release(long_frame_->reserved_bytes);
+    if (long_frame_) budget()->release(long_frame_->reserved_bytes);
     stream_->leave_shard();
 }
 
 void Connection::join_shard(const ConnectionShared& shared) {
     shared_ = shared;
     stream_->join_shard(shared_.context->partitions.ports().network);
-    if (long_frame_) shared_.budget->reserve_present(long_frame_->reserved_bytes);
+    if (long_frame_) budget()->reserve_present(long_frame_->reserved_bytes);
 }
 
 io::Task<void> Connection::begin() {
@@ -152,10 +155,10 @@ io::Task<std::optional<io::ShardId>> Connection::run() {
             if (destination_ && !watching_) co_return std::exchange(destination_, std::nullopt);
             bool awaits_memory = long_frame_ && !long_frame_->reserved;
             // A frame that has its memory waits for its remaining bytes, not for more memory.
-            if (awaits_memory || (!long_frame_ && shared_.budget->exhausted())) {
+            if (awaits_memory || (!long_frame_ && lacks_memory())) {
                 std::size_t needed = awaits_memory ? long_frame_->length : 1;
                 waiting_memory_ = true;
-                bool granted = co_await shared_.budget->reserve(needed, Instant::never());
+                bool granted = co_await budget()->reserve(needed, Instant::never());
                 waiting_memory_ = false;
                 last_active_ = shared_.context->clock.now();
                 if (!granted) break;
@@ -163,7 +166,7 @@ io::Task<std::optional<io::ShardId>> Connection::run() {
                     fill_long_frame();
                     input_ready_ = true;
                 } else {
-                    shared_.budget->release(needed);
+                    budget()->release(needed);
                 }
                 continue;
             }
@@ -263,7 +266,7 @@ void Connection::expire() {
 bool Connection::should_write() {
     // Unless other connections keep the shard busy, the client should send more requests while the
     // second half of its earlier ones is handled.
-    const bool has_other_work = shared_.budget->reserved_bytes() > 2 * held_bytes_;
+    const bool has_other_work = budget()->reserved_bytes() > 2 * held_bytes_;
     const bool more_follow = is_appending() && (has_other_work || calls_.size() >= output_count_);
     if (!output_.empty() && !closing_ && more_follow) {
         const Instant now = shared_.context->clock.now();
@@ -279,7 +282,7 @@ bool Connection::may_read() const {
     if (input_ended_ || broken_ || !has_room() || is_throttled()) return false;
     if (held_bytes_ >= read_ahead_bytes || destination_) return false;
     if (long_frame_) return long_frame_->reserved;
-    return !shared_.budget->exhausted();
+    return !lacks_memory();
 }
 
 void Connection::read_input() {
@@ -298,6 +301,7 @@ void Connection::read_input() {
         if (prefix_size_ != 0) std::memcpy(buffer.data(), prefix_, prefix_size_);
         std::size_t wanted =
             (large_frames_ ? first_look_bytes : FrameBuffers::read_bytes) - prefix_size_;
+        if (budget()->exhausted()) wanted = greeting_bytes;
         IoResult<io::ReadSome> read =
             stream_->read_some(buffer.view().subspan(prefix_size_, wanted));
         std::size_t count = read.ok() ? read->count : 0;
@@ -358,11 +362,11 @@ void Connection::parse() {
             long_frame_->length = length;
             long_frame_->beginning = std::move(content);
             unparsed_ = Bytes();
-            if (!logged_in_ || shared_.budget->try_reserve(length)) fill_long_frame();
+            if (!needs_reservation(length) || budget()->try_reserve(length)) fill_long_frame();
             return;
         }
         unparsed_ = content.slice(length);
-        shared_.budget->reserve_present(length);
+        budget()->reserve_present(length);
         large_frames_ = false;
         take_frame(content.slice(0, length), length);
         // Most requests end at once, so that the next one can use the same memory.
@@ -388,10 +392,29 @@ bool Connection::accepts_length(std::int32_t length) {
     return !input_ended_;
 }
 
+bool Connection::needs_reservation(std::size_t frame_bytes) const {
+    return logged_in_ && (peer_.is_identified() || frame_bytes > greeting_bytes);
+}
+
+// Called when a request has arrived or completed the login, until the peer's kind is known.
+void Connection::identify(const RequestContext& request) {
+    if (!is_node_client(request.client_id)) {
+        peer_.kind = PeerKind::client;
+    } else if (logged_in_) {
+        const bool is_allowed =
+            Access(shared_.context, &request)
+                .allows(AclOperation::cluster_action, AclResource::cluster, cluster_resource_name);
+        budget()->release(held_bytes_);
+        peer_.kind = is_allowed ? PeerKind::node : PeerKind::client;
+        budget()->reserve_present(held_bytes_);
+    }
+    if (peer_.must_be_node && peer_.kind == PeerKind::client) input_ended_ = closing_ = true;
+}
+
 void Connection::fill_long_frame() {
     LongFrame& frame = *long_frame_;
     frame.reserved = true;
-    frame.reserved_bytes = logged_in_ ? frame.length : 0;
+    frame.reserved_bytes = needs_reservation(frame.length) ? frame.length : 0;
     frame.content = shared_.frame_buffers->take(frame.length);
     frame.filled = frame.beginning.size();
     if (frame.filled != 0) std::memcpy(frame.content.data(), frame.beginning.data(), frame.filled);
@@ -409,7 +432,7 @@ void Connection::take_frame(Bytes frame, std::size_t reserved_bytes, Bytes buffe
         work->call.frame = std::move(frame);
     } else if (!shared_.dispatch->open(std::move(frame), &peer_, last_active_, &work->call,
                                        &close_because)) {
-        shared_.budget->release(reserved_bytes);
+        budget()->release(reserved_bytes);
         refuse(close_because);
         return;
     }
@@ -417,6 +440,7 @@ void Connection::take_frame(Bytes frame, std::size_t reserved_bytes, Bytes buffe
     if (work->buffer.empty() && work->call.pipelined()) work->buffer = read_buffer_;
     held_bytes_ += reserved_bytes;
     calls_.push_back(std::move(work));
+    if (!peer_.is_identified()) identify(calls_.back()->call.request);
 }
 
 // Invariant: requests-in-order.
@@ -459,8 +483,10 @@ io::Task<void> Connection::work_on(Work* work) {
             work->answer = std::move(answer);
         }
     }
-    if (login_ && (!logged_in_ || login_->has_failed()) && work->answer.close_because.empty())
+    if (login_ && (!logged_in_ || login_->has_failed()) && work->answer.close_because.empty()) {
         co_await follow_login();
+        if (!peer_.is_identified()) identify(request);
+    }
     if (request.throttle > Duration() && !input_ended_ && !closing_) throttle(request.throttle);
     work->done = true;
     --running_count_;
@@ -487,7 +513,7 @@ void Connection::collect_replies() {
         --started_count_;
         output_due_ = Instant::never();
         ++output_count_;
-        shared_.budget->release(work->reserved_bytes);
+        budget()->release(work->reserved_bytes);
         held_bytes_ -= work->reserved_bytes;
         const wire::ApiKey api{work->call.request.api_key};
         served_ |= logged_in_ && api != wire::ApiKey::api_versions &&

@@ -7,6 +7,9 @@
 // `read_ahead_frames` requests or `read_ahead_bytes` of them, and while the peer does not read its
 // responses. Until the login is complete, frames are small, are read one at a time, and take
 // nothing from the budget, so that strangers cannot use it up.
+//
+// The nodes of the cluster have a budget of their own, because the requests of clients wait for
+// theirs. The first request shows which budget applies, so it is read even if one is used up.
 #pragma once
 
 #include <cstdint>
@@ -44,7 +47,8 @@ struct LongFrame {
 struct ConnectionShared {
     Context* context = nullptr;
     Dispatch* dispatch = nullptr;
-    ByteBudget* budget = nullptr;
+    ByteBudget* client_budget = nullptr;
+    ByteBudget* node_budget = nullptr;
     FrameBuffers* frame_buffers = nullptr;
     std::int32_t max_frame_bytes = 100 << 20;  // socket.request.max.bytes
     runtime::TurnLength* turn = nullptr;
@@ -101,6 +105,12 @@ private:
         bool done = false;
     };
 
+    ByteBudget* budget() const {
+        return peer_.kind == PeerKind::node ? shared_.node_budget : shared_.client_budget;
+    }
+    bool lacks_memory() const { return peer_.is_identified() && budget()->exhausted(); }
+    bool needs_reservation(std::size_t frame_bytes) const;
+    void identify(const RequestContext& request);
     bool may_read() const;
     bool has_room() const {
         return calls_.size() + output_count_ < (logged_in_ ? read_ahead_frames : 1);

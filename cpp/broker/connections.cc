@@ -16,18 +16,27 @@ namespace {
 constexpr Duration accept_retry = Duration::milliseconds(100);
 // How often a full listener checks whether its limit was raised.
 constexpr Duration limit_check = Duration::seconds(1);
+// The pause after a stranger has replaced another gives each of them 80 ms to log in.
+constexpr std::size_t most_strangers = 16;
+constexpr Duration stranger_pause = Duration::milliseconds(5);
+
+std::int64_t request_limit_bytes(const Context& context) {
+    return io::share_of(context.config.integer("queued.max.request.bytes"),
+                        context.siblings.count());
+}
 
 }  // namespace
 
 Connections::Connections(Context* context, Dispatch* dispatch)
     : context_(context),
-      budget_(context->clock, io::share_of(context->config.integer("queued.max.request.bytes"),
-                                           context->siblings.count())),
+      budget_(context->clock, request_limit_bytes(*context)),
+      node_budget_(context->clock, request_limit_bytes(*context)),
       max_idle_(Duration::milliseconds(context->config.integer("connections.max.idle.ms"))) {
     Metrics& metrics = context->metrics;
     shared_.context = context;
     shared_.dispatch = dispatch;
-    shared_.budget = &budget_;
+    shared_.client_budget = &budget_;
+    shared_.node_budget = &node_budget_;
     shared_.frame_buffers = &frame_buffers_;
     shared_.max_frame_bytes =
         static_cast<std::int32_t>(context->config.integer("socket.request.max.bytes"));
@@ -74,7 +83,8 @@ io::Task<void> Connections::accept_from(Accepting* accepting) {
         if (stops(accepting->role)) break;
         if (stream.ok()) {
             admit(std::move(*stream), *accepting);
-            const Instant next = context_->clock.now() + limits_.accepted(accepting->name);
+            Instant next = context_->clock.now() + limits_.accepted(accepting->name);
+            if (limit_strangers()) next = next + stranger_pause;
             io::Turn turn(context_->clock);
             co_await turn;
             while (context_->clock.now() < next && !stops(accepting->role))
@@ -96,6 +106,10 @@ void Connections::admit(std::unique_ptr<io::Stream> stream, const Accepting& acc
     peer.host = stream->peer().host;
     peer.listener_name = accepting.name;
     peer.role = accepting.role;
+    if (accepting.name == context_->config.inter_broker_listener()) peer.kind = PeerKind::unknown;
+    if (peer.role == ListenerRole::controller) peer.kind = PeerKind::node;
+    peer.must_be_node = peer.kind != PeerKind::node && lacks_descriptors();
+    if (peer.must_be_node && peer.kind == PeerKind::client) return stream->close();
     const Result<Duration> delay = limits_.admit(peer);
     if (!delay.ok()) {
         context_->warn_of_client("refused a connection: " + delay.error().message,
@@ -106,12 +120,33 @@ void Connections::admit(std::unique_ptr<io::Stream> stream, const Accepting& acc
     auto security = context_->security ? context_->security->listener(accepting.name) : nullptr;
     accepted_->add();
     open_->add(1);
-    const io::ShardId shard =
-        peer.role == ListenerRole::broker ? next_shard_++ % siblings.count() : io::first_shard;
+    const bool is_dealt = peer.role == ListenerRole::broker && !peer.must_be_node;
+    const io::ShardId shard = is_dealt ? next_shard_++ % siblings.count() : io::first_shard;
     io::detach(
         serve_connection(std::make_unique<Connection>(shared_, std::move(stream), std::move(peer),
                                                       std::move(security), *delay),
                          shard));
+}
+
+bool Connections::lacks_descriptors() {
+    if (!context_->check_descriptors) return false;
+    const IoStatus room = context_->check_descriptors();
+    if (!room.ok() && shortage_warnings_.admit(context_->clock.now())) {
+        context_->log.warning("closing new connections of clients",
+                              {{"reason", room.error().message}});
+    }
+    return !room.ok();
+}
+
+bool Connections::limit_strangers() {
+    std::erase_if(strangers_, [this](std::uint64_t id) {
+        const auto found = connections_.find(id);
+        return found == connections_.end() || found->second->peer().is_identified();
+    });
+    if (strangers_.size() <= most_strangers) return false;
+    connections_.at(strangers_.front())->reset();
+    strangers_.erase(strangers_.begin());
+    return true;
 }
 
 // Travels with the connection, and returns to the first shard at its end.
@@ -141,6 +176,8 @@ io::Task<void> Connections::serve_connection(std::unique_ptr<Connection> connect
 io::Task<std::optional<io::ShardId>> Connections::host(Connection* connection) {
     const std::uint64_t id = next_id_++;
     connections_.emplace(id, connection);
+    const Peer& peer = connection->peer();
+    if (peer.must_be_node && !peer.is_identified()) strangers_.push_back(id);
     apply_phase(*connection);
     arm_sweep();
     const auto next = co_await connection->run();
@@ -173,6 +210,7 @@ void Connections::enter(Phase phase) {
         each->for_each([each](Connection& connection) { each->apply_phase(connection); });
         if (phase < Phase::stopped) return;
         each->budget_.close();
+        each->node_budget_.close();
         each->context_->clock.cancel(std::exchange(each->sweep_timer_, 0));
     });
 }

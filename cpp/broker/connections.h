@@ -45,6 +45,9 @@ public:
 
     std::size_t count() const { return limits_.count(); }
     const ByteBudget& budget() const { return budget_; }
+    std::size_t request_bytes() const {
+        return budget_.reserved_bytes() + node_budget_.reserved_bytes();
+    }
 
     io::Siblings<Connections> siblings{this};
 
@@ -61,6 +64,9 @@ private:
     // Serves a connection on this shard until it ends or wants to move.
     io::Task<std::optional<io::ShardId>> host(Connection* connection);
     void admit(std::unique_ptr<io::Stream> stream, const Accepting& accepting);
+    bool lacks_descriptors();
+    // Resets the oldest of `strangers_` if there are too many. Returns whether it did.
+    bool limit_strangers();
     bool stops(ListenerRole role) const {
         return phase_ >= (role == ListenerRole::broker ? Phase::clients_stopped : Phase::stopped);
     }
@@ -72,7 +78,8 @@ private:
     void sweep();
 
     Context* context_;
-    ByteBudget budget_;
+    ByteBudget budget_;  // Of clients.
+    ByteBudget node_budget_;
     FrameBuffers frame_buffers_;
     ConnectionShared shared_;
     Duration max_idle_;
@@ -80,6 +87,9 @@ private:
     std::size_t accepting_count_ = 0;                   // Running calls of accept_from.
     std::map<std::uint64_t, Connection*> connections_;  // On this shard.
     ConnectionLimits limits_{context_};
+    // The connections that hold a descriptor of nodes, and may still turn out to be clients.
+    std::vector<std::uint64_t> strangers_;
+    LogLimit shortage_warnings_{1, Duration::seconds(10)};
     io::ShardId next_shard_ = io::first_shard;
     std::uint64_t next_id_ = 0;
     io::TimerId sweep_timer_ = 0;

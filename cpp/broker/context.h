@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/metrics.h"
 #include "base/prng.h"
+#include "base/result.h"
 #include "broker/log_limit.h"
 #include "io/clock.h"
 #include "io/siblings.h"
@@ -79,6 +80,7 @@ struct Context {
     using LinkReport = std::function<io::Task<std::vector<std::pair<std::string, std::string>>>()>;
     LinkReport link_status = {};
     LinkReport link_inventories = {};
+    std::function<IoStatus()> check_descriptors = {};  // See NodeOptions. Only on the first shard.
     // What this shard's partitions and coordinators have applied.
     std::shared_ptr<const metadata::ClusterImage> applied_image = nullptr;
     io::Siblings<Context> siblings{this};

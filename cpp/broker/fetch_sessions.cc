@@ -306,7 +306,7 @@ FetchSessions::Continued FetchSessions::resume(std::int32_t id, std::int32_t epo
 }
 
 std::int32_t FetchSessions::keep(std::shared_ptr<FetchSession> session, Instant now) {
-    if (sessions_.size() >= max_sessions_ && !make_room(session->size(), now)) return 0;
+    if (sessions_.size() >= max_sessions_ && !make_room(*session, now)) return 0;
     std::int32_t id = 0;
     do {
         id = static_cast<std::int32_t>(random_.between(1, INT32_MAX));
@@ -318,7 +318,7 @@ std::int32_t FetchSessions::keep(std::shared_ptr<FetchSession> session, Instant 
     return id;
 }
 
-bool FetchSessions::make_room(std::size_t size, Instant now) {
+bool FetchSessions::make_room(const FetchSession& added, Instant now) {
     if (sessions_.empty()) return false;
     const auto oldest = std::min_element(
         sessions_.begin(), sessions_.end(),
@@ -328,7 +328,11 @@ bool FetchSessions::make_room(std::size_t size, Instant now) {
         victim = oldest;
     } else {
         for (auto each = sessions_.begin(); each != sessions_.end(); ++each) {
-            if (!each->second->evictable_ || each->second->size() >= size) continue;
+            const FetchSession& kept = *each->second;
+            const bool gives_way = kept.is_of_node == added.is_of_node
+                                       ? kept.evictable_ && kept.size() < added.size()
+                                       : added.is_of_node;
+            if (!gives_way) continue;
             if (victim == sessions_.end() || each->second->size() < victim->second->size())
                 victim = each;
         }
@@ -409,6 +413,7 @@ std::shared_ptr<FetchSession> FetchSessions::hand_over(std::int32_t id, io::Mail
     auto copy = std::make_shared<FetchSession>(old.uses_topic_ids_, mailbox);
     copy->id_ = id;
     copy->principal = old.principal;
+    copy->is_of_node = old.is_of_node;
     copy->epoch_ = old.epoch_;
     copy->created_ = old.created_;
     copy->last_used_ = old.last_used_;
@@ -419,7 +424,7 @@ std::shared_ptr<FetchSession> FetchSessions::hand_over(std::int32_t id, io::Mail
 }
 
 void FetchSessions::take_over(std::shared_ptr<FetchSession> session, Instant now) {
-    if (sessions_.size() < max_sessions_ || make_room(session->size(), now))
+    if (sessions_.size() < max_sessions_ || make_room(*session, now))
         sessions_.emplace(session->id_, session);
 }
 

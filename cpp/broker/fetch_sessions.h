@@ -155,6 +155,7 @@ public:
     void judge_by(const metadata::Acls& acls);
 
     std::string principal;  // For other principals, the session does not exist.
+    bool is_of_node = false;
 
 private:
     friend class FetchSessions;
@@ -221,7 +222,8 @@ public:
     Continued resume(std::int32_t id, std::int32_t epoch, bool uses_topic_ids, Instant now);
     // Keeps `session` for later requests and returns its new id, or 0 if there is no room for it.
     // If the limit is reached, evicts a session that was unused for two minutes, or else a smaller
-    // one that is older than two minutes.
+    // one that is older than two minutes. A node's session evicts any client's, and never the
+    // reverse.
     std::int32_t keep(std::shared_ptr<FetchSession> session, Instant now);
     void close(std::int32_t id);
     void close_all() { sessions_.clear(); }
@@ -253,7 +255,7 @@ public:
     static std::int32_t next_epoch(std::int32_t epoch);
 
 private:
-    bool make_room(std::size_t size, Instant now);
+    bool make_room(const FetchSession& added, Instant now);
 
     std::size_t max_sessions_;
     Prng random_;

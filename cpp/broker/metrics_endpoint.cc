@@ -50,6 +50,13 @@ io::Task<void> MetricsEndpoint::accept() {
             continue;
         }
         std::shared_ptr<io::Stream> stream = std::move(*accepted);
+        // Connections that send nothing must not keep a probe out.
+        if (streams_.size() >= max_connections && !reading_.empty()) {
+            io::Stream* oldest = reading_.front();
+            std::erase(reading_, oldest);
+            std::erase(streams_, oldest);
+            oldest->close();
+        }
         if (streams_.size() >= max_connections) {
             stream->close();
             continue;
@@ -65,6 +72,7 @@ io::Task<void> MetricsEndpoint::answer(std::shared_ptr<io::Stream> stream) {
     Instant deadline = clock_->now() + request_timeout;
     std::string head;
     bool complete = false;
+    reading_.push_back(stream.get());
     while (!complete && head.size() < max_head_bytes && !stopping_) {
         auto readable = co_await stream->readable(deadline);
         if (!readable.ok() || !*readable) break;
@@ -75,6 +83,7 @@ io::Task<void> MetricsEndpoint::answer(std::shared_ptr<io::Stream> stream) {
         complete = head.find("\r\n\r\n") != std::string::npos;
         if (read->end_of_stream) break;
     }
+    std::erase(reading_, stream.get());
     if (!head.empty() && !stopping_) {
         if (!complete) head.clear();
         std::string text = co_await response_to(head);

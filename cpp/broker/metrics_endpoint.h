@@ -40,6 +40,7 @@ private:
     std::function<std::string()> why_not_ready_;
     std::unique_ptr<io::Listener> listener_;
     std::vector<io::Stream*> streams_;
+    std::vector<io::Stream*> reading_;  // Those whose request is incomplete, oldest first.
     std::size_t running_ = 0;
     io::Condition ended_;
     bool stopping_ = false;

@@ -31,12 +31,24 @@ class Login;
 // Decides which APIs a listener serves.
 enum class ListenerRole : std::uint8_t { broker, controller };
 
+// Returns whether this is a client id with which brokers and controllers call each other.
+inline bool is_node_client(std::string_view id) {
+    return id.starts_with("pabal-node-") || id.starts_with("pabal-quorum-") ||
+           (id.starts_with("broker-") && id.find("-fetcher-") != id.npos);
+}
+
+// Whose connection it is. A node of the cluster has memory and descriptors that clients cannot use.
+// On the listener of brokers, it is unknown until the first request and the login.
+enum class PeerKind : std::uint8_t { unknown, node, client };
+
 // The client of one connection. Outlives the connection's requests.
 struct Peer {
     std::string address;        // "host:port" of the client.
     std::string host;           // Without the port.
     std::string listener_name;  // Such as "PLAINTEXT"; responses contain its endpoints.
     ListenerRole role = ListenerRole::broker;
+    PeerKind kind = PeerKind::client;
+    bool must_be_node = false;  // It was accepted when no descriptor was left for clients.
     security::Principal principal;
     Login* login = nullptr;     // Null on a listener without SASL.
     std::string software_name;  // Empty before ApiVersions version 3 (KIP-511).
@@ -60,6 +72,7 @@ struct Peer {
     std::optional<std::string> application;
     ClientTrace trace;  // Only FaultHook uses it.
 
+    bool is_identified() const { return kind != PeerKind::unknown; }
     // Clients that use librdkafka contain "rdkafka" in their name or version.
     bool is_librdkafka() const {
         return software_name.find("rdkafka") != std::string::npos ||

@@ -194,6 +194,7 @@ node::NodeOptions node_options_of(const BrokerOptions& options) {
     node_options.reserves_space = !options.temporary;
     node_options.compares_clocks = !options.policy_time;
     node_options.host_name = os::host_name();
+    node_options.check_descriptors = os::check_descriptors_for_clients;
     node_options.on_failure = options.on_failure;
     node_options.read_provided = options.read_provided;
     node_options.faults = options.faults;

@@ -154,7 +154,7 @@ void BrokerShard::add_metrics(Metrics* sum) {
           partitions->partition_count());
     gauge("pabal_fetch_sessions", "Cached fetch sessions.", fetch_sessions->size());
     gauge("pabal_request_memory_bytes", "Bytes of requests that are in memory.",
-          connections->budget().reserved_bytes());
+          connections->request_bytes());
     gauge("pabal_groups", "Groups that this broker coordinates.", groups->group_count());
     for (const auto& [state, count] : groups->streams_group_counts()) {
         gauge("pabal_streams_groups", "Streams groups with members.", count,

@@ -437,6 +437,7 @@ void Node::Parts::make_broker(runtime::ControllerOptions controller_options,
     context->lost_brokers = lost_brokers.get();
     context->security = &security;
     context->quotas = &quotas;
+    context->check_descriptors = options.check_descriptors;
     telemetry = std::make_unique<broker::ClientTelemetry>(context);
     context->telemetry = telemetry.get();
     // Accepts clients as soon as this broker's partitions are known. Other brokers send clients

@@ -58,6 +58,8 @@ struct NodeOptions {
     std::function<Result<std::map<std::string, std::string, std::less<>>>()> read_provided;
     // Without it, the node accepts no faults. No setting or request can change that.
     std::shared_ptr<broker::SharedFaults> faults;
+    // Fails while the process has no descriptors left for the connections of clients, if it is set.
+    std::function<IoStatus()> check_descriptors;
 };
 
 // A listener with the address for clients.

@@ -6,6 +6,8 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
+#include <string>
 
 namespace pabal::os {
 namespace {
@@ -15,7 +17,7 @@ constexpr rlim_t highest_raised_limit = 1 << 20;
 constexpr int reserved_descriptor_count = 128;
 
 int reserve_of(int limit) {
-    return std::min(reserved_descriptor_count, limit / 4);
+    return std::clamp(reserved_descriptor_count, limit / 16, limit / 4);
 }
 
 }  // namespace
@@ -40,7 +42,26 @@ bool is_too_high_for_connection(int descriptor) {
 
 bool is_too_high_for_cache(int descriptor) {
     const int limit = descriptor_limit();
-    return descriptor >= limit - reserve_of(limit) / 2;
+    return descriptor >= limit - reserve_of(limit) * 3 / 4;
+}
+
+bool is_too_high_for_node(int descriptor) {
+    const int limit = descriptor_limit();
+    return descriptor >= limit - reserve_of(limit) / 4;
+}
+
+IoError descriptor_shortage() {
+    return IoError{EMFILE, "the process has reached its limit of " +
+                               std::to_string(descriptor_limit()) +
+                               " open files; raise it with ulimit -n or LimitNOFILE"};
+}
+
+IoStatus check_descriptors_for_clients() {
+    const int next = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
+    const bool is_short = next < 0 ? errno == EMFILE : is_too_high_for_connection(next);
+    if (next >= 0) ::close(next);
+    if (is_short) return descriptor_shortage();
+    return {};
 }
 
 int spare_low_number(int descriptor) {

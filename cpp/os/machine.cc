@@ -17,7 +17,7 @@ Machine::Machine(std::size_t descriptor_limit)
 // can wait for the disk, so a shard leaves it to the disk pool, unless descriptors would run short.
 void Machine::close_unused(int descriptor) {
     if (!Shard::on_any() || closing_count_ >= open_files.limit() / 4 ||
-        is_too_high_for_connection(descriptor)) {
+        is_too_high_for_connection(descriptor) || !check_descriptors_for_clients().ok()) {
         ::close(descriptor);
         return;
     }

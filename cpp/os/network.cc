@@ -49,9 +49,7 @@ IoError closed_here(const std::string& what) {
 IoError shortage_error(int error, const Address& local) {
     const std::string what = "cannot accept connections on " + text(local);
     if (error != EMFILE) return system_error(error, what);
-    return IoError{error, what + ": the process has reached its limit of " +
-                              std::to_string(descriptor_limit()) +
-                              " open files; raise it with ulimit -n or LimitNOFILE"};
+    return IoError{error, what + ": " + descriptor_shortage().message};
 }
 
 void set_option(int socket, int level, int option) {
@@ -328,7 +326,7 @@ Task<IoResult<std::unique_ptr<io::Stream>>> accept_one(std::shared_ptr<Network::
             co_await pause;
             continue;
         }
-        if (accepted >= 0 && !is_too_high_for_connection(accepted)) {
+        if (accepted >= 0 && !is_too_high_for_node(accepted)) {
             prepare_connection(accepted);
             auto socket = std::make_shared<Socket>(*shard, power, accepted);
             co_return stream_of(registry, socket, machine, peer.address());

@@ -108,8 +108,13 @@ int OpenFiles::open_descriptor(const std::string& path, int flags) {
     for (;;) {
         const int descriptor = ::open(path.c_str(), flags | O_CLOEXEC, 0644);
         if (descriptor >= 0) {
-            if (is_too_high_for_cache(descriptor)) make_room();
-            return spare_low_number(descriptor);
+            if (!is_too_high_for_cache(descriptor) || !make_room())
+                return spare_low_number(descriptor);
+            // It takes the number that became free, or the cache would creep into the reserve.
+            const int copy = fcntl(descriptor, F_DUPFD_CLOEXEC, 0);
+            if (copy < 0) return descriptor;
+            ::close(std::max(descriptor, copy));
+            return std::min(descriptor, copy);
         }
         const int error = errno;
         if (error == EINTR || ((error == EMFILE || error == ENFILE) && make_room())) continue;

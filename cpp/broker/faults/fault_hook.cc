@@ -26,11 +26,6 @@ constexpr Duration closing_check = Duration::milliseconds(10);
 // The client with which a test itself prepares and inspects the cluster.
 constexpr std::string_view cluster_client_id = "pabal-cluster";
 
-bool is_node_client(std::string_view id) {
-    return id.starts_with("pabal-node-") || id.starts_with("pabal-quorum-") ||
-           (id.starts_with("broker-") && id.find("-fetcher-") != id.npos);
-}
-
 bool ends_request(const Fault& fault) {
     return fault.effect == FaultEffect::fail || fault.effect == FaultEffect::lose_response;
 }

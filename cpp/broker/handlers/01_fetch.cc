@@ -542,6 +542,7 @@ io::Task<wire::FetchResponse> handle_fetch(Context* context, RequestContext* req
         response.session_id = session->id();
     } else if (message.session_epoch == initial_epoch && session->size() > 0) {
         session->principal = principal;
+        session->is_of_node = request->peer->kind == PeerKind::node;
         response.session_id = sessions.keep(session, context->clock.now());
     }
     // Made-up partitions must not take memory beyond their request.
