@@ -50,7 +50,13 @@ Connection::Connection(const ConnectionShared& shared, std::unique_ptr<io::Strea
 Connection::~Connection() {
     if (long_frame_) budget()->release(long_frame_->reserved_bytes);
     ASSERT(running_count_ == 0, "a connection outlives its requests");
-    for (auto& work : calls_) budget()->release(work->reserved_bytes);
+    for (auto& work : calls_) release(*work);
+}
+
+void Connection::release(const Work& work) {
+    budget()->release(work.reserved_bytes);
+    held_bytes_ -= work.reserved_bytes;
+    if (work.call.pipelined()) *shared_.produce_bytes -= work.reserved_bytes;
 }
 
 void Connection::leave_shard() {
@@ -264,9 +270,9 @@ void Connection::expire() {
 }
 
 bool Connection::should_write() {
-    // Unless other connections keep the shard busy, the client should send more requests while the
-    // second half of its earlier ones is handled.
-    const bool has_other_work = budget()->reserved_bytes() > 2 * held_bytes_;
+    // Unless other producers keep the shard busy, the client should send more requests while the
+    // second half of its earlier ones is handled. Requests of other kinds mostly wait.
+    const bool has_other_work = *shared_.produce_bytes > 2 * held_bytes_;
     const bool more_follow = is_appending() && (has_other_work || calls_.size() >= output_count_);
     if (!output_.empty() && !closing_ && more_follow) {
         const Instant now = shared_.context->clock.now();
@@ -439,6 +445,7 @@ void Connection::take_frame(Bytes frame, std::size_t reserved_bytes, Bytes buffe
     // A Produce holds on to the read buffer anyway. The last one to end returns it for reuse.
     if (work->buffer.empty() && work->call.pipelined()) work->buffer = read_buffer_;
     held_bytes_ += reserved_bytes;
+    if (work->call.pipelined()) *shared_.produce_bytes += reserved_bytes;
     calls_.push_back(std::move(work));
     if (!peer_.is_identified()) identify(calls_.back()->call.request);
 }
@@ -513,8 +520,7 @@ void Connection::collect_replies() {
         --started_count_;
         output_due_ = Instant::never();
         ++output_count_;
-        budget()->release(work->reserved_bytes);
-        held_bytes_ -= work->reserved_bytes;
+        release(*work);
         const wire::ApiKey api{work->call.request.api_key};
         served_ |= logged_in_ && api != wire::ApiKey::api_versions &&
                    api != wire::ApiKey::sasl_authenticate;

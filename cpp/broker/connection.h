@@ -49,6 +49,7 @@ struct ConnectionShared {
     Dispatch* dispatch = nullptr;
     ByteBudget* client_budget = nullptr;
     ByteBudget* node_budget = nullptr;
+    std::size_t* produce_bytes = nullptr;  // What their Produce requests have reserved.
     FrameBuffers* frame_buffers = nullptr;
     std::int32_t max_frame_bytes = 100 << 20;  // socket.request.max.bytes
     runtime::TurnLength* turn = nullptr;
@@ -130,6 +131,7 @@ private:
     void take_frame(Bytes frame, std::size_t reserved_bytes, Bytes buffer = Bytes());
     void start_work();
     void collect_replies();
+    void release(const Work& work);
     void release_delayed();
     void refuse(std::string_view reason);
     void release_read_buffer();

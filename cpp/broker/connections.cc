@@ -37,6 +37,7 @@ Connections::Connections(Context* context, Dispatch* dispatch)
     shared_.dispatch = dispatch;
     shared_.client_budget = &budget_;
     shared_.node_budget = &node_budget_;
+    shared_.produce_bytes = &produce_bytes_;
     shared_.frame_buffers = &frame_buffers_;
     shared_.max_frame_bytes =
         static_cast<std::int32_t>(context->config.integer("socket.request.max.bytes"));

@@ -80,6 +80,7 @@ private:
     Context* context_;
     ByteBudget budget_;  // Of clients.
     ByteBudget node_budget_;
+    std::size_t produce_bytes_ = 0;
     FrameBuffers frame_buffers_;
     ConnectionShared shared_;
     Duration max_idle_;
