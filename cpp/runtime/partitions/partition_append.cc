@@ -190,10 +190,6 @@ std::size_t Partition::append_some(std::span<const WaitingBatch> waiting) {
     const WaitingBatch& first = waiting.front();
     const ErrorCode error = may_write(first);
     const WallTime now = storage_->ports->clock.wall_now();
-    if (waiting.size() == 1 && error == ErrorCode::none) {
-        *first.outcome = append_validated(first.batch, log::AppendOrigin::client, now);
-        return 1;
-    }
     auto refusal = error == ErrorCode::none ? hold_back(first.batch, log::AppendOrigin::client)
                                             : refuse(first.batch.bytes, error);
     if (refusal) {
