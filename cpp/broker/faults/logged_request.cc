@@ -7,6 +7,7 @@
 #include "broker/faults/subjects.h"
 #include "runtime/partitions/partitions.h"
 #include "wire/end_txn.h"
+#include "wire/fetch.h"
 
 namespace pabal::broker {
 namespace {
@@ -26,6 +27,33 @@ void add_subject(const Context& context, const Subject& subject, LoggedRequest* 
     logged->partitions.push_back({position, subject.partition, subject.offset});
 }
 
+// A fetch may name thousands of quiet partitions, for which a Subject each would cost too much.
+void add_fetch(const Context& context, const wire::FetchRequest& request, LoggedRequest* logged) {
+    logged->topics.reserve(request.topics.size());
+    for (const auto& [name, id, partitions] : request.topics) {
+        const std::string_view topic = topic_of(context, {.topic = name, .topic_id = id});
+        if (topic.empty()) continue;
+        add_name(topic, &logged->topics);
+        const auto position = static_cast<std::int32_t>(logged->topics.size() - 1);
+        for (const auto& each : partitions) {
+            const std::int32_t index = each.partition.value();
+            if (index >= 0)
+                logged->partitions.push_back({position, index, each.fetch_offset.value()});
+        }
+    }
+}
+
+void add_fetch(const Context& context, const wire::FetchResponse& response, LoggedRequest* logged) {
+    logged->error = response.error_code;
+    for (const auto& [name, id, partitions] : response.responses) {
+        for (const auto& each : partitions) {
+            if (logged->error == ErrorCode::none) logged->error = each.error_code;
+            if (each.records && !each.records->empty())
+                add_name(topic_of(context, {.topic = name, .topic_id = id}), &logged->delivered);
+        }
+    }
+}
+
 }  // namespace
 
 std::string_view topic_of(const Context& context, const Subject& subject) {
@@ -43,8 +71,12 @@ LoggedRequest describe_request(const Context& context, const RequestContext& req
     logged.version = static_cast<std::int16_t>(request.version);
     logged.client_id = request.client_id;
     logged.process = request.peer->trace.process;
-    subjects.visit_request(exchange,
-                           [&](const Subject& subject) { add_subject(context, subject, &logged); });
+    if (const auto* fetch = exchange.messages<wire::FetchRequest, wire::FetchResponse>()) {
+        add_fetch(context, fetch->request, &logged);
+    } else {
+        subjects.visit_request(
+            exchange, [&](const Subject& subject) { add_subject(context, subject, &logged); });
+    }
     if (wire::ApiKey{request.api_key} == wire::ApiKey::produce) {
         const ProduceNote note(exchange);
         logged.record_count = note.record_count;
@@ -67,7 +99,12 @@ void add_outcome(const Context& context, const Subjects& subjects, Exchange& exc
         if (names_more) add_subject(context, subject, logged);
         if (subject.has_records()) add_name(topic_of(context, subject), &logged->delivered);
     };
-    subjects.visit_response(exchange, std::ref(add));
+    const auto* fetch = exchange.messages<wire::FetchRequest, wire::FetchResponse>();
+    if (fetch && !names_more) {
+        add_fetch(context, fetch->response, logged);
+    } else {
+        subjects.visit_response(exchange, std::ref(add));
+    }
     logged->duration = context.clock.now() - logged->received;
 }
 
