@@ -1,6 +1,7 @@
 #include "client/brokers.h"
 
 #include <algorithm>
+#include <set>
 
 #include "base/shuffle.h"
 #include "client/refusal.h"
@@ -12,6 +13,8 @@ namespace {
 
 constexpr Duration first_short_backoff = Duration::milliseconds(20);
 constexpr Duration shortest_attempt = Duration::milliseconds(200);
+// The time for asking another broker about a silent one. Only one such check runs at a time.
+constexpr Duration check_timeout = Duration::milliseconds(1500);
 
 void update_topic(const wire::MetadataResponse::MetadataResponseTopic& update,
                   Brokers::Topic* topic) {
@@ -74,10 +77,8 @@ const Brokers::Topic* Brokers::topic(const std::string& name) const {
 }
 
 const Brokers::Topic* Brokers::topic(TopicId id) const {
-    for (const auto& [name, topic] : topics_) {
-        if (topic.id == id) return &topic;
-    }
-    return nullptr;
+    const auto found = topics_by_id_.find(id);
+    return found == topics_by_id_.end() ? nullptr : found->second;
 }
 
 TopicId Brokers::topic_id(const std::string& name) const {
@@ -112,6 +113,7 @@ bool Brokers::update_leader(const std::string& name, PartitionIndex partition, B
         return false;
     }
     current = {leader, epoch};
+    ++changes_;
     return true;
 }
 
@@ -135,9 +137,53 @@ io::Task<Result<std::shared_ptr<Channel>>> Brokers::open(BrokerId broker, io::Ad
     outages.connected(broker, address);
     if (closed_) co_return Error{ErrorCode::network_exception, "the client is closed"};
     std::shared_ptr<Channel> channel = Channel::of(clock_, std::move(**opened), options_.client_id);
+    channel->watch(options_.request_timeout, [this, address] { checks_.start(check_on(address)); });
     std::erase_if(opened_, [](const auto& old) { return !old->is_open() && old.use_count() == 1; });
     opened_.push_back(channel);
     co_return channel;
+}
+
+// Asks another broker whether a silent one still belongs to the cluster. A broker that hangs cannot
+// close its connections, but the controller fences it. One that is only slow stays listed.
+io::Task<void> Brokers::check_on(io::Address silent) {
+    std::vector<io::Address> others;
+    for (const auto& [id, address] : addresses_) {
+        if (address != silent) others.push_back(address);
+    }
+    if (closed_ || others.empty() || clock_->now() < next_check_) co_return;
+    const Instant deadline = clock_->now() + check_timeout;
+    next_check_ = deadline;
+    // The connections that are open may be waiting too.
+    const io::Address other = others[check_count_++ % others.size()];
+    auto opened = co_await rpc::Connection::open(ports_, other, options_.client_id, deadline,
+                                                 options_.credentials);
+    if (!opened.ok() || closed_) co_return;
+    rpc::Connection* connection = opened->get();
+    wire::MetadataRequest request;
+    request.topics.emplace();
+    auto response = co_await connection->call<wire::MetadataResponse>(std::move(request), deadline);
+    if (response.ok()) leave_unlisted_brokers(*response);
+}
+
+// Closes the connections to brokers that have left the cluster, so that their requests are retried.
+void Brokers::leave_unlisted_brokers(wire::MetadataResponse& response) {
+    const std::map<BrokerId, io::Address> before = addresses_;
+    apply(response, false);
+    const auto leave = [](Channel& channel) {
+        channel.fail({ErrorCode::network_exception,
+                      "no response from " + io::text(channel.address()) +
+                          ", and the other brokers no longer list it"});
+    };
+    for (const auto& [key, channel] : channels_) {
+        if (!addresses_.contains(key.first)) leave(*channel);
+    }
+    // The address of a bootstrap server does not show which broker is behind it.
+    const auto has_left = [&](const auto& broker) { return !addresses_.contains(broker.first); };
+    const auto serves_any = [&](const auto& broker) { return broker.second == any_->address(); };
+    if (any_ && std::ranges::any_of(before, has_left) &&
+        std::ranges::none_of(addresses_, serves_any)) {
+        leave(*any_);
+    }
 }
 
 std::shared_ptr<Channel> Brokers::keep(std::shared_ptr<Channel>& place,
@@ -312,13 +358,14 @@ void Brokers::apply(wire::MetadataResponse& response, bool all) {
     }
     if (all) {
         // A deleted topic keeps its id, or the next refresh would take it for new and create it.
+        std::set<std::string> listed;
+        for (const auto& topic : response.topics) listed.insert(topic.name.value_or(""));
         for (auto& [name, topic] : topics_) {
-            const auto is_it = [&](const auto& listed) { return listed.name == topic.name; };
-            if (topic.error == ErrorCode::unknown_topic_or_partition ||
-                std::ranges::any_of(response.topics, is_it))
+            if (topic.error == ErrorCode::unknown_topic_or_partition || listed.contains(name))
                 continue;
             topic.error = ErrorCode::unknown_topic_or_partition;
             topic.partitions.clear();
+            ++changes_;
         }
     }
     for (auto& update : response.topics) {
@@ -327,6 +374,9 @@ void Brokers::apply(wire::MetadataResponse& response, bool all) {
         const Topic before = topic;
         update_topic(update, &topic);
         if (topic != before) ++changes_;
+        if (topic.error != ErrorCode::none) continue;
+        if (this->topic(before.id) == &topic) topics_by_id_.erase(before.id);
+        topics_by_id_[topic.id] = &topic;
     }
 }
 
@@ -363,6 +413,7 @@ void Brokers::close() {
 
 io::Task<void> Brokers::stop() {
     close();
+    co_await checks_.ended();
     for (std::size_t index = 0; index < opened_.size(); ++index) {
         const std::shared_ptr<Channel> channel = opened_[index];
         co_await channel->stop();

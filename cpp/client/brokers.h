@@ -16,6 +16,7 @@
 #include "client/channel.h"
 #include "client/named_partition.h"
 #include "client/outages.h"
+#include "client/task_group.h"
 #include "io/clock.h"
 #include "io/condition.h"
 #include "io/network.h"
@@ -166,6 +167,8 @@ private:
     io::Task<Result<std::shared_ptr<Channel>>> open(BrokerId broker, io::Address address,
                                                     Instant deadline);
     void apply(wire::MetadataResponse& response, bool all);
+    io::Task<void> check_on(io::Address silent);
+    void leave_unlisted_brokers(wire::MetadataResponse& response);
     // Stores a new connection in `place` unless another call did so meanwhile. Returns the
     // connection to use.
     std::shared_ptr<Channel> keep(std::shared_ptr<Channel>& place, std::shared_ptr<Channel> opened);
@@ -176,11 +179,15 @@ private:
     Options options_;
     bool closed_ = false;
     io::Condition closing_;
+    TaskGroup checks_{clock_};
+    Instant next_check_;
+    std::size_t check_count_ = 0;
     std::uint64_t changes_ = 0;
     std::string cluster_id_;  // Empty until it is known.
     std::uint64_t cluster_changes_ = 0;
     std::map<BrokerId, io::Address> addresses_;
     std::map<std::string, Topic> topics_;
+    std::map<TopicId, const Topic*> topics_by_id_;
     std::shared_ptr<Channel> any_;
     std::map<std::pair<BrokerId, Purpose>, std::shared_ptr<Channel>> channels_;
     // All connections that may still have running tasks.

@@ -12,6 +12,7 @@ constexpr std::size_t input_size = 64 << 10;
 // After this many bytes, other tasks of the shard get a turn.
 constexpr std::size_t bytes_per_turn = 4 << 20;
 constexpr Duration login_timeout = Duration::seconds(30);
+constexpr Duration overdue_interval = Duration::seconds(2);
 
 }  // namespace
 
@@ -48,8 +49,20 @@ io::Task<void> Channel::log_in_again(std::shared_ptr<Channel> self) {
     self->start_writing();
 }
 
+void Channel::watch(Duration request_timeout, std::function<void()> overdue) {
+    request_timeout_ = request_timeout;
+    overdue_ = std::move(overdue);
+}
+
 io::Task<void> Channel::await_response(PendingCall* pending, Instant deadline) {
     const Duration allowed = deadline - clock_.now();
+    Duration patience = std::max(allowed - request_timeout_, Duration());
+    while (overdue_ && deadline != Instant::never() && !pending->answered.is_open()) {
+        const Instant due = clock_.now() + std::exchange(patience, Duration()) + overdue_interval;
+        if (due >= deadline) break;
+        co_await pending->answered.opened(due);
+        if (!pending->answered.is_open() && session_.throttled_until() < due) overdue_();
+    }
     // The pauses that a quota causes do not count towards the time-out.
     for (Instant limit = deadline; !pending->answered.is_open();) {
         co_await pending->answered.opened(limit);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -86,6 +87,10 @@ public:
     // closed.
     io::Task<Status> written(Instant deadline);
 
+    // Calls `overdue` every few seconds while a response is late. A call that allows more time than
+    // `request_timeout` expects the broker to hold its response back for the difference.
+    void watch(Duration request_timeout, std::function<void()> overdue);
+
     const rpc::ServedVersions& served() const { return served_; }
     bool is_open() const { return !failure_; }
     const io::Address& address() const { return address_; }
@@ -138,6 +143,8 @@ private:
     std::string client_id_;
     TaskGroup tasks_;
     io::Condition writing_ended_;
+    Duration request_timeout_;
+    std::function<void()> overdue_;
     bool sends_unanswered_ = false;  // Requests that have no response.
     Instant used_at_;  // The time of the last request or response.
     std::int32_t last_correlation_id_ = 0;
