@@ -101,6 +101,7 @@ Result<ProducedTopic*> RecordAccumulator::topic(const Lock& lock, std::string_vi
 
 void RecordAccumulator::request_metadata(const Lock&, ProducedTopic* topic) {
     topic->metadata_missing = true;
+    incomplete_.insert(topic);
     topic->error.reset();
     metadata_requested_ = true;
     awaken();
@@ -248,11 +249,11 @@ RecordAccumulator::Work RecordAccumulator::survey() {
     awake_ = false;
     Work work;
     work.metadata_requested = std::exchange(metadata_requested_, false);
-    for (const auto& [name, topic] : topics_) {
-        work.metadata_missing |=
-            topic->metadata_missing ||
-            (!topic->available.empty() && topic->available.size() < topic->partition_count);
-    }
+    std::erase_if(incomplete_, [](const ProducedTopic* topic) {
+        return !topic->metadata_missing &&
+               (topic->available.empty() || topic->available.size() >= topic->partition_count);
+    });
+    work.metadata_missing = !incomplete_.empty();
     std::erase_if(listed_, [](Lane* lane) {
         lane->listed = lane->open != nullptr || !lane->closed.empty();
         return !lane->listed;
@@ -299,6 +300,7 @@ void RecordAccumulator::set_partitions(const std::string& name, std::size_t coun
     }
     if (with_leader != topic.available) topic.sticky = -1;
     topic.available = std::move(with_leader);
+    incomplete_.insert(&topic);
     changed();
 }
 

@@ -260,6 +260,7 @@ private:
     bool metadata_requested_ = false;
     bool closed_ = false;
     std::map<std::string, std::unique_ptr<ProducedTopic>, std::less<>> topics_;
+    std::set<const ProducedTopic*> incomplete_;  // Topics that may lack partitions or a leader.
     std::vector<Lane*> listed_;
     std::uint64_t next_id_ = 1;
     std::uint64_t flushed_before_ = 0;

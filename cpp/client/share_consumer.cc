@@ -121,10 +121,21 @@ void ShareConsumer::pump() {
     if (is_quiet_) became_quiet_.notify_all();
 }
 
-ShareConsumer::Leaders ShareConsumer::leaders() {
+const ShareConsumer::Leaders& ShareConsumer::leaders() {
+    if (leaders_metadata_ != brokers_.changes() || leaders_expire_at_ <= clock_.now()) {
+        find_leaders();
+    }
+    timer_.wake_at(leaders_expire_at_);
+    metadata_.retry_if_old();
+    return leaders_;
+}
+
+void ShareConsumer::find_leaders() {
+    leaders_metadata_ = brokers_.changes();
+    leaders_expire_at_ = Instant::never();
     const Instant now = clock_.now();
     std::erase_if(paused_until_, [&](const auto& paused) { return paused.second <= now; });
-    Leaders leaders;
+    std::map<BrokerId, ShareSession::PartitionSet> leaders;
     for (const Membership::Share& share : member_.assignment()) {
         const TopicPartition partition{share.topic_id, share.partition};
         const Brokers::Topic* topic = brokers_.topic(share.topic_id);
@@ -141,7 +152,7 @@ ShareConsumer::Leaders ShareConsumer::leaders() {
         const Instant not_before = std::max(session(known->leader).not_before(),
                                             paused == paused_until_.end() ? now : paused->second);
         if (not_before > now) {
-            timer_.wake_at(not_before);
+            leaders_expire_at_ = std::min(leaders_expire_at_, not_before);
         } else {
             leaders[known->leader].insert(partition);
         }
@@ -152,8 +163,14 @@ ShareConsumer::Leaders ShareConsumer::leaders() {
         brokers_.note("topic " + name, brokers_.leaderless({name, PartitionIndex(0)}));
         metadata_.retry();
     }
-    metadata_.retry_if_old();
-    return leaders;
+    leaders_.clear();
+    for (auto& [broker, partitions] : leaders) {
+        const ShareSession::Partitions& current = session(broker).partitions();
+        leaders_[broker] =
+            *current == partitions
+                ? current
+                : std::make_shared<const ShareSession::PartitionSet>(std::move(partitions));
+    }
 }
 
 std::size_t ShareConsumer::asked_count() {
@@ -211,6 +228,7 @@ Instant ShareConsumer::poll_deadline() {
 }
 
 void ShareConsumer::assignment_changed() {
+    leaders_expire_at_ = clock_.now();
     if (member_.assignment().empty()) {
         for (auto& [broker, session] : sessions_) session.member_left();
     }
@@ -228,6 +246,7 @@ void ShareConsumer::delivered(const Receipt& receipt) {
 }
 
 void ShareConsumer::partition_failed(const TopicPartition& partition, const Error& error) {
+    leaders_expire_at_ = clock_.now();
     const bool may_pass = may_succeed_later(error.code) || leader_may_have_moved(error.code) ||
                           error.code == ErrorCode::fenced_state_epoch ||
                           error.code == ErrorCode::unknown_member_id;
@@ -244,6 +263,7 @@ void ShareConsumer::partition_failed(const TopicPartition& partition, const Erro
 }
 
 void ShareConsumer::metadata_refreshed(const Status& status) {
+    leaders_expire_at_ = clock_.now();
     if (!status.ok() && rpc::is_login_failure(status.error().code)) {
         records_->fail(status.error(), false);
     }

@@ -56,7 +56,8 @@ private:
 
     ShareSession& session(BrokerId broker);
     // Returns the assigned partitions that can be fetched now, by their leaders.
-    Leaders leaders();
+    const Leaders& leaders();
+    void find_leaders();
     // Returns the number of records that the fetches in flight are expected to bring at most.
     std::size_t asked_count();
     void start_fetches(const Leaders& leaders, std::size_t wanted_count, Duration time_left);
@@ -77,6 +78,10 @@ private:
     BatchDecoder decoder_;
     ShareSession::Context context_;
     std::map<BrokerId, ShareSession> sessions_;
+    Leaders leaders_;
+    // `leaders_` is valid for this count of changes of the metadata, and until this time.
+    std::uint64_t leaders_metadata_ = 0;
+    Instant leaders_expire_at_;
     BrokerId last_asked_ = no_broker;
     std::map<TopicPartition, Instant> paused_until_;  // Partitions whose last fetch failed.
     Instant polled_at_ = Instant::never();            // never() before the first poll.

@@ -89,7 +89,7 @@ void ShareSession::fetch(Partitions partitions, std::size_t count, Duration wait
     HeldRecords::Runs runs = held_.take_due(context_.clock->now());
     // A fetch reads each partition that it names, and acquires nothing if it renews a lock.
     const bool fits = !has_renewal(runs) && std::ranges::all_of(runs, [&](const auto& one) {
-        return partitions.contains(one.first);
+        return partitions->contains(one.first);
     });
     asked_count_ = fits ? count : 0;
     expected_at_ = context_.clock->now() + wait;
@@ -134,9 +134,8 @@ io::Task<void> ShareSession::run(io::Task<Status> request) {
         const Error& error = status.error();
         reset(error);
         not_before_ = context_.clock->now() + context_.brokers->short_backoff(++failures_);
-        for (const TopicPartition& partition : std::exchange(partitions_, {})) {
-            context_.partition_failed(partition, error);
-        }
+        const Partitions failed = std::exchange(partitions_, std::make_shared<PartitionSet>());
+        for (const TopicPartition& partition : *failed) context_.partition_failed(partition, error);
     }
     context_.ended();
 }
@@ -161,15 +160,21 @@ wire::ShareFetchRequest ShareSession::fetch_request(const Partitions& partitions
     request.batch_size = request.max_records;
     request.share_acquire_mode = record_limit_mode;
     request.is_extended = true;
-    for (const TopicPartition& partition : partitions) {
+    if (epoch_ != 0 && partitions == partitions_) {
+        for (const auto& [partition, due] : runs) {
+            add_share_partition(&request.topics, partition, due);
+        }
+        return request;
+    }
+    for (const TopicPartition& partition : *partitions) {
         if (const auto found = runs.find(partition); found != runs.end()) {
             add_share_partition(&request.topics, partition, found->second);
-        } else if (epoch_ == 0 || !partitions_.contains(partition)) {
+        } else if (epoch_ == 0 || !partitions_->contains(partition)) {
             add_share_partition(&request.topics, partition, {});
         }
     }
-    for (const TopicPartition& partition : partitions_) {
-        if (epoch_ == 0 || partitions.contains(partition)) continue;
+    for (const TopicPartition& partition : *partitions_) {
+        if (epoch_ == 0 || partitions->contains(partition)) continue;
         topic_entry(&request.forgotten_topics_data, partition.topic)
             .partitions.push_back(partition.partition);
     }

@@ -42,7 +42,9 @@ public:
         std::uint64_t last_serial = 0;
         Instant acquired_at;  // When the last record arrived, or the first poll began.
     };
-    using Partitions = std::set<TopicPartition>;
+    using PartitionSet = std::set<TopicPartition>;
+    // Never null. Fetches share the set while it stays the same, so they need not compare it.
+    using Partitions = std::shared_ptr<const PartitionSet>;
 
     ShareSession(Context* context, BrokerId broker);
 
@@ -93,7 +95,7 @@ private:
     HeldRecords held_;
     std::shared_ptr<Channel> channel_;
     std::int32_t epoch_ = 0;  // Of the next request; 0 without a session.
-    Partitions partitions_;
+    Partitions partitions_ = std::make_shared<PartitionSet>();
     bool is_extended_ = false;  // The broker knows the fields that pabal adds to Kafka's.
     bool is_busy_ = false;
     bool may_interrupt_ = false;
