@@ -44,6 +44,7 @@ class OrderedSchedule:
     def __init__(self, order: Order, concurrency: int, batch_size: int = 1) -> None:
         self.running: set[Call] = set()
         self.windows: dict[Partition, Window] = {}
+        self.open_windows: dict[Partition, Window] = {}  # Those that have items.
         self._order = order
         self._concurrency = concurrency
         self._batch_size = batch_size
@@ -57,6 +58,7 @@ class OrderedSchedule:
         """Take records."""
         window, records = self._window(chunk.partition), chunk.records
         window.note(chunk, self._count)
+        self.open_windows[chunk.partition] = window
         each = _RECORD_BYTES + chunk.record_bytes
         window.size_bytes += each * len(records)
         if self._batch_size > 1:
@@ -67,6 +69,12 @@ class OrderedSchedule:
         self._count += len(items)
         window.items += items
         self._line_up(window, items)
+
+    def advance(self) -> list[Item]:
+        """Advance the windows to their first unfinished items, and return those."""
+        firsts = list(filter(None, map(Window.advance, self.open_windows.values())))
+        self.open_windows = {item.window.partition: item.window for item in firsts}
+        return firsts
 
     def offer_batches(self, window: Window, taken_by: float) -> None:
         """Line up the batches whose turn it is, if they are full or were begun by this time."""
@@ -164,6 +172,8 @@ class OrderedSchedule:
         """Forget partitions, and return their windows."""
         self.halt(partitions)
         self.close_gaps(partitions)
+        for partition in partitions:
+            self.open_windows.pop(partition, None)
         return [self.windows.pop(partition) for partition in partitions]
 
     def _window(self, partition: Partition) -> Window:

@@ -80,7 +80,9 @@ class RecordWork:
             return False
         with run.lock:
             full = {
-                window.partition for window in schedule.windows.values() if self._is_full(window)
+                window.partition
+                for window in schedule.open_windows.values()
+                if self._is_full(window)
             }
         next_batch_at = self._offer_batches(full)
         run.start_worker()
@@ -160,7 +162,7 @@ class RecordWork:
         self.calls.watch()
         with self._run.lock:
             self.schedule.retry(monotonic())
-            firsts = list(filter(None, map(Window.advance, self.schedule.windows.values())))
+            firsts = self.schedule.advance()
         self._feed.finish({item.window.partition: item.offset for item in firsts})
         self._progress.note(
             min((item.taken_at for item in firsts), default=math.inf),
@@ -169,8 +171,6 @@ class RecordWork:
         return bool(firsts)
 
     def _is_full(self, window: Window) -> bool:
-        if not window.items:
-            return False
         if window.record_count >= self._window_records or window.limit != math.inf:
             return True
         if self._plan.commits and not window.may_run_ahead():
@@ -185,7 +185,7 @@ class RecordWork:
         now, wait = monotonic(), self._plan.batch_wait
         cannot_grow = full | self._feed.at_end() if wait and self._plan.until_empty else full
         with self._run.lock:
-            windows = [window for window in self.schedule.windows.values() if window.batches]
+            windows = [window for window in self.schedule.open_windows.values() if window.batches]
             for window in windows:
                 taken_by = now if window.partition in cannot_grow else now - wait
                 self.schedule.offer_batches(window, taken_by)
