@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import inspect
+import os
 import threading
 import weakref
 from collections.abc import Callable
@@ -98,15 +99,50 @@ def _resolve(future: asyncio.Future[None]) -> None:
         future.set_result(None)
 
 
+class _Alarm:
+    """Wakes waiters when a core's descriptor is readable.
+
+    It stays registered between waits, because registering costs more than a poll. It reads a copy
+    of the descriptor, so that the loop does not keep a dropped consumer alive.
+    """
+
+    def __init__(self, loop: asyncio.AbstractEventLoop, descriptor: int) -> None:
+        self._loop = loop
+        self.waiters = Waiters()
+        self._descriptor = os.dup(descriptor)
+        self._close_descriptor = weakref.finalize(self, os.close, self._descriptor)
+        self._close_descriptor.atexit = False
+        # The task's context may refer to the consumer.
+        contextvars.Context().run(loop.add_reader, self._descriptor, self._ring)
+
+    def close(self) -> None:
+        if self._close_descriptor.alive:
+            self._loop.remove_reader(self._descriptor)
+            self._close_descriptor()
+
+    def close_from_any_thread(self) -> None:
+        with suppress(RuntimeError):  # The loop is closed.
+            self._loop.call_soon_threadsafe(self.close)
+
+    def _ring(self) -> None:
+        with suppress(BlockingIOError):
+            os.read(self._descriptor, 8)
+        self.waiters.wake()
+
+
 class LoopDriver:
     """Drives the steps of one consumer for any number of tasks, by the core's descriptor."""
 
     def __init__(self, core: _core.Consumer) -> None:
         self._core = core
         # By loop, because a consumer can be closed in a later one.
-        self._waiters: dict[asyncio.AbstractEventLoop, Waiters] = {}
+        self._alarms: dict[asyncio.AbstractEventLoop, _Alarm] = {}
         self._background: set[asyncio.Task[None]] = set()
         self._is_closed = False
+
+    def __del__(self) -> None:
+        for alarm in self._alarms.values():
+            alarm.close_from_any_thread()
 
     async def run(self, steps: Steps[T]) -> T:
         """Carry out a call. A cancellation ends it."""
@@ -131,8 +167,7 @@ class LoopDriver:
         for task in self._background - {asyncio.current_task()}:
             if not task.get_loop().is_closed():
                 task.cancel()
-        if not self._waiters:
-            self._core.close_descriptor()
+        self._close_idle_alarms()
 
     async def _drive(self, steps: Steps[T], deferred: list[asyncio.CancelledError] | None) -> T:
         try:
@@ -177,25 +212,23 @@ class LoopDriver:
                 deferred.append(cancellation)
 
     async def _wait(self, seen: int, limit: float) -> None:
-        # The loop refers to the core only during a wait, so that a dropped consumer is collected.
-        loop, descriptor = asyncio.get_running_loop(), self._core.descriptor()
-        waiters = self._waiters.setdefault(loop, Waiters())
-        if not waiters:
-            loop.add_reader(descriptor, self._wake, waiters)
+        loop = asyncio.get_running_loop()
+        if (alarm := self._alarms.get(loop)) is None:
+            alarm = self._alarms[loop] = _Alarm(loop, self._core.descriptor())
         self._core.set_alarm(seen)
         try:
-            await waiters.wait(limit)
+            await alarm.waiters.wait(limit)
         finally:
-            if not waiters:
-                del self._waiters[loop]
-                loop.remove_reader(descriptor)
-                if self._is_closed:
-                    self._core.close_descriptor()
+            if self._is_closed:
+                self._close_idle_alarms()
         self._core.outages.warn()
 
-    def _wake(self, waiters: Waiters) -> None:
-        self._core.clear_descriptor()
-        waiters.wake()
+    def _close_idle_alarms(self) -> None:
+        for loop, alarm in tuple(self._alarms.items()):
+            if not alarm.waiters:
+                self._alarms.pop(loop).close()
+        if not self._alarms:
+            self._core.close_descriptor()
 
 
 class TaskWorker:
