@@ -150,7 +150,7 @@ io::Task<Result<Response>> Admin::call(const Request* request, Instant deadline)
         }
         connection_.reset();
         const ErrorCode code = response.error().code;
-        if (fresh || code == ErrorCode::request_timed_out) ++first_to_try_;
+        ++first_to_try_;  // A sick broker closes connections to send its clients to the others.
         if (!should_repeat(code, fresh, clock_->now(), deadline)) co_return response;
     }
 }
