@@ -58,14 +58,14 @@ void Reader::seek(const Partition& partition, std::int64_t offset) {
 
 void Reader::set_paused(const Partition& partition, bool is_paused) {
     if (std::exchange(partition->paused, is_paused) == is_paused) return;
-    partition->end_seen_at = WallTime();
-    fetched_->partition_changed(fetched_->lock());
+    partition->take_end();  // Only later responses count.
+    fetched_->partition_changed(fetched_->lock(), partition.get());
 }
 
 std::vector<Reader::Partition> Reader::with_records() {
     std::vector<Partition> partitions;
     const auto lock = fetched_->lock();
-    for (const auto& [name, partition] : fetched_->assigned(lock)) {
+    for (const auto& [name, partition] : fetched_->turns(lock)) {
         if (!partition->paused && !partition->ready.empty()) partitions.push_back(partition);
     }
     return partitions;
@@ -91,8 +91,7 @@ std::span<const streams::Record> Reader::take(const Partition& partition, std::s
 }
 
 std::optional<WallTime> Reader::take_end(const Partition& partition) {
-    if (!partition->ready.empty() || partition->end_seen_at == WallTime()) return std::nullopt;
-    return std::exchange(partition->end_seen_at, WallTime());
+    return partition->ready.empty() ? partition->take_end() : std::nullopt;
 }
 
 Status Reader::take_error() {
@@ -106,10 +105,7 @@ Status Reader::take_error() {
 }
 
 std::size_t Reader::fetched_bytes() {
-    std::size_t bytes = 0;
-    const auto lock = fetched_->lock();
-    for (const auto& [name, partition] : fetched_->assigned(lock)) bytes += partition->ready_bytes;
-    return bytes;
+    return fetched_->ready_bytes(fetched_->lock());
 }
 
 io::Task<void> Reader::stop() {

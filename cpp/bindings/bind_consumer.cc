@@ -110,7 +110,7 @@ struct LoopAlarm {
     bool is_set = false;
 };
 
-// Only `wait`, `sift` and `stop` block, so that an event loop can use the consumer too.
+// Only `wait`, `needs_poll`, `sift` and `stop` block, so that an event loop can use the consumer.
 class Consumer {
 public:
     Consumer(const std::string& bootstrap, const py::dict& options, py::object key_deserializer,
@@ -273,6 +273,19 @@ public:
     void wait(std::uint64_t seen, double timeout) {
         wait_until(seen, embedded::Producer::now() + duration(timeout));
     }
+    // Returns true if a poll would find anything. If not, it first blocks until the next change, at
+    // most for `timeout`. Counts as a poll.
+    bool needs_poll(double timeout) {
+        const Instant now = embedded::Producer::now();
+        auto lock = locked();
+        records_->polled(lock, now);
+        if (!is_taking_ || stopped_ || records_->needs_poll(lock)) return true;
+        if (timeout <= 0) return false;
+        const std::uint64_t seen = records_->changes(lock);
+        lock.unlock();
+        wait_until(seen, now + duration(timeout));
+        return records_->needs_poll(locked());
+    }
     // Returns the descriptor that `set_alarm` makes readable. It is open until `close_descriptor`.
     int descriptor() {
         const auto lock = locked();
@@ -364,8 +377,10 @@ public:
             partitions.push_back(find(lock, place));
         }
         // Fetched records and the positions stay.
-        for (Assigned* partition : partitions) partition->paused = paused;
-        records_->partition_changed(lock);
+        for (Assigned* partition : partitions) {
+            partition->paused = paused;
+            records_->partition_changed(lock, partition);
+        }
     }
     // Hands out no records from these offsets on. The other partitions have no stops.
     void set_stops(const std::map<Place, std::int64_t>& stops) {
@@ -373,8 +388,8 @@ public:
         for (const auto& [name, partition] : records_->assigned(lock)) {
             const auto found = stops.find({name.topic, name.partition.value()});
             partition->stop = found == stops.end() ? Assigned::no_stop : found->second;
+            records_->partition_changed(lock, partition.get());
         }
-        records_->partition_changed(lock);
     }
     // Returns the positions of the partitions that are neither paused nor at their stops.
     std::map<Place, std::int64_t> unread() {
@@ -413,33 +428,38 @@ public:
         }
         return out;
     }
-    // Returns topic, partition, position and leader epoch of all partitions with a position.
-    std::vector<std::tuple<std::string, int, std::int64_t, int>> positions() {
+    std::uint64_t revision() { return records_->revision(locked()); }
+    using Commit = std::tuple<std::string, int, std::int64_t, int, std::string>;
+    // Returns the known positions of the partitions that have changed after a revision, sorted.
+    std::vector<Commit> positions(std::uint64_t since) {
         live();
-        std::vector<std::tuple<std::string, int, std::int64_t, int>> out;
+        std::vector<Commit> out;
         const auto lock = records_->lock();
-        for (const auto& [name, partition] : records_->assigned(lock)) {
+        for (const auto& partition : records_->changed_since(lock, since)) {
             if (partition->position < 0) continue;
-            out.emplace_back(name.topic, name.partition.value(), partition->position,
-                             partition->leader_epoch);
+            out.emplace_back(*partition->topic, partition->partition.value(), partition->position,
+                             partition->leader_epoch, "");
         }
+        std::ranges::sort(out);
         return out;
     }
-    using Commit = std::tuple<std::string, int, std::int64_t, int, std::string>;
-    // Returns the positions before all unfinished records.
-    std::vector<Commit> finished() {
+    // Does the same for the positions before all unfinished records. A partition that has such
+    // records counts as changed again, because finishing them does not touch it.
+    std::vector<Commit> finished(std::uint64_t since) {
         live();
         std::vector<Commit> out;
         const auto lock = records_->lock();
         const auto unfinished = records_->unfinished(lock).first_offsets(std::nullopt);
-        for (const auto& [name, partition] : records_->assigned(lock)) {
+        for (const auto& partition : records_->changed_since(lock, since)) {
             if (partition->position < 0) continue;
             const auto first = unfinished.find(partition.get());
             const bool is_behind = first != unfinished.end() && first->second < partition->position;
-            out.emplace_back(name.topic, name.partition.value(),
+            if (is_behind) records_->touch(lock, partition.get());
+            out.emplace_back(*partition->topic, partition->partition.value(),
                              is_behind ? first->second : partition->position,
                              is_behind ? -1 : partition->leader_epoch, "");
         }
+        std::ranges::sort(out);
         return out;
     }
     // Returns the records and bytes that were handed out, the errors that polls have raised, and
@@ -694,10 +714,11 @@ void bind_consumer(py::module_& module) {
         .def("stop_taking", &Consumer::stop_taking)
         .def("finish", &Consumer::finish)
         .def("finish_before", &Consumer::finish_before)
-        .def("finished", &Consumer::finished)
+        .def("finished", &Consumer::finished, py::arg("since") = 0)
         .def("take_back", &Consumer::take_back)
         .def("changes", &Consumer::changes)
         .def("wait", &Consumer::wait)
+        .def("needs_poll", &Consumer::needs_poll)
         .def("descriptor", &Consumer::descriptor)
         .def("set_alarm", &Consumer::set_alarm)
         .def("clear_descriptor", &Consumer::clear_descriptor)
@@ -720,7 +741,8 @@ void bind_consumer(py::module_& module) {
         .def("states", &Consumer::states)
         .def("paused", &Consumer::paused)
         .def("state", &Consumer::state, py::arg("partition"))
-        .def("positions", &Consumer::positions)
+        .def("revision", &Consumer::revision)
+        .def("positions", &Consumer::positions, py::arg("since") = 0)
         .def("replacement_count", &Consumer::replacement_count)
         .def("rebalance", &Consumer::rebalance, py::arg("begin") = false)
         .def("rebalance_done", &Consumer::rebalance_done)

@@ -38,6 +38,12 @@ LeaderEpoch epoch_to_confirm(const Assigned& partition, LeaderEpoch leader_epoch
     return can_confirm && seen == partition.fetch_epoch ? seen : no_leader_epoch;
 }
 
+bool is_session_lost(ErrorCode code) {
+    return code == ErrorCode::fetch_session_id_not_found ||
+           code == ErrorCode::invalid_fetch_session_epoch ||
+           code == ErrorCode::fetch_session_topic_id_error;
+}
+
 // Tells the user that a position was looked up. `from` is -1 unless it was out of range.
 void note_reset(Events* events, const NamedPartition& name, std::int64_t from, std::int64_t to,
                 std::int64_t reset_to) {
@@ -99,31 +105,33 @@ void Consumer::use_classic_protocol() {
 void Consumer::pump() {
     if (stopping_) return;
     membership_->wake();
+    pumped_.notify_all();
+    start_requests();
+}
+
+void Consumer::start_requests() {
     if (std::exchange(pumping_, true)) {
         timer_.wake_at(clock_.now());
         return;
     }
-    Plan todo = plan();
-    pumped_.notify_all();
-    if (!todo.lookups.empty() && !looking_up_) {
+    plan();
+    if (!lookups_.empty() && !looking_up_) {
         looking_up_ = true;
-        tasks_.start(look_up(std::move(todo.lookups)));
+        std::vector<Lookup> lookups;
+        for (const auto& [name, lookup] : lookups_) lookups.push_back(lookup);
+        tasks_.start(look_up(std::move(lookups)));
     }
-    for (auto& [broker, targets] : todo.fetches) {
-        auto& node = nodes_[broker];
-        if (!node) {
-            node = std::make_unique<Node>();
-            node->broker = broker;
-        }
-        if (!node->running) {
-            if (node->not_before > clock_.now()) {
-                timer_.wake_at(node->not_before);
+    for (auto& [broker, node] : nodes_) {
+        if (!may_fetch(node)) continue;
+        if (!node.running) {
+            if (node.not_before > clock_.now()) {
+                timer_.wake_at(node.not_before);
                 continue;
             }
-            node->running = true;
-            tasks_.start(fetch_from(node.get()));
-        } else if (must_replace_fetch(*node, targets)) {
-            node->channel->fail(Error{ErrorCode::network_exception, fetch_replaced});
+            node.running = true;
+            tasks_.start(fetch_from(&node));
+        } else if (must_replace_fetch(node)) {
+            node.channel->fail(Error{ErrorCode::network_exception, fetch_replaced});
         }
     }
     pumping_ = false;
@@ -131,96 +139,127 @@ void Consumer::pump() {
 
 // Returns true if the broker holds back a fetch that lacks a partition or position for which the
 // poller waits. Only a new connection can replace that fetch.
-bool Consumer::must_replace_fetch(const Node& node, const std::vector<FetchTarget>& targets) const {
+bool Consumer::must_replace_fetch(const Node& node) const {
     if (!node.waiting || !node.channel) return false;
     const Duration left = node.due_at - clock_.now();
-    return std::any_of(targets.begin(), targets.end(), [&](const FetchTarget& target) {
-        const auto held = node.session.find(target.name);
-        const bool is_included = held != node.session.end() && held->second.offset == target.offset;
-        if (is_included || target.has_records) return false;
-        return !node.crowded || left > (target.was_paused ? longest_resume_delay : crowded_wait);
+    if (node.crowded && left <= crowded_wait) return false;
+    const std::vector<const FetchTarget*> changed = node.session.changed_targets();
+    const auto lock = records_->lock();
+    return std::ranges::any_of(changed, [&](const FetchTarget* target) {
+        if (!target->partition->ready.empty() || node.session.includes(*target)) return false;
+        return !node.crowded || !target->partition->was_paused || left > longest_resume_delay;
     });
 }
 
-Consumer::Plan Consumer::plan() {
-    Plan plan;
+// Updates the sessions and lookups for the partitions that have changed. All count as changed after
+// new metadata, and when a delay has ended.
+void Consumer::plan() {
     const Instant now = clock_.now();
-    const std::size_t most_ready = 2 * static_cast<std::size_t>(options_.partition_max_bytes);
     const auto lock = records_->lock();
-    std::size_t ready_bytes = 0;
     if (options_.manages_buffer) records_->make_room(lock, options_.buffer_bytes);
-    for (const auto& [name, place] : records_->assigned(lock)) ready_bytes += place->ready_bytes;
-    for (auto& [name, place] : records_->assigned(lock)) {
-        Assigned& partition = *place;
-        if (partition.fetch_version != partition.version) {
-            partition.fetch_version = partition.version;
-            partition.fetch_offset = partition.position;
-            partition.fetch_epoch = partition.checked_epoch = LeaderEpoch(partition.leader_epoch);
-            partition.preferred_replica = no_broker;
-            partition.not_before = Instant();
-            partition.was_paused = false;
+    if (planned_metadata_ != brokers_.changes() || plan_expires_at_ <= now) {
+        planned_metadata_ = brokers_.changes();
+        plan_expires_at_ = Instant::never();
+        for (const auto& [name, partition] : records_->assigned(lock)) {
+            records_->touch(lock, partition.get());
         }
-        const auto* topic = brokers_.topic(name.topic);
-        const auto metadata = brokers_.partition(name.topic, name.partition);
-        if (topic == nullptr) metadata_.request();
-        if (!metadata || metadata->leader == no_broker) {
-            if (topic != nullptr) brokers_.note("topic " + name.topic, brokers_.leaderless(name));
-            metadata_.retry();
-            continue;
-        }
-        // Invariant: position-belongs-to-one-topic.
-        const bool is_replaced = brokers_.is_gone(name.topic, partition.topic_id);
-        if (std::exchange(partition.is_replaced, is_replaced) != is_replaced) records_->changed();
-        if (is_replaced) {
-            metadata_.retry();  // It may have come from a broker that lags behind.
-            continue;
-        }
-        if (partition.position < 0) {
-            if (partition.reset_to != Assigned::no_reset) {
-                partition.topic_id = topic->id;
-                plan.lookups.push_back({{name, partition.reset_to}, place, partition.version});
-            }
-            continue;
-        }
-        if (partition.fetch_offset >= partition.stop) continue;
-        const bool must_check = partition.fetch_epoch != no_leader_epoch &&
-                                partition.checked_epoch < metadata->leader_epoch;
-        // Only the leader knows whether the replica is still in sync (KIP-392).
-        if (must_check || partition.preferred_until < now) partition.preferred_replica = no_broker;
-        const BrokerId from = partition.preferred_replica != no_broker ? partition.preferred_replica
-                                                                       : metadata->leader;
-        partition.was_paused = partition.was_paused || partition.paused;
-        if (partition.paused || partition.ready_bytes > most_ready ||
-            ready_bytes > options_.buffer_bytes) {
-            plan.crowded.insert(from);
-            continue;
-        }
-        if (partition.not_before > now) {
-            timer_.wake_at(partition.not_before);
-            continue;
-        }
-        plan.fetches[from].push_back({name, place, partition.version, partition.fetch_offset,
-                                      metadata->leader_epoch, topic->id,
-                                      must_check ? partition.fetch_epoch : no_leader_epoch,
-                                      !partition.ready.empty(), partition.was_paused});
     }
+    for (const auto& partition : records_->take_removed(lock)) {
+        lookups_.erase(partition->name());
+        set_source(partition.get(), no_broker);
+    }
+    for (const auto& partition : records_->changed_since(lock, planned_revision_)) {
+        plan_partition(lock, partition, now);
+    }
+    planned_revision_ = records_->revision(lock);
+    timer_.wake_at(plan_expires_at_);
+    is_full_ = records_->ready_bytes(lock) > options_.buffer_bytes;
+    if (is_full_) records_->request_room(lock);
     if (!records_->assigned(lock).empty()) metadata_.retry_if_old();
-    return plan;
+}
+
+void Consumer::plan_partition(const FetchedRecords::Lock& lock,
+                              const std::shared_ptr<Assigned>& shared, Instant now) {
+    Assigned& partition = *shared;
+    const NamedPartition name = partition.name();
+    lookups_.erase(name);
+    if (partition.fetch_version != partition.version) {
+        partition.fetch_version = partition.version;
+        partition.fetch_offset = partition.position;
+        partition.fetch_epoch = partition.checked_epoch = LeaderEpoch(partition.leader_epoch);
+        partition.preferred_replica = no_broker;
+        partition.not_before = Instant();
+        partition.was_paused = false;
+    }
+    const auto* topic = brokers_.topic(name.topic);
+    const auto metadata = brokers_.partition(name.topic, name.partition);
+    if (topic == nullptr) metadata_.request();
+    if (!metadata || metadata->leader == no_broker) {
+        if (topic != nullptr) brokers_.note("topic " + name.topic, brokers_.leaderless(name));
+        metadata_.retry();
+        return set_source(&partition, no_broker);
+    }
+    // Invariant: position-belongs-to-one-topic.
+    const bool is_replaced = brokers_.is_gone(name.topic, partition.topic_id);
+    if (std::exchange(partition.is_replaced, is_replaced) != is_replaced) {
+        records_->touch(lock, &partition);
+        records_->changed();
+    }
+    if (is_replaced) {
+        metadata_.retry();  // It may have come from a broker that lags behind.
+        return set_source(&partition, no_broker);
+    }
+    if (partition.position < 0 && partition.reset_to != Assigned::no_reset) {
+        partition.topic_id = topic->id;
+        lookups_[name] = {{name, partition.reset_to}, shared, partition.version};
+    }
+    if (partition.position < 0 || partition.fetch_offset >= partition.stop) {
+        return set_source(&partition, no_broker);
+    }
+    const bool must_check = partition.fetch_epoch != no_leader_epoch &&
+                            partition.checked_epoch < metadata->leader_epoch;
+    // Only the leader knows whether the replica is still in sync (KIP-392).
+    if (must_check || partition.preferred_until <= now) partition.preferred_replica = no_broker;
+    BrokerId from = metadata->leader;
+    if (partition.preferred_replica != no_broker) {
+        from = partition.preferred_replica;
+        plan_expires_at_ = std::min(plan_expires_at_, partition.preferred_until);
+    }
+    partition.was_paused = partition.was_paused || partition.paused;
+    const std::size_t most_ready = 2 * static_cast<std::size_t>(options_.partition_max_bytes);
+    if (partition.paused || partition.ready_bytes > most_ready) {
+        return set_source(&partition, from, true);
+    }
+    if (partition.not_before > now) {
+        plan_expires_at_ = std::min(plan_expires_at_, partition.not_before);
+        return set_source(&partition, no_broker);
+    }
+    set_source(&partition, from);
+    nodes_.at(from).session.want({name, shared, partition.version, partition.fetch_offset,
+                                  metadata->leader_epoch, topic->id,
+                                  must_check ? partition.fetch_epoch : no_leader_epoch});
+}
+
+// Takes the partition out of its session, unless nothing changes. The caller holds the lock.
+void Consumer::set_source(Assigned* partition, BrokerId source, bool is_held_back) {
+    if (partition->source == source && partition->is_held_back == is_held_back) return;
+    if (partition->source != no_broker) {
+        Node& former = nodes_.at(partition->source);
+        former.session.drop(partition->name());
+        former.held_back_count -= partition->is_held_back;
+    }
+    partition->source = source;
+    partition->is_held_back = is_held_back;
+    partition->is_in_session = false;
+    partition->end_seen_at.reset();
+    if (source == no_broker) return;
+    Node& node = nodes_[source];
+    node.broker = source;
+    node.held_back_count += is_held_back;
 }
 
 io::Task<void> Consumer::fetch_from(Node* node) {
-    while (!stopping_) {
-        Plan todo = plan();
-        const auto found = todo.fetches.find(node->broker);
-        if (found == todo.fetches.end()) break;
-        std::vector<FetchTarget> targets = std::move(found->second);
-        // Responses are filled in this order, and brokers take turns only within a session.
-        if (node->session_epoch == 0) {
-            std::ranges::stable_partition(targets, [node](const FetchTarget& target) {
-                return target.name > node->last_served;
-            });
-        }
-        const bool crowded = todo.crowded.contains(node->broker);
+    while (!stopping_ && may_fetch(*node)) {
         auto channel = co_await brokers_.channel(node->broker, Purpose::data);
         if (stopping_) break;
         bool served = channel.ok();
@@ -228,25 +267,23 @@ io::Task<void> Consumer::fetch_from(Node* node) {
         if (served) {
             if (node->channel != *channel) {
                 node->channel = *channel;
-                node->session_id = node->session_epoch = 0;
-                node->session.clear();
+                node->session.reset();
             }
-            const bool must_check =
-                std::any_of(targets.begin(), targets.end(),
-                            [](const auto& one) { return one.epoch_to_check != no_leader_epoch; });
-            io::Task<bool> request =
-                must_check ? check_epochs(node, &targets) : fetch(node, &targets, crowded);
+            plan();  // Connecting may have taken a while.
+            if (!may_fetch(*node)) break;
+            io::Task<bool> request = next_request(node);
             const bool answered = co_await request;
             if (stopping_) break;
             served = answered;
         }
         if (served) {
             node->failures = 0;
+            start_requests();
             continue;
         }
         ++node->failures;
         node->not_before = clock_.now() + brokers_.backoff(node->failures);
-        for (const FetchTarget& one : targets) return_to_leader(one.partition.get(), one.version);
+        return_to_leaders(*node);
         metadata_.request();
         timer_.wake_at(node->not_before);
         break;
@@ -256,14 +293,21 @@ io::Task<void> Consumer::fetch_from(Node* node) {
 }
 
 // Returns false if the request failed and the next one has to wait.
-io::Task<bool> Consumer::fetch(Node* node, const std::vector<FetchTarget>* targets, bool crowded) {
-    InVersions<wire::FetchRequest> request{request_of(node, *targets, crowded)};
-    for (const FetchTarget& one : *targets) {
-        if (one.topic_id == TopicId()) request.usable = fetch_by_name;
+io::Task<bool> Consumer::next_request(Node* node) {
+    std::vector<FetchTarget> unchecked;
+    for (const FetchTarget* target : node->session.changed_targets()) {
+        if (target->epoch_to_check != no_leader_epoch) unchecked.push_back(*target);
     }
+    return unchecked.empty() ? fetch(node) : check_epochs(node, std::move(unchecked));
+}
+
+io::Task<bool> Consumer::fetch(Node* node) {
+    node->crowded = node->held_back_count > 0;
+    Entries named;  // By the request or by its response.
+    InVersions<wire::FetchRequest> request{request_of(node, &named)};
+    if (!node->session.has_topic_ids()) request.usable = fetch_by_name;
     const std::shared_ptr<Channel> open = node->channel;
     node->waiting = true;
-    node->crowded = crowded;
     node->due_at = clock_.now() + Duration::milliseconds(request.max_wait_ms);
     // A busy shard reads the response later than the broker has sent it.
     const WallTime latest{clock_.wall_now().milliseconds + request.max_wait_ms};
@@ -271,16 +315,15 @@ io::Task<bool> Consumer::fetch(Node* node, const std::vector<FetchTarget>* targe
         std::move(request), clock_.now() + options_.max_wait + options_.brokers.request_timeout);
     node->waiting = false;
     if (stopping_) co_return false;
-    if (response.ok()) {
+    if (response.ok() && response->error_code == ErrorCode::none) {
         const WallTime sent_at = std::min(latest, clock_.wall_now());
-        std::vector<Arrival> arrivals;
-        const bool may_continue = take(node, *response, *targets, &arrivals);
+        std::vector<Arrival> arrivals = take(node, *response, &named);
         co_await unpack_all(node, &arrivals);
-        note_ends(*node, *targets, sent_at);
-        co_return may_continue;
+        note_ends(node, named, sent_at);
+        co_return true;
     }
-    node->session_id = node->session_epoch = 0;
-    node->session.clear();
+    node->session.reset();
+    if (response.ok()) co_return is_session_lost(response->error_code);
     if (response.error().message == fetch_replaced) co_return true;
     static_cast<void>(brokers_.unanswered(node->broker, response.error()));
     co_return false;
@@ -288,12 +331,11 @@ io::Task<bool> Consumer::fetch(Node* node, const std::vector<FetchTarget>* targe
 
 // Asks a new leader where the epochs of the last fetched records end. After an unclean election,
 // its log may have other records at their offsets (KIP-320). Returns false if the request failed.
-io::Task<bool> Consumer::check_epochs(Node* node, const std::vector<FetchTarget>* targets) {
+io::Task<bool> Consumer::check_epochs(Node* node, std::vector<FetchTarget> targets) {
     wire::OffsetForLeaderEpochRequest request;
     request.replica_id = no_broker;
     std::map<NamedPartition, const FetchTarget*> unanswered;
-    for (const FetchTarget& one : *targets) {
-        if (one.epoch_to_check == no_leader_epoch) continue;
+    for (const FetchTarget& one : targets) {
         if (request.topics.empty() || request.topics.back().topic != one.name.topic) {
             request.topics.emplace_back().topic = one.name.topic;
         }
@@ -329,6 +371,7 @@ void Consumer::take_epoch_end(const FetchTarget& target, std::int64_t end_offset
     Assigned& partition = *target.partition;
     if (partition.version != target.version) return;
     partition.checked_epoch = target.leader_epoch;
+    records_->touch(lock, &partition);
     if (end_offset < 0 || end_offset >= target.offset) return;
     const std::int64_t position = partition.position;
     if (position <= end_offset)
@@ -345,21 +388,25 @@ void Consumer::take_epoch_end(const FetchTarget& target, std::int64_t end_offset
                     what + ", and auto_offset_reset is none: seek to an offset"});
 }
 
-// Fetches the partition from its leader again instead of another replica.
-void Consumer::return_to_leader(Assigned* partition, std::uint64_t version) {
+// Fetches the partitions that prefer this broker's replicas from their leaders again.
+void Consumer::return_to_leaders(const Node& node) {
     const auto lock = records_->lock();
-    if (partition->version == version) partition->preferred_replica = no_broker;
+    for (const auto& [name, target] : node.session.targets()) {
+        target.partition->preferred_replica = no_broker;
+        records_->touch(lock, target.partition.get());
+    }
 }
 
-wire::FetchRequest Consumer::request_of(Node* node, const std::vector<FetchTarget>& targets,
-                                        bool crowded) {
+wire::FetchRequest Consumer::request_of(Node* node, Entries* named) {
     wire::FetchRequest request;
-    if (std::exchange(node->target_count, targets.size()) != targets.size()) {
+    const std::size_t target_count = node->session.targets().size();
+    if (std::exchange(node->target_count, target_count) != target_count) {
         node->target_count_since = clock_.now();
     }
     const Duration grown_wait = std::max(crowded_wait, clock_.now() - node->target_count_since);
-    request.max_wait_ms = static_cast<std::int32_t>(
-        (crowded ? std::min(grown_wait, options_.max_wait) : options_.max_wait).to_milliseconds());
+    const Duration wait =
+        node->crowded ? std::min(grown_wait, options_.max_wait) : options_.max_wait;
+    request.max_wait_ms = static_cast<std::int32_t>(wait.to_milliseconds());
     request.min_bytes = options_.min_bytes;
     request.max_bytes = options_.max_bytes;
     if (options_.manages_buffer) {
@@ -370,31 +417,16 @@ wire::FetchRequest Consumer::request_of(Node* node, const std::vector<FetchTarge
             std::min(share, static_cast<std::size_t>(options_.max_bytes)));
     }
     request.isolation_level = options_.read_committed ? 1 : 0;
-    // The session would keep the partition of a deleted topic beside that of the new one.
-    const bool has_new_topic_id = std::any_of(targets.begin(), targets.end(), [&](const auto& one) {
-        const auto held = node->session.find(one.name);
-        return held != node->session.end() && held->second.topic_id != one.topic_id;
-    });
-    if (has_new_topic_id) node->session_epoch = 0;
-    request.session_id = node->session_id;
-    request.session_epoch = node->session_epoch;
     request.rack_id = options_.rack;
-    const bool whole = node->session_epoch == 0;
-    if (whole) node->session.clear();
+    *named = node->session.begin_request(&request);
     const Channel& channel = *node->channel;
     const bool has_epochs =
         channel.served().version_of(wire::ApiKey::fetch, channel.address(), fetch_with_epoch).ok();
-    std::set<NamedPartition> still;
-    for (const FetchTarget& one : targets) {  // Grouped by topic.
-        still.insert(one.name);
+    const auto lock = records_->lock();
+    for (const FetchSession::Entry* entry : *named) {
+        const FetchTarget& one = entry->target;
         one.partition->was_paused = false;
-        auto& held = node->session[one.name];
-        const bool same =
-            !whole && held.offset == one.offset && held.leader_epoch == one.leader_epoch;
-        held.topic_id = one.topic_id;
-        held.offset = one.offset;
-        held.leader_epoch = one.leader_epoch;
-        if (same) continue;
+        one.partition->is_in_session = true;
         if (request.topics.empty() || request.topics.back().topic != one.name.topic) {
             auto& topic = request.topics.emplace_back();
             topic.topic = one.name.topic;
@@ -404,74 +436,53 @@ wire::FetchRequest Consumer::request_of(Node* node, const std::vector<FetchTarge
         partition.partition = one.name.partition;
         partition.current_leader_epoch = one.leader_epoch;
         partition.fetch_offset = Offset(one.offset);
-        if (const auto lock = records_->lock(); has_epochs && one.partition->version == one.version)
+        if (has_epochs && one.partition->version == one.version)
             partition.last_fetched_epoch = epoch_to_confirm(*one.partition, one.leader_epoch);
         partition.partition_max_bytes = options_.partition_max_bytes;
-    }
-    for (auto at = node->session.begin(); at != node->session.end();) {
-        if (still.contains(at->first)) {
-            ++at;
-            continue;
-        }
-        auto& list = request.forgotten_topics_data;
-        if (list.empty() || list.back().topic != at->first.topic) {
-            list.emplace_back().topic = at->first.topic;
-            list.back().topic_id = at->second.topic_id;
-        }
-        list.back().partitions.push_back(at->first.partition);
-        at = node->session.erase(at);
     }
     return request;
 }
 
-// Returns false if the broker rejected the request and the next one has to wait.
-bool Consumer::take(Node* node, wire::FetchResponse& response,
-                    const std::vector<FetchTarget>& targets, std::vector<Arrival>* arrivals) {
-    if (response.error_code != ErrorCode::none) {
-        node->session_id = node->session_epoch = 0;
-        node->session.clear();
-        const ErrorCode code = response.error_code;
-        return code == ErrorCode::fetch_session_id_not_found ||
-               code == ErrorCode::invalid_fetch_session_epoch ||
-               code == ErrorCode::fetch_session_topic_id_error;
-    }
-    if (response.session_id != 0) {
-        node->session_id = response.session_id;
-        node->session_epoch = node->session_epoch == INT32_MAX ? 1 : node->session_epoch + 1;
-    } else {
-        node->session_id = node->session_epoch = 0;
-    }
+// Adds the partitions of the response to `named`, and returns those with records.
+std::vector<Consumer::Arrival> Consumer::take(Node* node, wire::FetchResponse& response,
+                                              Entries* named) {
+    node->session.answered(response.session_id);
     for (auto& endpoint : response.node_endpoints) {
         brokers_.learn(endpoint.node_id, std::move(endpoint.host), endpoint.port);
     }
+    std::vector<Arrival> arrivals;
     for (auto& topic : response.responses) {
         for (auto& data : topic.partitions) {
-            const auto one =
-                std::find_if(targets.begin(), targets.end(), [&](const FetchTarget& w) {
-                    return w.name.partition == data.partition_index &&
-                           (topic.topic.empty() ? w.topic_id == topic.topic_id
-                                                : w.name.topic == topic.topic);
-                });
-            if (one != targets.end()) take_partition(node, data, *one, arrivals);
+            auto* entry = node->session.find(topic.topic, topic.topic_id, data.partition_index);
+            if (entry == nullptr) continue;
+            named->push_back(entry);
+            take_partition(node, data, entry, &arrivals);
+            records_->touch(records_->lock(), entry->target.partition.get());
         }
     }
-    return true;
+    return arrivals;
 }
 
-// Notes which partitions are fetched to their ends, including those that the response left out.
-void Consumer::note_ends(const Node& node, const std::vector<FetchTarget>& targets, WallTime at) {
+// Notes which of these partitions are fetched to their ends. For the session's other partitions,
+// the response has confirmed what was known.
+void Consumer::note_ends(Node* node, const Entries& named, WallTime at) {
     const auto lock = records_->lock();
-    for (const FetchTarget& target : targets) {
-        Assigned& partition = *target.partition;
-        const auto held = node.session.find(target.name);
-        if (held == node.session.end() || partition.version != target.version) continue;
-        partition.end_seen_at = WallTime();
-        if (held->second.offset < 0 || held->second.high_watermark < 0) continue;
-        partition.high_watermark = held->second.high_watermark;
-        partition.last_stable_offset = held->second.last_stable_offset;
+    *node->answered_at = at;
+    for (const FetchSession::Entry* entry : named) {
+        Assigned& partition = *entry->target.partition;
+        if (partition.version != entry->target.version) continue;
+        const bool is_known = !entry->has_failed && entry->high_watermark >= 0;
+        if (is_known) {
+            partition.high_watermark = entry->high_watermark;
+            partition.last_stable_offset = entry->last_stable_offset;
+        }
+        records_->touch(lock, &partition);
+        if (partition.source != node->broker || !partition.is_in_session) continue;
         const std::int64_t end =
             options_.read_committed ? partition.last_stable_offset : partition.high_watermark;
-        if (partition.fetch_offset >= end) partition.end_seen_at = at;
+        const bool is_at_end = is_known && partition.fetch_offset >= end;
+        partition.end_seen_at = is_at_end ? node->answered_at : nullptr;
+        partition.taken_end = WallTime();
     }
     records_->ends_changed(lock);
 }
@@ -520,6 +531,7 @@ void Consumer::postpone(const FetchTarget& target, ErrorCode code, bool leader_k
                                : leader_known ? Duration()
                                               : options_.brokers.retry_backoff;
         partition.not_before = clock_.now() + pause;
+        records_->touch(lock, &partition);
     }
     if (!moved) {
         records_->fail(Error{code, "cannot fetch " + text(target.name) + " at offset " +
@@ -533,10 +545,10 @@ void Consumer::postpone(const FetchTarget& target, ErrorCode code, bool leader_k
 }
 
 void Consumer::take_partition(Node* node, wire::FetchResponse::PartitionData& data,
-                              const FetchTarget& target, std::vector<Arrival>* arrivals) {
+                              FetchSession::Entry* entry, std::vector<Arrival>* arrivals) {
+    const FetchTarget& target = entry->target;
     if (data.error_code != ErrorCode::none) {
-        // A fetch session reports an error only once, so the partition is requested again.
-        node->session[target.name].offset = -1;
+        node->session.failed(entry);
         if (leader_may_have_moved(data.error_code)) {
             brokers_.note("topic " + target.name.topic,
                           brokers_.answered(node->broker, text(target.name), data.error_code));
@@ -545,7 +557,7 @@ void Consumer::take_partition(Node* node, wire::FetchResponse::PartitionData& da
         return;
     }
     if (const Offset end = data.diverging_epoch.end_offset; end >= Offset(0)) {
-        node->session[target.name].offset = -1;
+        node->session.failed(entry);
         if (end.value() < target.offset) return take_epoch_end(target, end.value());
         // The log has lost a whole leader epoch, and does not show where that began.
         auto lock = records_->lock();
@@ -564,7 +576,7 @@ void Consumer::take_partition(Node* node, wire::FetchResponse::PartitionData& da
                                what + ", and auto_offset_reset is none: seek to an offset"});
     }
     if (data.preferred_read_replica != no_broker) {
-        node->session[target.name].offset = -1;
+        node->session.failed(entry);
         const auto lock = records_->lock();
         if (target.partition->version == target.version) {
             target.partition->preferred_replica = data.preferred_read_replica;
@@ -573,8 +585,8 @@ void Consumer::take_partition(Node* node, wire::FetchResponse::PartitionData& da
         }
         return;
     }
-    node->session[target.name].high_watermark = data.high_watermark.value();
-    node->session[target.name].last_stable_offset = data.last_stable_offset.value();
+    entry->high_watermark = data.high_watermark.value();
+    entry->last_stable_offset = data.last_stable_offset.value();
     const auto lock = records_->lock();
     Assigned& partition = *target.partition;
     if (partition.version != target.version || partition.fetch_offset != target.offset) return;
@@ -586,8 +598,8 @@ void Consumer::take_partition(Node* node, wire::FetchResponse::PartitionData& da
         partition.log_start_offset = data.log_start_offset.value();
     }
     if (data.records && data.records->size() > 0) {
-        node->last_served = target.name;
-        arrivals->push_back({target, &data});
+        node->session.served(*entry);
+        arrivals->push_back({entry, target.offset, &data});
     } else if (partition.fetch_epoch == no_leader_epoch) {
         partition.fetch_epoch = target.leader_epoch;
     }
@@ -613,29 +625,32 @@ std::size_t Consumer::room_bytes() {
     const auto lock = records_->lock();
     records_->make_room(lock, options_.buffer_bytes);
     const std::size_t used = records_->memory_bytes(lock);
-    if (used > options_.buffer_bytes) return 0;
+    if (used > options_.buffer_bytes) {
+        records_->request_room(lock);
+        return 0;
+    }
     return std::max(options_.buffer_bytes - used, smallest_unpacked_bytes);
 }
 
 // Returns the memory of the delivered batches. If it is below `most_bytes`, none are left.
 std::size_t Consumer::unpack(Node* node, Arrival* arrival, std::size_t most_bytes) {
-    FetchTarget& target = arrival->target;
+    const FetchTarget& target = arrival->entry->target;
     Assigned& partition = *target.partition;
     // After a change of the leader, two brokers may answer a fetch from the same offset.
     if (const auto lock = records_->lock();
-        partition.version != target.version || partition.fetch_offset != target.offset) {
+        partition.version != target.version || partition.fetch_offset != arrival->offset) {
         return 0;
     }
-    auto batches = decoder_.decode(partition, target.offset, *arrival->data, most_bytes);
+    auto batches = decoder_.decode(partition, arrival->offset, *arrival->data, most_bytes);
     if (!batches.ok()) {
-        node->session[target.name].offset = -1;
+        node->session.failed(arrival->entry);
         records_->fail(batches.error());
         partition.not_before = clock_.now() + options_.brokers.retry_backoff_max;
         return 0;
     }
     if (batches->empty()) return 0;
     partition.fetch_epoch = LeaderEpoch(batches->back()->leader_epoch);
-    partition.fetch_offset = target.offset = batches->back()->next_offset;
+    partition.fetch_offset = arrival->offset = batches->back()->next_offset;
     std::size_t bytes = 0;
     for (const auto& batch : *batches) {
         bytes += batch->records.size() + fetched_batch_overhead_bytes;
@@ -757,8 +772,10 @@ io::Task<Result<std::vector<std::int64_t>>> Consumer::list_offsets(std::vector<O
             request.isolation_level = options_.read_committed && !includes_open ? 1 : 0;
             request.timeout_ms =
                 static_cast<std::int32_t>(options_.brokers.request_timeout.to_milliseconds());
+            std::map<NamedPartition, std::vector<std::size_t>> indexes;
             for (const std::size_t index : calls[call].second) {
                 const NamedPartition& name = queries[index].partition;
+                indexes[name].push_back(index);
                 if (request.topics.empty() || request.topics.back().name != name.topic) {
                     request.topics.emplace_back().name = name.topic;
                 }
@@ -777,12 +794,8 @@ io::Task<Result<std::vector<std::int64_t>>> Consumer::list_offsets(std::vector<O
             }
             for (const auto& topic : response->topics) {
                 for (const auto& partition : topic.partitions) {
-                    for (const std::size_t index : calls[call].second) {
-                        const NamedPartition& name = queries[index].partition;
-                        if (name.topic != topic.name ||
-                            name.partition != partition.partition_index) {
-                            continue;
-                        }
+                    const NamedPartition name{topic.name, partition.partition_index};
+                    for (const std::size_t index : indexes[name]) {
                         if (partition.error_code == ErrorCode::none) {
                             offsets[index] = partition.offset.value();
                             answered[index] = true;
@@ -859,6 +872,7 @@ void Consumer::metadata_refreshed(const std::vector<std::string>& topics, const 
             continue;
         records_->fail({topic->error, name + ": " + refusal_text(topic->error, "READ", name)});
     }
+    plan_expires_at_ = clock_.now();  // Partitions that still lack a leader ask again.
     pump();
 }
 

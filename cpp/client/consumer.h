@@ -18,6 +18,7 @@
 #include "base/time.h"
 #include "client/batch_decoder.h"
 #include "client/brokers.h"
+#include "client/fetch_session.h"
 #include "client/fetched_records.h"
 #include "client/group_membership.h"
 #include "client/metadata_refresher.h"
@@ -93,39 +94,18 @@ private:
         Instant due_at;        // When its max_wait_ms is over.
         std::size_t target_count = 0;  // The number of its partitions.
         Instant target_count_since;
-        NamedPartition last_served;  // The last partition with records in a response.
+        std::size_t held_back_count = 0;  // The partitions that are full or paused now.
         std::shared_ptr<Channel> channel;
-        std::int32_t session_id = 0;
-        std::int32_t session_epoch = 0;
         int failures = 0;
         Instant not_before;
-        // The partitions of the fetch session, as last requested.
-        struct SessionPartition {
-            TopicId topic_id;
-            std::int64_t offset = -1;  // -1 if it has to be requested again or forgotten.
-            LeaderEpoch leader_epoch = no_leader_epoch;
-            // As last reported. Later responses leave the partition out while they stay the same.
-            std::int64_t high_watermark = -1;
-            std::int64_t last_stable_offset = -1;
-        };
-        std::map<NamedPartition, SessionPartition> session;
+        FetchSession session;
+        std::shared_ptr<WallTime> answered_at = std::make_shared<WallTime>();
     };
-    // A partition to fetch, with its state when the fetch was planned.
-    struct FetchTarget {
-        NamedPartition name;
-        std::shared_ptr<Assigned> partition;
-        std::uint64_t version = 0;
-        std::int64_t offset = 0;
-        LeaderEpoch leader_epoch = no_leader_epoch;
-        TopicId topic_id;
-        // Set if a new leader has to confirm first that this epoch reaches `offset`.
-        LeaderEpoch epoch_to_check = no_leader_epoch;
-        bool has_records = false;  // Fetched ones, which keep the poller busy.
-        bool was_paused = false;
-    };
-    // The records of one partition in a response, from the target's offset on.
+    using Entries = std::vector<FetchSession::Entry*>;
+    // The records of one partition in a response, from `offset` on.
     struct Arrival {
-        FetchTarget target;
+        FetchSession::Entry* entry = nullptr;
+        std::int64_t offset = 0;
         wire::FetchResponse::PartitionData* data = nullptr;
     };
     // A partition whose position has to be looked up.
@@ -134,32 +114,30 @@ private:
         std::shared_ptr<Assigned> partition;
         std::uint64_t version = 0;
     };
-    // The requests that are needed now.
-    struct Plan {
-        std::map<BrokerId, std::vector<FetchTarget>> fetches;
-        std::set<BrokerId> crowded;  // Brokers of a partition that is full or paused.
-        std::vector<Lookup> lookups;
-    };
 
-    Plan plan();
-    bool must_replace_fetch(const Node& node, const std::vector<FetchTarget>& targets) const;
+    void start_requests();
+    void plan();
+    void plan_partition(const FetchedRecords::Lock& lock, const std::shared_ptr<Assigned>& shared,
+                        Instant now);
+    void set_source(Assigned* partition, BrokerId source, bool is_held_back = false);
+    bool may_fetch(const Node& node) const { return !is_full_ && !node.session.targets().empty(); }
+    bool must_replace_fetch(const Node& node) const;
     io::Task<void> fetch_from(Node* node);
-    io::Task<bool> fetch(Node* node, const std::vector<FetchTarget>* targets, bool crowded);
-    io::Task<bool> check_epochs(Node* node, const std::vector<FetchTarget>* targets);
+    io::Task<bool> next_request(Node* node);
+    io::Task<bool> fetch(Node* node);
+    io::Task<bool> check_epochs(Node* node, std::vector<FetchTarget> targets);
     void take_epoch_end(const FetchTarget& target, std::int64_t end_offset);
-    wire::FetchRequest request_of(Node* node, const std::vector<FetchTarget>& targets,
-                                  bool crowded);
-    bool take(Node* node, wire::FetchResponse& response, const std::vector<FetchTarget>& targets,
-              std::vector<Arrival>* arrivals);
+    wire::FetchRequest request_of(Node* node, Entries* named);
+    std::vector<Arrival> take(Node* node, wire::FetchResponse& response, Entries* named);
     void take_partition(Node* node, wire::FetchResponse::PartitionData& data,
-                        const FetchTarget& target, std::vector<Arrival>* arrivals);
+                        FetchSession::Entry* entry, std::vector<Arrival>* arrivals);
     io::Task<void> unpack_all(Node* node, std::vector<Arrival>* arrivals);
     std::size_t unpack(Node* node, Arrival* arrival, std::size_t most_bytes);
     std::size_t room_bytes();
-    void note_ends(const Node& node, const std::vector<FetchTarget>& targets, WallTime at);
+    void note_ends(Node* node, const Entries& named, WallTime at);
     void take_failure(const wire::FetchResponse::PartitionData& data, const FetchTarget& target);
     void postpone(const FetchTarget& target, ErrorCode code, bool leader_known);
-    void return_to_leader(Assigned* partition, std::uint64_t version);
+    void return_to_leaders(const Node& node);
     io::Task<void> look_up(std::vector<Lookup> lookups);
     io::Task<Result<std::vector<std::int64_t>>> reset_offsets(std::vector<OffsetQuery> queries);
     std::vector<std::string> assigned_topics();
@@ -175,7 +153,13 @@ private:
     std::unique_ptr<GroupMembership> membership_;
     std::unique_ptr<GroupMembership> refused_membership_;  // Its tasks may still be running.
     BatchDecoder decoder_;
-    std::map<BrokerId, std::unique_ptr<Node>> nodes_;
+    std::map<BrokerId, Node> nodes_;
+    std::map<NamedPartition, Lookup> lookups_;
+    // `nodes_` and `lookups_` reflect the partitions and the metadata up to these counts.
+    std::uint64_t planned_revision_ = 0;
+    std::uint64_t planned_metadata_ = 0;
+    Instant plan_expires_at_ = Instant::never();  // Then all partitions are planned again.
+    bool is_full_ = false;                        // The buffer has no room for another fetch.
     io::Condition pumped_;
     bool stopping_ = false;
     bool pumping_ = false;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <set>
 
 #include "base/varint.h"
 
@@ -32,15 +33,12 @@ std::int64_t offset_of_record(const FetchedBatch& batch, std::size_t at) {
     return batch.base_offset + number;
 }
 
-// Moves the position behind the first fetched batch. Returns true if that is worth a new fetch.
-bool pass_first_batch(Assigned* partition) {
-    const FetchedBatch& batch = *partition->ready.front();
-    const std::size_t bytes = batch.records.size();
-    partition->position = batch.next_offset;
-    partition->leader_epoch = batch.leader_epoch;
-    partition->ready_bytes -= bytes;
-    partition->ready.pop_front();
-    return partition->ready_bytes < worth_waking_bytes || bytes >= worth_waking_bytes;
+bool lacks_position(const Assigned& partition) {
+    return partition.position < 0 && partition.reset_to == Assigned::no_reset;
+}
+
+bool must_move_to_new_topic(const Assigned& partition) {
+    return partition.is_replaced && !partition.is_assigned_by_id;
 }
 
 }  // namespace
@@ -58,6 +56,51 @@ void FetchedRecords::changed() {
     ++changes_;
     if (waiting_ > 0) condition_.notify_all();
     if (notify_) notify_();
+}
+
+void FetchedRecords::touch(const Lock&, Assigned* partition) {
+    if (partition->is_removed) return;
+    revise(partition);
+    Assigned::Indexed& indexed = partition->indexed;
+    const Assigned::Indexed before = indexed;
+    indexed.ready_bytes = partition->ready_bytes;
+    indexed.memory_bytes = partition->memory_bytes();
+    indexed.is_wanted = partition->is_wanted();
+    indexed.needs_turn =
+        (indexed.is_wanted && !partition->ready.empty()) || must_move_to_new_topic(*partition);
+
+    ready_bytes_ = ready_bytes_ - before.ready_bytes + indexed.ready_bytes;
+    memory_bytes_ = memory_bytes_ - before.memory_bytes + indexed.memory_bytes;
+    wanted_count_ = wanted_count_ - before.is_wanted + indexed.is_wanted;
+    if (!before.is_wanted) idle_bytes_ -= before.memory_bytes;
+    if (!indexed.is_wanted) idle_bytes_ += indexed.memory_bytes;
+    if (indexed.needs_turn && !before.needs_turn) turns_.emplace(partition->name(), *indexed.entry);
+    if (before.needs_turn && !indexed.needs_turn) turns_.erase(partition->name());
+    if (lacks_position(*partition)) may_lack_position_ = true;
+}
+
+void FetchedRecords::revise(Assigned* partition) {
+    partition->indexed.revision = ++revision_;
+    by_revision_.splice(by_revision_.begin(), by_revision_, partition->indexed.entry);
+}
+
+std::vector<std::shared_ptr<Assigned>> FetchedRecords::changed_since(const Lock&,
+                                                                     std::uint64_t revision) const {
+    const auto end = std::ranges::find_if(
+        by_revision_, [&](const auto& changed) { return changed->indexed.revision <= revision; });
+    return {by_revision_.begin(), end};
+}
+
+bool FetchedRecords::pass_first_batch(const Lock& lock, Assigned* partition) {
+    const FetchedBatch& batch = *partition->ready.front();
+    const std::size_t bytes = batch.records.size();
+    partition->position = batch.next_offset;
+    partition->leader_epoch = batch.leader_epoch;
+    partition->ready_bytes -= bytes;
+    partition->ready.pop_front();
+    touch(lock, partition);
+    if (partition->ready_bytes >= worth_waking_bytes && bytes < worth_waking_bytes) return false;
+    return std::exchange(is_room_requested_, false) || !partition->is_in_session;
 }
 
 std::vector<FetchedSlice> FetchedRecords::take(const Lock& lock, std::size_t most) {
@@ -79,23 +122,23 @@ void FetchedRecords::take_next(const Lock& lock, std::size_t turn_length,
     --turn_left_;
     // The position passes the markers after a record, so that its commit leaves no lag.
     while (turn_->is_wanted() && !turn_->ready.empty() && turn_->ready.front()->record_count == 0) {
-        if (pass_first_batch(turn_.get())) wake_();
+        if (pass_first_batch(lock, turn_.get())) wake_();
     }
 }
 
 bool FetchedRecords::begin_turn(const Lock& lock) {
-    auto from = all_.lower_bound(next_served_);
-    for (std::size_t count = 0; count < all_.size(); ++count, ++from) {
-        if (from == all_.end()) from = all_.begin();
+    while (!turns_.empty()) {
+        auto from = turns_.lower_bound(next_served_);
+        if (from == turns_.end()) from = turns_.begin();
         Assigned& partition = *from->second;
-        if (partition.is_replaced && !partition.is_assigned_by_id) {
+        if (must_move_to_new_topic(partition)) {
             // This happens in a poll, so that offsets of earlier polls are still committed for the
             // old topic. All records of the new one are unread.
             forget_topic_id(lock, &partition);
             seek(lock, &partition, -1, Assigned::log_start);
             ++replacement_count_;
+            continue;
         }
-        if (!partition.is_wanted() || partition.ready.empty()) continue;
         next_served_ = {from->first.topic, PartitionIndex(from->first.partition.value() + 1)};
         turn_ = from->second;
         return true;
@@ -103,7 +146,7 @@ bool FetchedRecords::begin_turn(const Lock& lock) {
     return false;
 }
 
-std::size_t FetchedRecords::take_from(const Lock&, const std::shared_ptr<Assigned>& from,
+std::size_t FetchedRecords::take_from(const Lock& lock, const std::shared_ptr<Assigned>& from,
                                       std::size_t most, std::vector<FetchedSlice>* slices) {
     Assigned& partition = *from;
     const std::size_t limit = most;
@@ -128,14 +171,17 @@ std::size_t FetchedRecords::take_from(const Lock&, const std::shared_ptr<Assigne
         most -= static_cast<std::size_t>(slice.record_count);
         taken_.bytes += slice.end - slice.begin;
         if (batch.taken == batch.record_count) {
-            wake = pass_first_batch(&partition) || wake;
+            wake = pass_first_batch(lock, &partition) || wake;
         } else {
             partition.position = std::min(offset_of_record(batch, batch.at), partition.stop);
             partition.leader_epoch = batch.leader_epoch;
+            revise(&partition);
         }
         if (slice.record_count > 0) slices->push_back(std::move(slice));
     }
-    if (wake || partition.position >= partition.stop) wake_();
+    const bool is_at_stop = partition.position >= partition.stop;
+    if (is_at_stop) touch(lock, &partition);
+    if (wake || is_at_stop) wake_();
     taken_.record_count += limit - most;
     return limit - most;
 }
@@ -147,24 +193,11 @@ void FetchedRecords::hand_out(const Lock&, const std::vector<FetchedSlice>& slic
     }
 }
 
-std::size_t FetchedRecords::memory_bytes(const Lock&) const {
-    std::size_t bytes = 0;
-    for (const auto& [name, partition] : all_) bytes += partition->memory_bytes();
-    return bytes;
-}
-
 void FetchedRecords::make_room(const Lock& lock, std::size_t limit_bytes) {
-    std::size_t idle_bytes = 0;
-    bool is_any_wanted = false;
+    if (wanted_count_ == 0 || idle_bytes_ <= limit_bytes) return;
     for (const auto& [name, partition] : all_) {
-        is_any_wanted = is_any_wanted || partition->is_wanted();
-        if (!partition->is_wanted()) idle_bytes += partition->memory_bytes();
-    }
-    if (!is_any_wanted || idle_bytes <= limit_bytes) return;
-    for (const auto& [name, partition] : all_) {
-        if (idle_bytes <= limit_bytes - limit_bytes / 4) return;
+        if (idle_bytes_ <= limit_bytes - limit_bytes / 4) return;
         if (partition->is_wanted() || partition->ready.empty()) continue;
-        idle_bytes -= partition->memory_bytes();
         const std::int32_t leader_epoch = partition->leader_epoch;
         seek(lock, partition.get(), partition->position, partition->reset_to);
         partition->leader_epoch = leader_epoch;
@@ -172,7 +205,7 @@ void FetchedRecords::make_room(const Lock& lock, std::size_t limit_bytes) {
 }
 
 // Invariant: committed-was-handed-out.
-void FetchedRecords::put_back(const Lock&, const std::vector<FetchedSlice>& slices,
+void FetchedRecords::put_back(const Lock& lock, const std::vector<FetchedSlice>& slices,
                               std::size_t kept) {
     std::size_t before = 0;  // Records in the slices before the current one.
     for (const FetchedSlice& slice : slices) before += static_cast<std::size_t>(slice.record_count);
@@ -195,20 +228,23 @@ void FetchedRecords::put_back(const Lock&, const std::vector<FetchedSlice>& slic
         taken_.bytes -= rest->records.size() - rest->at;
         partition.ready_bytes += rest->records.size();
         partition.ready.push_front(std::move(rest));
+        touch(lock, &partition);
         next_served_ = {*partition.topic, partition.partition};
     }
 }
 
 std::optional<Error> FetchedRecords::take_error(const Lock&) {
     // A missing position is no error before the poll, or while a rebalance listener may still seek.
-    for (auto& [name, partition] : all_) {
-        const bool is_missing =
-            partition->position < 0 && partition->reset_to == Assigned::no_reset;
-        if (!is_missing || rebalance_ || std::exchange(partition->is_reported, true)) continue;
-        return Error{ErrorCode::offset_out_of_range,
-                     text(name) +
-                         " has no valid position, and auto_offset_reset is none: seek to an "
-                         "offset, or commit one"};
+    if (may_lack_position_ && !rebalance_) {
+        for (auto& [name, partition] : all_) {
+            if (!lacks_position(*partition) || partition->is_reported) continue;
+            partition->is_reported = true;
+            return Error{ErrorCode::offset_out_of_range,
+                         text(name) +
+                             " has no valid position, and auto_offset_reset is none: seek to an "
+                             "offset, or commit one"};
+        }
+        may_lack_position_ = false;
     }
     if (errors_.empty()) return std::nullopt;
     std::optional<Error> error = std::move(errors_.front());
@@ -221,7 +257,7 @@ Assigned* FetchedRecords::find(const Lock&, const NamedPartition& partition) {
     return found == all_.end() ? nullptr : found->second.get();
 }
 
-void FetchedRecords::seek(const Lock&, Assigned* partition, std::int64_t offset,
+void FetchedRecords::seek(const Lock& lock, Assigned* partition, std::int64_t offset,
                           std::int64_t reset_to) {
     ++partition->version;
     if (partition == turn_.get()) turn_left_ = 0;
@@ -229,20 +265,21 @@ void FetchedRecords::seek(const Lock&, Assigned* partition, std::int64_t offset,
     partition->reset_to = reset_to;
     partition->is_reported = false;
     partition->leader_epoch = -1;
-    partition->end_seen_at = WallTime();
+    partition->end_seen_at.reset();
     partition->ready.clear();
     partition->ready_bytes = 0;
-    changed();
-    wake_();
+    partition_changed(lock, partition);
 }
 
-void FetchedRecords::forget_topic_id(const Lock&, Assigned* partition) {
+void FetchedRecords::forget_topic_id(const Lock& lock, Assigned* partition) {
     if (partition->is_assigned_by_id) return;
     partition->topic_id = TopicId();
     partition->is_replaced = false;
+    touch(lock, partition);
 }
 
-void FetchedRecords::partition_changed(const Lock&) {
+void FetchedRecords::partition_changed(const Lock& lock, Assigned* partition) {
+    touch(lock, partition);
     changed();
     wake_();
 }
@@ -250,12 +287,11 @@ void FetchedRecords::partition_changed(const Lock&) {
 std::vector<NamedPartition> FetchedRecords::assignment(const Lock&) const {
     const bool adds_partitions =
         rebalance_ && rebalance_->kind == Rebalance::Kind::assigned && !rebalance_->begun;
+    std::set<NamedPartition> added;
+    if (adds_partitions) added.insert(rebalance_->partitions.begin(), rebalance_->partitions.end());
     std::vector<NamedPartition> partitions;
     for (const auto& [name, partition] : all_) {
-        const bool is_new = adds_partitions &&
-                            std::find(rebalance_->partitions.begin(), rebalance_->partitions.end(),
-                                      name) != rebalance_->partitions.end();
-        if (!is_new) partitions.push_back(name);
+        if (!added.contains(name)) partitions.push_back(name);
     }
     return partitions;
 }
@@ -279,22 +315,21 @@ void FetchedRecords::rebalance_done(const Lock& lock) {
 
 void FetchedRecords::assign(const std::vector<CommittedPosition>& partitions,
                             std::int64_t reset_to) {
+    std::set<NamedPartition> staying;
+    for (const auto& start : partitions) staying.insert(start.partition);
     Lock lock(mutex_);
     for (auto at = all_.begin(); at != all_.end();) {
-        const bool stays = std::any_of(partitions.begin(), partitions.end(),
-                                       [&](const auto& one) { return one.partition == at->first; });
         const NamedPartition name = (at++)->first;
-        if (!stays) remove(lock, name);
+        if (!staying.contains(name)) remove(lock, name);
     }
-    lock.unlock();
-    for (const auto& partition : partitions) add(partition, reset_to);
+    for (const auto& start : partitions) add(lock, start, reset_to, false);
 }
 
 void FetchedRecords::add(const CommittedPosition& start, std::int64_t reset_to, bool by_id) {
     add(lock(), start, reset_to, by_id);
 }
 
-void FetchedRecords::add(const Lock&, const CommittedPosition& start, std::int64_t reset_to,
+void FetchedRecords::add(const Lock& lock, const CommittedPosition& start, std::int64_t reset_to,
                          bool by_id) {
     const NamedPartition& partition = start.partition;
     auto& place = all_[partition];
@@ -308,19 +343,28 @@ void FetchedRecords::add(const Lock&, const CommittedPosition& start, std::int64
     place->position = start.offset;
     place->leader_epoch = start.leader_epoch;
     place->reset_to = reset_to;
-    changed();
-    wake_();
+    place->indexed.entry = by_revision_.insert(by_revision_.begin(), place);
+    partition_changed(lock, place.get());
 }
 
 void FetchedRecords::remove(const NamedPartition& partition) {
     remove(lock(), partition);
 }
 
-void FetchedRecords::remove(const Lock&, const NamedPartition& partition) {
+void FetchedRecords::remove(const Lock& lock, const NamedPartition& partition) {
     const auto found = all_.find(partition);
     if (found == all_.end()) return;
-    ++found->second->version;
-    unfinished_.forget(found->second.get());
+    Assigned& removed = *found->second;
+    ++removed.version;
+    removed.ready.clear();
+    removed.ready_bytes = 0;
+    touch(lock, &removed);
+    removed.is_removed = true;
+    wanted_count_ -= removed.indexed.is_wanted;
+    turns_.erase(partition);
+    by_revision_.erase(std::exchange(removed.indexed, {}).entry);
+    removed_.push_back(found->second);
+    unfinished_.forget(&removed);
     if (found->second == turn_) {
         turn_.reset();
         turn_left_ = 0;
@@ -338,7 +382,12 @@ void FetchedRecords::deliver(Assigned* partition, std::uint64_t version,
         partition->ready_bytes += batch->records.size();
         partition->ready.push_back(std::move(batch));
     }
-    changed();
+    touch(lock, partition);
+    ++changes_;
+    if (notify_) notify_();
+    // A poller that is woken under the lock would at once block again.
+    lock.unlock();
+    condition_.notify_all();
 }
 
 void FetchedRecords::fail(Error error) {

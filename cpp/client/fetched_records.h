@@ -2,12 +2,16 @@
 // consumer's shard adds whole batches, checked and decompressed. The polling thread takes records.
 // It knows for each partition what is fetched, what is handed out, and what is finished. One lock
 // guards everything.
+//
+// Each change of a partition is followed by `touch`, which keeps the partitions in the order of
+// their last changes. Fetches, polls and commits therefore need not look at quiet partitions.
 #pragma once
 
 #include <condition_variable>
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -67,10 +71,19 @@ struct Assigned {
     static constexpr std::int64_t by_duration = INT64_MIN + 1;  // KIP-1106.
     static constexpr std::int64_t no_stop = INT64_MAX;
 
+    NamedPartition name() const { return {*topic, partition}; }
     // Returns true if the poller takes records of this partition now.
     bool is_wanted() const { return !paused && position < stop; }
     std::size_t memory_bytes() const {
         return ready_bytes + ready.size() * fetched_batch_overhead_bytes;
+    }
+    // Returns true if the latest response showed that nothing follows the fetched records.
+    bool is_at_end() const { return end_seen_at != nullptr; }
+    // Returns the time of that response, unless an earlier call has returned it.
+    std::optional<WallTime> take_end() {
+        if (!is_at_end() || taken_end == *end_seen_at) return std::nullopt;
+        taken_end = *end_seen_at;
+        return taken_end;
     }
 
     std::shared_ptr<const std::string> topic;
@@ -95,12 +108,30 @@ struct Assigned {
     std::int64_t high_watermark = -1;
     std::int64_t last_stable_offset = -1;
     std::int64_t log_start_offset = -1;
-    // When the latest response showed that nothing follows the fetched records; -1 if it did not.
-    WallTime end_seen_at;
+    // The time of the broker's latest response, shared by all its partitions that are at their
+    // ends; null for the others.
+    std::shared_ptr<const WallTime> end_seen_at;
+    WallTime taken_end;
     std::deque<std::shared_ptr<FetchedBatch>> ready;
     std::size_t ready_bytes = 0;
+    // The shard goes on fetching the partition, so taking its records need not wake the shard.
+    bool is_in_session = false;
+
+    // Used by `FetchedRecords` only: the partition as of its last `touch`.
+    struct Indexed {
+        std::uint64_t revision = 0;
+        std::list<std::shared_ptr<Assigned>>::iterator entry;
+        std::size_t ready_bytes = 0;
+        std::size_t memory_bytes = 0;
+        bool is_wanted = false;
+        bool needs_turn = false;
+    };
+    Indexed indexed;
+    bool is_removed = false;
 
     // Used by the shard only.
+    BrokerId source = no_broker;  // The broker to fetch from, if there is anything to fetch.
+    bool is_held_back = false;    // It has a source, but is full or paused.
     std::int64_t fetch_offset = -1;
     std::uint64_t fetch_version = 0;
     bool was_paused = false;  // Since its last fetch or seek.
@@ -142,8 +173,22 @@ public:
     std::uint64_t changes(const Lock&) const { return changes_; }
     void wait(std::uint64_t seen, Duration limit);
 
+    // Notes that fields of a partition have changed.
+    void touch(const Lock&, Assigned* partition);
+    // Returns the number of changes of partitions so far.
+    std::uint64_t revision(const Lock&) const { return revision_; }
+    // Returns the assigned partitions that have changed after this revision, the latest first.
+    std::vector<std::shared_ptr<Assigned>> changed_since(const Lock&, std::uint64_t revision) const;
+
     // For the poller, which holds the lock.
 
+    // Returns false if a poll would find no records, no error and no rebalance.
+    bool needs_poll(const Lock&) const {
+        return !turns_.empty() || !errors_.empty() || may_lack_position_ || exclusion_ ||
+               rebalance_;
+    }
+    // Returns the partitions that `take` would visit.
+    const auto& turns(const Lock&) const { return turns_; }
     // Returns at most `most` records, in order within each partition. Partitions take turns.
     std::vector<FetchedSlice> take(const Lock& lock, std::size_t most);
     // Appends at most `most` records of one partition to `slices`, and returns their number.
@@ -166,7 +211,8 @@ public:
     };
     // Returns how much was taken, and not put back.
     Totals taken(const Lock&) const { return taken_; }
-    std::size_t memory_bytes(const Lock&) const;
+    std::size_t ready_bytes(const Lock&) const { return ready_bytes_; }
+    std::size_t memory_bytes(const Lock&) const { return memory_bytes_; }
     // Undoes the `take` that returned `slices`, except for their first `kept` records. The next
     // `take` begins with the record after those.
     void put_back(const Lock& lock, const std::vector<FetchedSlice>& slices, std::size_t kept);
@@ -184,8 +230,8 @@ public:
     void forget_topic_id(const Lock& lock, Assigned* partition);
     // Returns how often `take` has moved to a topic that replaced another one.
     std::uint64_t replacement_count(const Lock&) const { return replacement_count_; }
-    // Makes the shard fetch again after a partition was paused or resumed.
-    void partition_changed(const Lock& lock);
+    // Touches a partition, and wakes the poller and the shard, such as after a pause.
+    void partition_changed(const Lock& lock, Assigned* partition);
     // Returns the poller's partitions. Those that a rebalance adds are included once the poller has
     // started to handle it.
     std::vector<NamedPartition> assignment(const Lock&) const;
@@ -206,6 +252,12 @@ public:
     void add(const CommittedPosition& start, std::int64_t reset_to, bool by_id = false);
     void add(const Lock&, const CommittedPosition& start, std::int64_t reset_to, bool by_id);
     void remove(const NamedPartition& partition);
+    // Returns the partitions that were removed since the last call.
+    std::vector<std::shared_ptr<Assigned>> take_removed(const Lock&) {
+        return std::exchange(removed_, {});
+    }
+    // Makes the poller wake the shard when it has taken records of any partition.
+    void request_room(const Lock&) { is_room_requested_ = true; }
     // Adds fetched batches, unless `version` is out of date.
     void deliver(Assigned* partition, std::uint64_t version,
                  std::vector<std::shared_ptr<FetchedBatch>> batches);
@@ -233,6 +285,10 @@ private:
     // Gives the turn to the next partition with records. Returns false if there is none.
     bool begin_turn(const Lock& lock);
     void remove(const Lock& lock, const NamedPartition& partition);
+    // The part of `touch` that suffices if only the position has moved, within a batch.
+    void revise(Assigned* partition);
+    // Moves the position behind the first fetched batch. Returns true if the shard has to be woken.
+    bool pass_first_batch(const Lock& lock, Assigned* partition);
 
     std::function<void()> wake_;
     std::function<void()> notify_;
@@ -244,6 +300,20 @@ private:
     bool closed_ = false;
     // Running fetches share these partitions, even after they are removed here.
     std::map<NamedPartition, std::shared_ptr<Assigned>> all_;
+    std::vector<std::shared_ptr<Assigned>> removed_;
+    bool is_room_requested_ = false;
+
+    // Derived from the partitions by `touch`.
+    std::uint64_t revision_ = 0;
+    std::list<std::shared_ptr<Assigned>> by_revision_;  // The latest first.
+    // The partitions with records to hand out, or with a new topic to move to.
+    std::map<NamedPartition, std::shared_ptr<Assigned>> turns_;
+    std::size_t ready_bytes_ = 0;
+    std::size_t memory_bytes_ = 0;
+    std::size_t idle_bytes_ = 0;  // The memory of the partitions that are not wanted.
+    std::size_t wanted_count_ = 0;
+    bool may_lack_position_ = false;
+
     NamedPartition next_served_;  // `take` begins with this partition or the one after it.
     std::deque<Error> errors_;
     std::optional<Error> exclusion_;

@@ -163,9 +163,8 @@ private:
                             WallTime{record.timestamp}, as_text(value));
             }
         }
-        return std::ranges::all_of(fetched_->assigned(lock), [](const auto& one) {
-            return one.second->end_seen_at != WallTime();
-        });
+        return std::ranges::all_of(fetched_->assigned(lock),
+                                   [](const auto& one) { return one.second->is_at_end(); });
     }
 
     // Makes one attempt, so that no event is written twice.

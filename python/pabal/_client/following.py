@@ -124,7 +124,7 @@ class ConsumerFollower:
         self.awaited = {one for one in self.awaited if one[0] != change.topic}
 
     def _skip_deleted(self, change: Truncated) -> None:
-        for topic, index, position, _ in self._core.positions():
+        for topic, index, position, *_ in self._core.positions():
             if topic == change.topic and position < change.starts.get(index, 0):
                 self._core.seek((topic, index), change.starts[index], LOG_START)
 

@@ -165,7 +165,7 @@ class Holders:
             )
 
     def _unfinished(self) -> str:
-        positions = {(topic, index): offset for topic, index, offset, _ in self._core.positions()}
+        positions = {(topic, index): offset for topic, index, offset, *_ in self._core.positions()}
         names = [
             f"{topic}-{index} from offset {offset}"
             for topic, index, offset, *_ in self._core.finished()

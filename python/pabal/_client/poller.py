@@ -363,7 +363,7 @@ class Poller:
         """Return what a commit of the user covers by default: all that was handed out to them."""
         if self.taker is not None:
             return self.core.finished()
-        return [(*position, "") for position in self.core.positions()]
+        return [(*position[:4], "") for position in self.core.positions()]
 
     def has_lost_partitions(self) -> bool:
         """Whether the group has removed the consumer since the last poll."""
