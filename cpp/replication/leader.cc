@@ -112,7 +112,9 @@ bool PartitionLeader::waits_for(BrokerId replica, Instant now) const {
     return found != followers_.end() && waits_for(*found, now);
 }
 
-bool PartitionLeader::may_join(const Follower& follower) const {
+bool PartitionLeader::may_join(const Follower& follower, Instant now) const {
+    // Below min.insync.replicas, the high watermark stays where a silent follower has left it.
+    if (!is_caught_up(follower, log_end_, now)) return false;
     // A replica below the start of this epoch could lack records that an earlier leader committed.
     return !follower.in_sync && follower.eligible && follower.log_end >= high_watermark_ &&
            follower.log_end >= epoch_start_;
@@ -183,7 +185,7 @@ Fetched PartitionLeader::fetched(const FollowerFetch& fetch, LogBounds log, Inst
     follower->leader_end_then = log.end;
     follower->last_fetch = now;
     log_end_ = log.end;
-    result.may_join = !pending_ && may_join(*follower);
+    result.may_join = !pending_ && may_join(*follower, now);
     if (moved) result.high_watermark_moved = advance(now);
     return result;
 }
@@ -206,11 +208,11 @@ bool PartitionLeader::judge(const std::function<bool(const Follower&)>& eligible
     return leads() && advance(now);
 }
 
-std::optional<IsrChange> PartitionLeader::expand() {
+std::optional<IsrChange> PartitionLeader::expand(Instant now) {
     if (!leads() || pending_) return std::nullopt;
     auto members = leadership_.in_sync;
     for (const auto& follower : followers_) {
-        if (may_join(follower)) members.push_back(follower.id);
+        if (may_join(follower, now)) members.push_back(follower.id);
     }
     if (members.size() == leadership_.in_sync.size()) return std::nullopt;
     REACHED("isr-grows");

@@ -176,7 +176,7 @@ public:
     // without followers that lag, or unchanged once the recovery after an unclean election is
     // complete. They return nothing if there is no reason, or while an earlier change is pending.
     // Until the controller responds, old and new members both count (KIP-497).
-    std::optional<IsrChange> expand();
+    std::optional<IsrChange> expand(Instant now);
     std::optional<IsrChange> shrink(LogBounds log, Instant now);
     std::optional<IsrChange> recovered();
     bool awaits_controller() const { return pending_.has_value(); }
@@ -212,7 +212,7 @@ private:
     std::int32_t effective_min_in_sync() const;
     bool is_caught_up(const Follower& follower, Offset log_end, Instant now) const;
     bool waits_for(const Follower& follower, Instant now) const;
-    bool may_join(const Follower& follower) const;
+    bool may_join(const Follower& follower, Instant now) const;
     // Raises the high watermark to the smallest end among the replicas that count.
     bool advance(Instant now);
     void mark_members();

@@ -309,8 +309,9 @@ void Partition::check_followers() {
 std::optional<replication::IsrChange> Partition::next_isr_change() {
     if (!log_ || !leads()) return std::nullopt;
     if (auto change = leader_->recovered()) return change;
-    if (auto change = leader_->expand()) return change;
-    return leader_->shrink(bounds(), storage_->ports->clock.now());
+    const Instant now = storage_->ports->clock.now();
+    if (auto change = leader_->expand(now)) return change;
+    return leader_->shrink(bounds(), now);
 }
 
 void Partition::isr_answered(const replication::IsrChange& change,

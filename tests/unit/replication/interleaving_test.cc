@@ -233,7 +233,7 @@ private:
     void ask_controller() {
         for (auto& leader : replicas_) {
             if (!leader.alive || !leader.machine.leads()) continue;
-            auto change = leader.machine.expand();
+            auto change = leader.machine.expand(now_);
             if (!change) change = leader.machine.shrink(leader.bounds(), now_);
             if (!change) continue;
             send([this, id = leader.id, asked = *change] { decide(id, asked); });

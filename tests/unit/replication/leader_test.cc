@@ -42,6 +42,20 @@ ReadPlace at(std::int64_t offset) {
     return {Offset(offset)};
 }
 
+TEST(PartitionLeader, a_silent_follower_does_not_rejoin_below_min_in_sync_replicas) {
+    auto leader = leader_in_epoch(0, empty, {1});
+    leader.set_min_in_sync_replicas(2);
+    leader.fetched(fetch_of(1, 0), empty, Instant());
+    appended(&leader, 5);
+    const LogBounds log{Offset(0), Offset(5)};
+    Leadership alone = led_by(self, 0, {1}, 1);
+    alone.in_sync = {self};
+    leader.lead(alone, log, log.end, at_second(31));
+    EXPECT_FALSE(leader.expand(at_second(31)));
+    leader.fetched(fetch_of(1, 5), log, at_second(32));
+    EXPECT_TRUE(leader.expand(at_second(32)));
+}
+
 TEST(PartitionLeader, appends_only_while_it_leads) {
     PartitionLeader leader(self, Offset(0), empty, lag_max);
     EXPECT_EQ(leader.prepare(RequiredAcks::leader), ErrorCode::not_leader_or_follower);

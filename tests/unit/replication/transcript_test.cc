@@ -105,7 +105,7 @@ private:
             return fetched.may_join ? "may join\n" : "";
         }
         if (name == "expand" || name == "shrink" || name == "recovered") {
-            const auto change = name == "expand"   ? machine_->expand()
+            const auto change = name == "expand"   ? machine_->expand(now_)
                                 : name == "shrink" ? machine_->shrink(log(), now_)
                                                    : machine_->recovered();
             if (change) change_ = change;
