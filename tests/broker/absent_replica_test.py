@@ -113,5 +113,8 @@ def test_an_old_copy_of_a_disk_is_copied_anew(cluster, tmp_path):
     shutil.rmtree(absent.directory)
     shutil.copytree(tmp_path / "backup", absent.directory)
     assert table_after_return(cluster, absent) == {b"committed", b"later"}
-    (aside,) = absent.directory.glob("table-0.*-removed-stray")
+    (aside,) = absent.directory.glob("table-0.*-replaced-stray")
     assert stored_values(aside) == stored_values(tmp_path / "backup" / "table-0") != []
+    assert "pabal_log_set_aside_total 0" in absent.metrics()
+    cluster.clock.advance(minutes=2)
+    cluster.wait_until(lambda: not aside.exists())

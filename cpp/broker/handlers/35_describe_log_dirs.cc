@@ -97,7 +97,8 @@ void add_leftovers(io::Disk& disk, const DeletionNotes& notes, DescribedDirector
     for (const io::DirectoryEntry& entry : *entries) {
         if (!runtime::is_stray_directory_name(entry.name)) continue;
         const std::string path = described->log_dir + '/' + entry.name;
-        if (runtime::set_aside_time(entry.name)) {
+        if (runtime::set_aside_time(entry.name, runtime::SetAside::replaced)) continue;
+        if (runtime::set_aside_time(entry.name, runtime::SetAside::removed)) {
             described->set_aside.push_back(path);
         } else if (notes.contains(path)) {
             described->deleted.push_back(notes.at(path));

@@ -34,6 +34,7 @@
 #include "runtime/partitions/refused_batches.h"
 #include "runtime/partitions/topic_config.h"
 #include "runtime/storage/journal_writer.h"
+#include "runtime/storage/set_aside.h"
 
 namespace pabal::io {
 class Gate;
@@ -297,7 +298,7 @@ public:
     // Whether a follower may take the step now. It removes committed records only after an unclean
     // election, and once they are set aside, which this call begins.
     bool may_truncate(const replication::FollowerStep& step);
-    io::Task<IoStatus> set_aside(Offset first, Offset end);
+    io::Task<IoStatus> set_aside(Offset first, Offset end, SetAside why = SetAside::removed);
 
     // --- the in-sync replicas
     // The change to request from the controller, if any. It is pending from then on.
@@ -426,8 +427,9 @@ private:
     IoStatus change_log(const std::function<IoStatus()>& change);
     bool predates_unclean_election() const;
     // Begins to set the log aside from `first` on, and returns true once that is done.
-    bool ensure_set_aside(Offset first);
-    io::Task<void> set_tail_aside(Offset first);
+    bool ensure_set_aside(Offset first, SetAside why);
+    io::Task<void> set_tail_aside(Offset first, SetAside why);
+    void remove_replaced_log(Offset leader_high_watermark);
     bool lacks_reset() const;
     void complete_fail_over();
     // Aborts the open transactions that began up to `last_epoch`. Returns false if it cannot write.
@@ -487,6 +489,9 @@ private:
     // From which offset on the log was set aside, and for the leader of which epoch.
     std::optional<std::pair<Offset, LeaderEpoch>> set_aside_;
     bool sets_aside_ = false;
+    // The folders of the logs that are being copied anew, and where the longest of them ended.
+    std::vector<std::string> replaced_logs_;
+    Offset replaced_end_{0};
     std::int32_t repair_count_ = 0;
     RecentMarkers markers_;
     RefusedBatches refused_;

@@ -6,6 +6,7 @@
 #include "log/segment_rewrite.h"
 #include "runtime/partitions/partition.h"
 #include "runtime/partitions/partition_context.h"
+#include "runtime/storage/last_run.h"
 #include "runtime/storage/set_aside.h"
 
 namespace pabal::runtime {
@@ -161,7 +162,7 @@ bool Partition::may_truncate(const replication::FollowerStep& step) {
     if (config_->link.is_copy() || log_->latest_epoch() < config_->link.fail_over_epoch)
         return true;
     if (config_->allows_unclean_election || predates_unclean_election())
-        return ensure_set_aside(step.offset);
+        return ensure_set_aside(step.offset, SetAside::removed);
     if (!fitness_.contradicts_leader()) {
         REACHED("follower-keeps-committed-records");
         logger().error(
@@ -177,19 +178,19 @@ bool Partition::may_truncate(const replication::FollowerStep& step) {
     return false;
 }
 
-bool Partition::ensure_set_aside(Offset first) {
+bool Partition::ensure_set_aside(Offset first, SetAside why) {
     if (set_aside_ && set_aside_->first <= first && set_aside_->second == leader_epoch())
         return true;
-    if (!std::exchange(sets_aside_, true)) io::detach(set_tail_aside(first));
+    if (!std::exchange(sets_aside_, true)) io::detach(set_tail_aside(first, why));
     return false;
 }
 
-io::Task<void> Partition::set_tail_aside(Offset first) {
+io::Task<void> Partition::set_tail_aside(Offset first, SetAside why) {
     const auto self = shared_from_this();
     const BackgroundWork::Running task(&storage_->background);
     const LeaderEpoch epoch = leader_epoch();
     const Offset end = log_->log_end_offset();
-    const IoStatus copied = co_await set_aside(first, end);
+    const IoStatus copied = co_await set_aside(first, end, why);
     if (copied.ok()) {
         set_aside_.emplace(first, epoch);
     } else {
@@ -201,7 +202,7 @@ io::Task<void> Partition::set_tail_aside(Offset first) {
     sets_aside_ = false;
 }
 
-io::Task<IoStatus> Partition::set_aside(Offset first, Offset end) {
+io::Task<IoStatus> Partition::set_aside(Offset first, Offset end, SetAside why) {
     const auto parts = log_->files_between(first, end);
     if (!parts.ok()) co_return parts.error();
     if (parts->empty()) co_return IoStatus();
@@ -210,14 +211,29 @@ io::Task<IoStatus> Partition::set_aside(Offset first, Offset end) {
     const WallTime now = storage_->ports->clock.wall_now();
     IoResult<std::string> folder = IoError{ECANCELED, "the broker is stopping"};
     const std::function<void()> copy = [&] {
-        folder = runtime::set_aside(*disk, directory, *parts, now);
+        folder = runtime::set_aside(*disk, directory, *parts, now, why);
     };
     co_await disk->run_in(io::DiskQueue::background, copy);
     if (!folder.ok()) co_return folder.error();
+    if (why == SetAside::replaced) {
+        replaced_logs_.push_back(*folder);
+        replaced_end_ = std::max(replaced_end_, end);
+        logger().info("keeping the old log until its copy is complete", {{"folder", *folder}});
+        co_return IoStatus();
+    }
     ++storage_->traffic.set_aside;
     logger().warning("set committed records aside before removing them",
                      {{"first_offset", first}, {"end_offset", end}, {"folder", *folder}});
     co_return IoStatus();
+}
+
+void Partition::remove_replaced_log(Offset leader_high_watermark) {
+    const Offset end = log_->log_end_offset();
+    if (end < std::max(leader_high_watermark, replaced_end_) || storage_->background.stopping())
+        return;
+    set_aside_.reset();
+    io::detach(remove_directories(storage_, std::exchange(replaced_logs_, {}),
+                                  config_->log.file_delete_delay));
 }
 
 }  // namespace pabal::runtime

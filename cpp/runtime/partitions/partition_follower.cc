@@ -73,7 +73,7 @@ ReplicateOutcome Partition::replicate(const Bytes& batches,
     };
     if (may_have_missed_tombstones(batches, answer)) {
         // The leader may have damage that it has not found yet. Invariant: intact-copy-survives.
-        if (!ensure_set_aside(log_->log_start_offset()))
+        if (!ensure_set_aside(log_->log_start_offset(), SetAside::replaced))
             return {ErrorCode::replica_not_available, "the old log is being set aside"};
         REACHED("compacted-log-is-copied-anew");
         storage_->log->warning(
@@ -144,6 +144,7 @@ ReplicateOutcome Partition::replicate(const Bytes& batches,
         save_checkpoint();
         changed();
     }
+    if (!replaced_logs_.empty()) remove_replaced_log(answer.high_watermark);
     if (leader_->committed(answer.high_watermark, bounds())) committed();
     return outcome;
 }

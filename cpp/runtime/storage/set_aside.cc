@@ -9,9 +9,12 @@
 namespace pabal::runtime {
 namespace {
 
-constexpr std::string_view removed_suffix = "-removed-stray";
 constexpr std::size_t longest_stem_bytes = 220;  // Leaves room for the time and the suffix.
 constexpr std::int64_t set_aside_step_bytes = 1 << 20;
+
+std::string_view suffix_of(SetAside why) {
+    return why == SetAside::removed ? "-removed-stray" : "-replaced-stray";
+}
 
 IoStatus copy_part(io::Disk& disk, const log::SegmentBytes& part, const std::string& folder) {
     PABAL_TRY_ASSIGN(const auto copy, disk.open(log::file_path(folder, part.base, log::log_suffix),
@@ -29,13 +32,14 @@ IoStatus copy_part(io::Disk& disk, const log::SegmentBytes& part, const std::str
 }  // namespace
 
 IoResult<std::string> set_aside(io::Disk& disk, const std::string& directory,
-                                const std::vector<log::SegmentBytes>& parts, WallTime now) {
+                                const std::vector<log::SegmentBytes>& parts, WallTime now,
+                                SetAside why) {
     const std::size_t slash = directory.rfind('/');
     const std::string parent = directory.substr(0, slash);
     // The end of the name has the partition's number.
     const std::size_t stem_bytes = std::min(directory.size() - slash - 1, longest_stem_bytes);
     std::string folder = parent + '/' + directory.substr(directory.size() - stem_bytes) + '.' +
-                         std::to_string(now.milliseconds) + std::string(removed_suffix);
+                         std::to_string(now.milliseconds) + std::string(suffix_of(why));
     const auto copy = [&]() -> IoStatus {
         PABAL_TRY(disk.make_directories(folder));
         for (const log::SegmentBytes& part : parts) PABAL_TRY(copy_part(disk, part, folder));
@@ -48,9 +52,9 @@ IoResult<std::string> set_aside(io::Disk& disk, const std::string& directory,
     return copied.error();
 }
 
-std::optional<WallTime> set_aside_time(std::string_view name) {
-    if (!name.ends_with(removed_suffix)) return std::nullopt;
-    name.remove_suffix(removed_suffix.size());
+std::optional<WallTime> set_aside_time(std::string_view name, SetAside why) {
+    if (!name.ends_with(suffix_of(why))) return std::nullopt;
+    name.remove_suffix(suffix_of(why).size());
     const auto made = log::number_of(name.substr(name.rfind('.') + 1));
     return made ? std::optional(WallTime{*made}) : std::nullopt;
 }
@@ -61,8 +65,10 @@ IoResult<std::vector<std::string>> set_aside_before(io::Disk& disk,
     PABAL_TRY_ASSIGN(const auto entries, disk.list(log_directory));
     std::vector<std::string> folders;
     for (const io::DirectoryEntry& entry : entries) {
-        const auto made = set_aside_time(entry.name);
-        if (made && *made < time) folders.push_back(log_directory + '/' + entry.name);
+        for (const SetAside why : {SetAside::removed, SetAside::replaced}) {
+            const auto made = set_aside_time(entry.name, why);
+            if (made && *made < time) folders.push_back(log_directory + '/' + entry.name);
+        }
     }
     return folders;
 }

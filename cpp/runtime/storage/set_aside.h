@@ -14,11 +14,17 @@
 
 namespace pabal::runtime {
 
+enum class SetAside : std::uint8_t {
+    removed,   // The records are lost, so an operator is told.
+    replaced,  // The log is being copied anew. The folder's name ends in `-replaced-stray`.
+};
+
 // Copies what can be read of `parts` of the log in `directory`, durably. Returns the new folder.
 IoResult<std::string> set_aside(io::Disk& disk, const std::string& directory,
-                                const std::vector<log::SegmentBytes>& parts, WallTime now);
+                                const std::vector<log::SegmentBytes>& parts, WallTime now,
+                                SetAside why);
 // Returns when such a folder was made; nothing for other names.
-std::optional<WallTime> set_aside_time(std::string_view name);
+std::optional<WallTime> set_aside_time(std::string_view name, SetAside why);
 // Returns the paths of the folders that were made before `time`.
 IoResult<std::vector<std::string>> set_aside_before(io::Disk& disk,
                                                     const std::string& log_directory,
