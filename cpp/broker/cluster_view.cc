@@ -2,7 +2,18 @@
 
 #include <algorithm>
 
+#include "broker/context.h"
+#include "broker/request.h"
+#include "runtime/partitions/partitions.h"
+
 namespace pabal::broker {
+
+ClusterView::ClusterView(const metadata::ClusterImage& image, const Context* context,
+                         RequestContext* request)
+    : image_(image),
+      listener_(request->peer->listener_name),
+      context_(context),
+      request_(request) {}
 
 const metadata::Endpoint* ClusterView::reachable(BrokerId id) const {
     const metadata::BrokerImage* broker = image_.broker(id);
@@ -20,6 +31,8 @@ std::vector<const metadata::BrokerImage*> ClusterView::reachable_brokers() const
 BrokerId ClusterView::any_broker(Prng* random) const {
     auto brokers = reachable_brokers();
     if (brokers.empty()) return no_broker;
+    const auto is_leaving = [](const auto* broker) { return broker->in_controlled_shutdown; };
+    if (!std::ranges::all_of(brokers, is_leaving)) std::erase_if(brokers, is_leaving);
     return brokers[static_cast<std::size_t>(random->below(brokers.size()))]->id;
 }
 
@@ -47,13 +60,19 @@ std::vector<BrokerId> ClusterView::offline_replicas(
 }
 
 BrokerId ClusterView::reachable_leader(const metadata::PartitionImage& partition) const {
+    if (context_ &&
+        replication::Fitness::is_superseded(partition.isr, partition.eligible_leader_replicas,
+                                            context_->partitions.successors())) {
+        request_->is_last = true;
+        if (partition.leader == context_->broker_id) return no_broker;
+    }
     return reachable(partition.leader) ? partition.leader : no_broker;
 }
 
 ErrorCode ClusterView::leader_error(const metadata::PartitionImage& partition) const {
     const metadata::BrokerImage* leader = image_.broker(partition.leader);
-    return leader && !leader->fenced ? ErrorCode::listener_not_found
-                                     : ErrorCode::leader_not_available;
+    const bool lacks_listener = leader && !leader->fenced && !leader->endpoint(listener_);
+    return lacks_listener ? ErrorCode::listener_not_found : ErrorCode::leader_not_available;
 }
 
 }  // namespace pabal::broker

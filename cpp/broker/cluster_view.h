@@ -1,5 +1,5 @@
 // The cluster as a client of one listener sees it: which brokers the client can reach there, which
-// of them leads a partition, and which replicas are offline. Only reads an image.
+// of them leads a partition, and which replicas are offline.
 #pragma once
 
 #include <string_view>
@@ -15,11 +15,19 @@ namespace pabal::broker {
 
 using runtime::is_internal_topic;
 
+struct Context;
+struct RequestContext;
+
 class ClusterView {
 public:
     // `image` and the text of `listener` must outlive this object.
     ClusterView(const metadata::ClusterImage& image, std::string_view listener)
         : image_(image), listener_(listener) {}
+    // For a client that looks for leaders. If other brokers may have taken over a partition that it
+    // asks about (runtime::BrokerHealth), this broker does not name itself, and `request` is the
+    // last of its connection. All arguments must outlive this object.
+    ClusterView(const metadata::ClusterImage& image, const Context* context,
+                RequestContext* request);
 
     // Returns the broker's endpoint on this listener; null if the broker is unknown, fenced, or has
     // no such listener.
@@ -39,6 +47,8 @@ public:
 private:
     const metadata::ClusterImage& image_;
     std::string_view listener_;
+    const Context* context_ = nullptr;
+    RequestContext* request_ = nullptr;
 };
 
 }  // namespace pabal::broker

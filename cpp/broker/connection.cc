@@ -497,7 +497,7 @@ io::Task<void> Connection::work_on(Work* work) {
     if (request.throttle > Duration() && !input_ended_ && !closing_) throttle(request.throttle);
     work->done = true;
     --running_count_;
-    if (!work->answer.close_because.empty()) input_ended_ = true;
+    if (!work->answer.close_because.empty() || request.is_last) input_ended_ = true;
     changed_.notify_all();
 }
 

@@ -75,11 +75,12 @@ struct Context {
     ClientTelemetry* telemetry = nullptr;
     Security* security = nullptr;
     FaultHook* faults = nullptr;  // Null unless the node was started to accept faults.
-    // Return the names and values of the status of links, and of their sources' inventories. Only
-    // on the first shard.
-    using LinkReport = std::function<io::Task<std::vector<std::pair<std::string, std::string>>>()>;
-    LinkReport link_status = {};
-    LinkReport link_inventories = {};
+    // Return names and values: the status of links, their sources' inventories, and the sick
+    // brokers. Only on the first shard.
+    using Report = std::function<io::Task<std::vector<std::pair<std::string, std::string>>>()>;
+    Report link_status = {};
+    Report link_inventories = {};
+    Report sick_brokers = {};
     std::function<IoStatus()> check_descriptors = {};  // See NodeOptions. Only on the first shard.
     // What this shard's partitions and coordinators have applied.
     std::shared_ptr<const metadata::ClusterImage> applied_image = nullptr;

@@ -9,11 +9,14 @@
 namespace pabal::broker {
 
 // Does nothing if `partition` is null or has no leader. `data` is a part of `response`.
+// `refusing` is this broker if it answers NOT_LEADER_OR_FOLLOWER: named as the leader, it would get
+// the client back, which should ask for newer metadata instead.
 template <class Response, class PartitionData>
 void add_current_leader(Response* response, PartitionData* data,
                         const metadata::PartitionImage* partition,
-                        const metadata::ClusterImage& image, std::string_view listener) {
-    if (!partition || partition->leader == no_broker) return;
+                        const metadata::ClusterImage& image, std::string_view listener,
+                        BrokerId refusing) {
+    if (!partition || partition->leader == no_broker || partition->leader == refusing) return;
     data->current_leader.leader_id = partition->leader;
     data->current_leader.leader_epoch = partition->leader_epoch;
     const auto* endpoint = ClusterView(image, listener).reachable(partition->leader);

@@ -107,6 +107,8 @@ struct RequestContext {
     // Closes the connection instead of sending a response. After a failed Produce with acks=0, this
     // makes the client look for the new leader.
     bool close_connection = false;
+    // Closes the connection after the response, so that the client asks another broker next.
+    bool is_last = false;
     // The first error in the response, for metrics and the log.
     ErrorCode first_error = ErrorCode::none;
     // How long the client has to pause for its quotas (KIP-219).

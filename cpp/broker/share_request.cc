@@ -97,7 +97,7 @@ io::Task<void> ShareRequest::acknowledge_on(Context* there, std::span<Split::Par
         Part* part = each.item;
         const auto partition = there->shares->partitions.find(session_->group, part->id);
         if (!partition) {
-            if (each.partition->leads()) {
+            if (each.partition->leads() && !each.partition->is_superseded()) {
                 part->acknowledged = Error{ErrorCode::unknown_topic_or_partition,
                                            "No member has fetched the partition from this leader."};
             }

@@ -87,7 +87,7 @@ public:
         const auto topic = image->topic(part.id.topic);
         entry.current_leader = {no_broker, no_leader_epoch};
         add_current_leader(response, &entry, topic ? topic->partition(part.id.partition) : nullptr,
-                           *image, request_->peer->listener_name);
+                           *image, request_->peer->listener_name, context_->broker_id);
         return entry;
     }
 

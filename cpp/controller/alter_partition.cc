@@ -41,10 +41,10 @@ ErrorCode judge(const RequestedPartition& requested, const Replicas& isr, Broker
         return ErrorCode::invalid_request;
     // Replicas that are already in sync may stay until their broker is known to be gone.
     const Electable electable{image};
-    for (BrokerId replica : isr)
-        if (!is_active(image, replica) ||
-            (!contains(partition.isr, replica) && !electable(partition, replica)))
-            return ErrorCode::ineligible_replica;
+    for (BrokerId replica : isr) {
+        const bool stays = contains(partition.isr, replica) && is_active(image, replica);
+        if (!stays && !electable(partition, replica)) return ErrorCode::ineligible_replica;
+    }
     for (const auto& state : requested.new_isr_with_epochs) {
         const BrokerImage* broker = image.broker(state.broker_id);
         if (state.broker_epoch.value() != -1 && broker && broker->epoch != state.broker_epoch)

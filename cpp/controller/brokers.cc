@@ -9,6 +9,7 @@
 #include "controller/leadership.h"
 #include "metadata/cordon.h"
 #include "metadata/features.h"
+#include "metadata/image_records.h"
 
 namespace pabal::controller {
 namespace {
@@ -83,6 +84,24 @@ void lose_directories(const BrokerImage& broker, const std::vector<DirectoryId>&
     records.emplace_back(std::move(change));
 }
 
+// Leaves a suspended broker only the partitions that rely on it.
+void restrict_broker(const BrokerImage& broker, const metadata::BrokerConfig& config,
+                     const ClusterImage& image, std::vector<Record>& records) {
+    REACHED("suspended-broker-is-relied-on");
+    if (broker.fenced || !broker.in_controlled_shutdown)
+        records.push_back(registration_change(broker, broker.fenced ? -1 : 0, 1));
+    broker_steps_back(image, config, broker.id, records);
+    broker_came(image, config, broker.id, records);
+}
+
+// Kafka accepts no change that ends a controlled shutdown, so the registration is repeated.
+void reinstate_broker(BrokerImage broker, const metadata::BrokerConfig& config,
+                      const ClusterImage& image, std::vector<Record>& records) {
+    broker.fenced = broker.in_controlled_shutdown = false;
+    records.push_back(metadata::broker_record(broker));
+    broker_came(image, config, broker.id, records);
+}
+
 }  // namespace
 
 ErrorCode check_broker_epoch(const ClusterImage& image, BrokerId broker, BrokerEpoch epoch) {
@@ -148,7 +167,7 @@ Outcome<wire::BrokerRegistrationResponse> register_broker(
 Outcome<wire::BrokerHeartbeatResponse> heartbeat(const wire::BrokerHeartbeatRequest& request,
                                                  bool others_know_of_shutdown,
                                                  const metadata::BrokerConfig& config,
-                                                 const ClusterImage& image) {
+                                                 const ClusterImage& image, bool is_suspended) {
     Outcome<wire::BrokerHeartbeatResponse> outcome;
     auto& response = outcome.response;
     response.error_code = check_broker_epoch(image, request.broker_id, request.broker_epoch);
@@ -160,7 +179,17 @@ Outcome<wire::BrokerHeartbeatResponse> heartbeat(const wire::BrokerHeartbeatRequ
         outcome.records = fence_broker(broker.id, config, image);
         response.is_fenced = true;
     };
-    if (broker.fenced) {
+    const bool goes_on = request.reports_waits && response.is_caught_up &&
+                         !request.want_shut_down && !request.want_fence;
+    if (goes_on && is_suspended && !is_relied_on(image, config, broker.id)) {
+        fence();
+    } else if (goes_on && is_suspended) {
+        restrict_broker(broker, config, image, outcome.records);
+        response.is_fenced = false;
+    } else if (goes_on && broker.in_controlled_shutdown) {
+        reinstate_broker(broker, config, image, outcome.records);
+        response.is_fenced = false;
+    } else if (broker.fenced) {
         if (request.want_shut_down) {
             response.should_shut_down = true;
         } else if (!request.want_fence && response.is_caught_up) {

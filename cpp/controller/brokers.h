@@ -8,6 +8,9 @@
 //     -> shutting down     it asks to shut down
 //   shutting down        leads only partitions that no other broker can lead
 //     -> fenced            no other broker can take over more leaderships; it may stop
+//
+// A suspended broker (sick_brokers.h) is fenced. If partitions rely on it, the metadata has it as
+// shutting down instead, which every version understands, until the suspension ends.
 #pragma once
 
 #include <string_view>
@@ -45,7 +48,8 @@ Outcome<wire::BrokerRegistrationResponse> register_broker(
 Outcome<wire::BrokerHeartbeatResponse> heartbeat(const wire::BrokerHeartbeatRequest& request,
                                                  bool others_know_of_shutdown,
                                                  const metadata::BrokerConfig& config,
-                                                 const metadata::ClusterImage& image);
+                                                 const metadata::ClusterImage& image,
+                                                 bool is_suspended = false);
 
 // Returns true unless the previous process of the broker is known to have shut down cleanly.
 bool lost_its_end(const wire::BrokerRegistrationRequest& request,

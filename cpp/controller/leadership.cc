@@ -5,6 +5,7 @@
 #include <string>
 
 #include "controller/partition_change.h"
+#include "metadata/broker_config.h"
 #include "metadata/cluster_image.h"
 
 namespace pabal::controller {
@@ -36,6 +37,27 @@ bool has_successor(const Electable& others, const PartitionImage& partition, Bro
     return std::any_of(heirs.begin(), heirs.end(), [&](BrokerId replica) {
         return contains(partition.replicas, replica) && others(partition, replica);
     });
+}
+
+bool commits_without(BrokerId broker, const PartitionImage& partition, std::int64_t min_in_sync) {
+    return std::ssize(partition.isr) - std::ranges::count(partition.isr, broker) >=
+           std::min<std::int64_t>(min_in_sync, std::ssize(partition.replicas));
+}
+
+// Returns the partitions of `broker` that cannot commit without it.
+std::vector<const PartitionImage*> depending_on(BrokerId broker, const ClusterImage& image,
+                                                const metadata::BrokerConfig& config) {
+    const metadata::ConfigView settings(config, image);
+    std::vector<const PartitionImage*> found;
+    for (const auto& topic : image.topics()) {
+        const auto min_in_sync = settings.topic_integer(topic->name, "min.insync.replicas");
+        for (const PartitionImage& partition : topic->partitions) {
+            if (contains(partition.replicas, broker) &&
+                !commits_without(broker, partition, min_in_sync))
+                found.push_back(&partition);
+        }
+    }
+    return found;
 }
 
 ErrorCode elect_one(const Electable& electable, const metadata::BrokerConfig& config,
@@ -115,6 +137,43 @@ void broker_leaves(const ClusterImage& image, const metadata::BrokerConfig& conf
                            change.isr = without(partition.isr, broker);
                            return change.record();
                        });
+}
+
+void broker_steps_back(const ClusterImage& image, const metadata::BrokerConfig& config,
+                       BrokerId broker, std::vector<Record>& records) {
+    const Electable others{image, broker};
+    const metadata::ConfigView settings(config, image);
+    for_each_partition(
+        image, records,
+        [&](const TopicImage& topic, PartitionIndex index,
+            const PartitionImage& partition) -> Change {
+            if (partition.leader == no_broker || !contains(partition.isr, broker) ||
+                !has_successor(others, partition, broker))
+                return std::nullopt;
+            PartitionChange change(others, config, topic, index);
+            change.unclean_by_setting = false;
+            const auto min_in_sync = settings.topic_integer(topic.name, "min.insync.replicas");
+            if (partition.isr.size() == 1 || commits_without(broker, partition, min_in_sync))
+                change.isr = without(partition.isr, broker);
+            Change record = change.record();
+            // Two suspended brokers would pass the partition back and forth.
+            if (record && !record->isr && !is_active(image, record->leader)) return std::nullopt;
+            return record;
+        });
+}
+
+bool is_relied_on(const ClusterImage& image, const metadata::BrokerConfig& config,
+                  BrokerId broker) {
+    return std::ranges::any_of(
+        depending_on(broker, image, config), [broker](const PartitionImage* partition) {
+            return partition->leader == no_broker || contains(partition->isr, broker);
+        });
+}
+
+bool is_missed(const ClusterImage& image, const metadata::BrokerConfig& config, BrokerId broker) {
+    return std::ranges::any_of(
+        depending_on(broker, image, config),
+        [broker](const PartitionImage* partition) { return !contains(partition->isr, broker); });
 }
 
 void broker_came(const ClusterImage& image, const metadata::BrokerConfig& config, BrokerId broker,
@@ -228,7 +287,8 @@ void balance_leaders(const ClusterImage& image, const metadata::BrokerConfig& co
             const PartitionImage& partition) -> Change {
             const BrokerId preferred = partition.replicas.front();
             if (records.size() >= limit || partition.leader == preferred) return std::nullopt;
-            if (!contains(partition.isr, preferred) || !electable(partition, preferred))
+            if (!contains(partition.isr, preferred) || !is_active(image, preferred) ||
+                !electable(partition, preferred))
                 return std::nullopt;
             PartitionChange change(electable, config, topic, index);
             change.unclean_by_setting = false;

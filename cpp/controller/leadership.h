@@ -32,6 +32,18 @@ void broker_left(const metadata::ClusterImage& image, const metadata::BrokerConf
 void broker_leaves(const metadata::ClusterImage& image, const metadata::BrokerConfig& config,
                    BrokerId broker, std::vector<metadata::Record>& records);
 
+// Handles a suspended broker that partitions rely on: others lead where they can, and it stays in
+// sync where they are fewer than min.insync.replicas.
+void broker_steps_back(const metadata::ClusterImage& image, const metadata::BrokerConfig& config,
+                       BrokerId broker, std::vector<metadata::Record>& records);
+// Returns whether a partition would have no leader, or too few in-sync replicas, because `broker`
+// is fenced.
+bool is_relied_on(const metadata::ClusterImage& image, const metadata::BrokerConfig& config,
+                  BrokerId broker);
+// Returns whether a partition has too few in-sync replicas, and `broker` could become one.
+bool is_missed(const metadata::ClusterImage& image, const metadata::BrokerConfig& config,
+               BrokerId broker);
+
 // Handles a broker that was unfenced: it leads partitions without a leader for which it is in sync.
 void broker_came(const metadata::ClusterImage& image, const metadata::BrokerConfig& config,
                  BrokerId broker, std::vector<metadata::Record>& records);

@@ -72,9 +72,10 @@ bool is_reassigned(const PartitionImage& partition) {
 
 bool Electable::operator()(const PartitionImage& partition, BrokerId replica) const {
     if (replica == no_broker || replica == leaving) return false;
-    if (replica != coming && !is_active(image, replica)) return false;
     const BrokerImage* broker = image.broker(replica);
     if (!broker) return false;
+    const bool stays = !broker->fenced && contains(partition.isr, replica);
+    if (replica != coming && !stays && !is_active(image, replica)) return false;
     if (replica == moved) return has_online(*broker, moved_to);
     const std::size_t place = place_of(partition, replica);
     return place >= partition.directories.size() ||

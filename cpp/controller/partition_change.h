@@ -38,7 +38,8 @@ struct Electable {
     BrokerId moved = no_broker;
     DirectoryId moved_to{};
 
-    // Returns whether the replica's broker is active and its log directory is available.
+    // Returns whether the replica's broker is active and its log directory is available. A broker
+    // that is shutting down or suspended counts where it is still in sync.
     bool operator()(const metadata::PartitionImage& partition, BrokerId replica) const;
 };
 

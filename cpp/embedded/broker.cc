@@ -22,6 +22,7 @@
 #include "os/node_ports.h"
 #include "os/policy_time.h"
 #include "os/watchdog.h"
+#include "replication/stall.h"
 #include "wire/config_table.h"
 
 namespace pabal::embedded {
@@ -62,8 +63,9 @@ namespace {
 
 // By then the controller has elected other leaders, which the clients can turn to.
 Duration hang_limit(const metadata::BrokerConfig& config) {
-    const std::int64_t session = config.integer("broker.session.timeout.ms");
-    return Duration::milliseconds(2 * std::max<std::int64_t>(session, 3000));
+    const Duration patience = replication::Stall::patience(
+        Duration::milliseconds(config.integer("broker.session.timeout.ms")));
+    return patience + patience;
 }
 
 bool has_replicated_partitions(const metadata::ClusterImage& image, BrokerId broker) {

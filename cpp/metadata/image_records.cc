@@ -48,20 +48,6 @@ void fill_endpoints(Target& target, const std::vector<Endpoint>& endpoints,
     }
 }
 
-Record broker_record(const BrokerImage& broker) {
-    wire::RegisterBrokerRecord record;
-    record.broker_id = broker.id;
-    record.broker_epoch = broker.epoch;
-    record.incarnation_id = broker.incarnation;
-    fill_endpoints(record, broker.endpoints, broker.features);
-    record.rack = broker.rack;
-    record.fenced = broker.fenced;
-    record.in_controlled_shutdown = broker.in_controlled_shutdown;
-    record.log_dirs = broker.directories;
-    record.cordoned_log_dirs = broker.cordoned_directories;
-    return record;
-}
-
 Record controller_record(const ControllerImage& controller) {
     wire::RegisterControllerRecord record;
     record.controller_id = controller.id;
@@ -93,6 +79,20 @@ std::string entity_key(const QuotaEntity& entity) {
 }
 
 }  // namespace
+
+Record broker_record(const BrokerImage& broker) {
+    wire::RegisterBrokerRecord record;
+    record.broker_id = broker.id;
+    record.broker_epoch = broker.epoch;
+    record.incarnation_id = broker.incarnation;
+    fill_endpoints(record, broker.endpoints, broker.features);
+    record.rack = broker.rack;
+    record.fenced = broker.fenced;
+    record.in_controlled_shutdown = broker.in_controlled_shutdown;
+    record.log_dirs = broker.directories;
+    record.cordoned_log_dirs = broker.cordoned_directories;
+    return record;
+}
 
 Record config_record(const ConfigResource& resource, std::string name,
                      std::optional<std::string> value) {

@@ -27,6 +27,7 @@ struct RecordChange {
 void for_each_change(const ClusterImage& before, const ClusterImage& after,
                      std::int16_t metadata_version, const std::function<void(RecordChange)>& visit);
 
+Record broker_record(const BrokerImage& broker);
 Record config_record(const ConfigResource& resource, std::string name,
                      std::optional<std::string> value);
 Record partition_record(const TopicId& topic, PartitionIndex index,

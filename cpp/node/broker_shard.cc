@@ -2,6 +2,7 @@
 
 #include "broker/producer_ids.h"
 #include "broker/topic_creation.h"
+#include "controller/placement.h"
 #include "metadata/broker_config.h"
 #include "node/health.h"
 #include "runtime/membership/controller_link.h"
@@ -130,6 +131,16 @@ void BrokerShard::apply(const std::shared_ptr<const metadata::ClusterDelta>& del
     transactions->apply(image);
     shares->apply(*delta, image);
     context->applied_image = image;
+    for (const BrokerId id : delta->brokers) {
+        const auto address = runtime::address_of(id, *image, *config);
+        if (address.ok() && !controller::is_active(*image, id)) peers->hang_up_on_leader(*address);
+    }
+}
+
+void BrokerShard::set_successors(const std::vector<BrokerId>& successors) {
+    partitions->set_successors(successors);
+    // The coordinators drop the partitions that are superseded, and load those that no longer are.
+    apply(std::make_shared<const metadata::ClusterDelta>(), context->applied_image);
 }
 
 void BrokerShard::add_metrics(Metrics* sum) {

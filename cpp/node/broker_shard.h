@@ -36,6 +36,8 @@ struct BrokerShard {
     // After Partitions::apply of the same delta.
     void apply(const std::shared_ptr<const metadata::ClusterDelta>& delta,
                const std::shared_ptr<const metadata::ClusterImage>& image);
+    // See runtime::BrokerHealth.
+    void set_successors(const std::vector<BrokerId>& successors);
     void add_metrics(Metrics* sum);
     io::Task<void> read_faults();
     io::Task<void> carry_out(const broker::Fault* fault);

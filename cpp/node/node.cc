@@ -67,6 +67,14 @@ void log_ineffective(const metadata::BrokerConfig& config, const metadata::Clust
     }
 }
 
+io::Task<std::vector<std::pair<std::string, std::string>>> report_sick_brokers(
+    const runtime::BrokerHealth* health) {
+    std::vector<std::pair<std::string, std::string>> entries;
+    for (const auto& broker : health->sick_brokers())
+        entries.emplace_back(std::to_string(broker.broker_id.value()), broker.reason);
+    co_return entries;
+}
+
 }  // namespace
 
 struct Node::Parts {
@@ -139,6 +147,7 @@ struct Node::Parts {
     std::unique_ptr<runtime::Controller> controller;
     std::unique_ptr<runtime::ControllerLink> link;
     std::unique_ptr<runtime::ControllerRegistration> controller_registration;
+    std::unique_ptr<runtime::BrokerHealth> health;
     std::unique_ptr<runtime::BrokerLifecycle> lifecycle;
     std::unique_ptr<runtime::DirectoryAssignments> assignments;
     std::unique_ptr<broker::ProducerIds> producer_ids;
@@ -317,6 +326,8 @@ io::Task<Status> Node::Parts::start() {
     controller_options.ignores_case = directories.ignores_case;
     controller_options.log = &log;
     controller_options.time = time.get();
+    // A test may repeat a fault, and expects the same recovery each time.
+    controller_options.counts_relapses = !options.faults;
     controller_options.on_unsupported = [this](const std::string& why) { failed(why); };
     std::vector<metadata::Endpoint> broker_endpoints;
     for (const Bound& each : bound) {
@@ -381,6 +392,7 @@ io::Task<Status> Node::Parts::start() {
         internal_replicas =
             std::make_unique<broker::InternalReplicas>(&ports.clock, link.get(), &config, &log);
         io::detach(internal_replicas->run());
+        health->watch();
     }
     log.info("serving", {{"cluster", directories.cluster_id},
                          {"topics", controller->image()->topic_count()},
@@ -398,7 +410,14 @@ void Node::Parts::make_broker(runtime::ControllerOptions controller_options,
     controller_registration = std::make_unique<runtime::ControllerRegistration>(
         &ports.clock, config.node_id(), controller.get(), link.get(), publisher.get(),
         controller_options);
+    health = std::make_unique<runtime::BrokerHealth>(
+        first->partitions.get(), first->peers.get(), link.get(), &config, &log,
+        [this](const std::vector<BrokerId>& successors) {
+            first->siblings.notify_each(
+                [successors](BrokerShard* each) { each->set_successors(successors); });
+        });
     runtime::BrokerLifecycle::Options broker_options;
+    broker_options.health = health.get();
     broker_options.cluster_id = directories.cluster_id;
     broker_options.incarnation = controller_options.incarnation;
     broker_options.time = time.get();
@@ -429,6 +448,7 @@ void Node::Parts::make_broker(runtime::ControllerOptions controller_options,
     broker::Context* context = first->context.get();
     context->link_status = [this] { return links->status(); };
     context->link_inventories = [this] { return links->inventories(); };
+    context->sick_brokers = [this] { return report_sick_brokers(health.get()); };
     context->controller = controller.get();
     context->producer_ids = producer_ids.get();
     context->topic_creation = topic_creation.get();
@@ -446,6 +466,7 @@ void Node::Parts::make_broker(runtime::ControllerOptions controller_options,
         security.apply(*controller->image());
         if (knows_partitions) serve(false);
         if (options.on_metadata) options.on_metadata();
+        if (knows_partitions && !starting) health->watch();
     });
 }
 
@@ -489,6 +510,7 @@ io::Task<void> Node::Parts::stop() {
     stopping = true;
     if (!first->context) co_return co_await release();
     if (lifecycle) {
+        health->stop();
         const Instant deadline = ports.clock.now() + handover;
         co_await lifecycle->shut_down(deadline);
     }
@@ -539,6 +561,7 @@ io::Task<void> Node::Parts::kill() {
     killed = true;
     co_await end_start();
     if (!first->context) co_return co_await release();
+    if (health) health->stop();
     first->connections->reset();
     if (metrics_endpoint) co_await metrics_endpoint->stop();
     if (balancer) co_await balancer->stop();
@@ -588,6 +611,7 @@ io::Task<void> Node::Parts::tell_shards(std::shared_ptr<const metadata::ClusterD
 
 io::Task<void> Node::Parts::release() {
     co_await security.stop();
+    if (health) co_await health->ended();
     io::Turnstile::Pass pass(&shards_in_use, &ports.clock);
     co_await pass.admitted();
     if (first->context) {
@@ -606,6 +630,7 @@ io::Task<void> Node::Parts::release() {
     producer_ids.reset();
     assignments.reset();
     lifecycle.reset();
+    health.reset();
     controller_registration.reset();
     link.reset();
     controller.reset();
@@ -658,9 +683,12 @@ io::Task<void> Node::Parts::apply_faults() {
 }
 
 io::Task<std::string> Node::Parts::render_metrics() {
+    Metrics sum;
+    if (health && config.is_broker()) health->add_metrics(&sum);
+    // The other metrics would wait for that part.
+    if (health && health->hung_part()) co_return sum.render();
     io::Turnstile::Pass pass(&shards_in_use, &ports.clock);
     co_await pass.admitted();
-    Metrics sum;
     const bool is_incomplete = quorum && !quorum->why_incomplete().empty();
     sum.gauge("pabal_metadata_incomplete",
               "1 while this node replaces metadata that it has lost or cannot read.")
@@ -715,6 +743,7 @@ std::string Node::Parts::why_not_ready() const {
     if (stopping || killed || failure_told) return "this node is stopping";
     if (!link) return "this node is reading its log directories";
     if (std::string why = quorum->why_incomplete(); !why.empty()) return why;
+    if (std::string why = health->why_unfit(); !why.empty()) return why;
     if (!link->knows_controller()) {
         const std::string& failure = quorum->connection_failure();
         return "this node knows no active controller" + (failure.empty() ? "" : "; " + failure);

@@ -6,10 +6,13 @@
 //   incomplete   has lost the end of its log. The controller has to drop it from the in-sync and
 //                eligible replicas, and it is whole once it is in sync again.
 //   unwritable   withdraws for as long as the other replicas can do without it.
+//   superseded   its broker is cut off or stalled, so another replica may lead by now, whatever the
+//                metadata here says. It serves no clients.
 #pragma once
 
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "base/ids.h"
 #include "base/time.h"
@@ -33,6 +36,14 @@ public:
     bool withdraws(const Leadership& leadership, bool is_damaged,
                    std::int32_t min_in_sync_replicas) const;
 
+    // `successors` are the brokers that may have taken over from this one.
+    static bool is_superseded(const std::vector<BrokerId>& in_sync,
+                              const std::vector<BrokerId>& eligible,
+                              const std::vector<BrokerId>& successors);
+    // To be called regularly. Returns how long the records of an earlier call were seen to wait
+    // for their sync; those below `wanted_end` are to be synced.
+    Duration sync_wait(Offset durable_end, Offset wanted_end, Instant now);
+
     void write_failed(Instant now) { write_failed_at_ = now; }
     void has_room(Instant now);
     bool is_unwritable() const { return write_failed_at_.has_value(); }
@@ -43,11 +54,18 @@ public:
     bool contradicts_leader() const { return contradicted_.has_value(); }
 
 private:
+    struct AwaitedSync {
+        Offset end;
+        Instant since;
+        Duration wait;
+    };
+
     BrokerId self_;
     bool was_dropped_ = false;  // The metadata has stopped counting on the incomplete replica.
     std::optional<LeaderEpoch> refused_;  // Because of damage.
     std::optional<LeaderEpoch> contradicted_;
     std::optional<Instant> write_failed_at_;
+    std::optional<AwaitedSync> awaited_sync_;
 };
 
 }  // namespace pabal::replication

@@ -3,6 +3,7 @@ pabal_folder(runtime NO_EXCEPTIONS
         security base
     COLD
         controller/answers.cc controller/controller.cc controller/liveness.cc
+        membership/broker_health.cc membership/commit_waits.cc
         membership/broker_lifecycle.cc membership/controller_link.cc
         membership/controller_registration.cc membership/directory_assignments.cc
         membership/isr_changes.cc partitions/directory_moves.cc

@@ -270,7 +270,8 @@ public:
                 const auto* topic = find_topic(topic_response.name, topic_response.topic_id);
                 if (!topic) continue;
                 add_current_leader(response, &result, topic->image->partition(result.index),
-                                   *context_->image(), request_->peer->listener_name);
+                                   *context_->image(), request_->peer->listener_name,
+                                   context_->broker_id);
             }
         }
         if (acks_ != RequiredAcks::none) return;

@@ -399,12 +399,14 @@ private:
         data.records = std::move(outcome->records);
         if (outcome->error == ErrorCode::none) return;
         request_->failed(outcome->error);
-        if (request_->version >= 16 && (outcome->error == ErrorCode::not_leader_or_follower ||
-                                        outcome->error == ErrorCode::fenced_leader_epoch)) {
+        const bool refuses = outcome->error == ErrorCode::not_leader_or_follower;
+        if (request_->version >= 16 &&
+            (refuses || outcome->error == ErrorCode::fenced_leader_epoch)) {
             const auto image = context_->image();
             if (const auto* topic = topic_of(*context_, *fetched)) {
                 add_current_leader(response, &data, topic->image->partition(fetched->index), *image,
-                                   request_->peer->listener_name);
+                                   request_->peer->listener_name,
+                                   refuses ? context_->broker_id : no_broker);
             }
         }
     }

@@ -14,6 +14,7 @@
 //   the old leader, the client would retry only seconds later. Therefore, if this broker has lost
 //   its connection to that leader too, the response waits up to 250 ms for the election.
 // - Responses to librdkafka list a lost broker for ten more seconds (broker/lost_brokers.h).
+// - A broker that may have been replaced sends its clients to the others (broker/cluster_view.h).
 #include <algorithm>
 #include <set>
 #include <string>
@@ -28,6 +29,7 @@
 #include "io/gate.h"
 #include "metadata/broker_config.h"
 #include "runtime/membership/controller_link.h"
+#include "runtime/partitions/partitions.h"
 #include "runtime/replicas/fetchers.h"
 #include "wire/metadata.h"
 
@@ -204,7 +206,7 @@ io::Task<wire::MetadataResponse> handle_metadata(Context* context, RequestContex
         context->image()->brokers().size() > 1)
         co_await await_new_leaders(context, &names, &ids);
     auto image = context->image();
-    ClusterView view(*image, request->peer->listener_name);
+    ClusterView view(*image, context, request);
     for (const metadata::BrokerImage* broker : view.reachable_brokers()) {
         const metadata::Endpoint* endpoint = view.reachable(broker->id);
         response.brokers.push_back({broker->id, endpoint->host, endpoint->port, broker->rack});
@@ -245,6 +247,8 @@ io::Task<wire::MetadataResponse> handle_metadata(Context* context, RequestContex
         }
         response.topics.push_back(failed_topic(name, TopicId(), error));
         request->failed(error);
+        // Other brokers may know the topic.
+        request->is_last |= !context->partitions.successors().empty();
     }
     // Requests for all topics, such as those of admin tools, get the accurate list of brokers.
     if (takes_shortcuts && !all_topics && context->lost_brokers)

@@ -104,7 +104,7 @@ io::Task<wire::FindCoordinatorResponse> handle_find_coordinator(
                 created = co_await context->topic_creation->create_internal(*topic);
                 if (context->takes_shortcuts()) image = context->image();
             }
-            find(&coordinator, *topic, *image, ClusterView(*image, request->peer->listener_name));
+            find(&coordinator, *topic, *image, ClusterView(*image, context, request));
             if (!created.ok()) coordinator.error_message = created.error().message;
         } else {
             refuse(&coordinator, topic.error().code, topic.error().message);

@@ -1,6 +1,7 @@
 // DescribeConfigs: returns the effective settings of a topic, a group or this broker, with their
 // sources. Contains only settings that have an effect. The keys pabal.link.status and
-// pabal.link.inventory of a broker stand for the status of its links, and what their sources have.
+// pabal.link.inventory of a broker stand for the status of its links, and what their sources have;
+// pabal.sick.brokers stands for the brokers on which commits stall, with the reasons.
 //
 // 1     sources and synonyms (KIP-226) · 3 types and documentation (KIP-569)
 #include <algorithm>
@@ -21,12 +22,13 @@ using metadata::ResourceType;
 using Resource = wire::DescribeConfigsRequest::DescribeConfigsResource;
 using Described = wire::DescribeConfigsResponse::DescribeConfigsResult;
 
-// Returns null unless a request has only one of the keys of links.
-const Context::LinkReport* link_report_for(const Context& context, const Resource& resource) {
+// Returns null unless a request has only one of the keys of reports.
+const Context::Report* report_for(const Context& context, const Resource& resource) {
     const auto& keys = resource.configuration_keys;
     if (ResourceType{resource.resource_type} != ResourceType::broker || !keys || keys->size() != 1)
         return nullptr;
     if (keys->front() == "pabal.link.status") return &context.link_status;
+    if (keys->front() == "pabal.sick.brokers") return &context.sick_brokers;
     return keys->front() == "pabal.link.inventory" ? &context.link_inventories : nullptr;
 }
 
@@ -122,14 +124,14 @@ io::Task<wire::DescribeConfigsResponse> handle_describe_configs(
     wire::DescribeConfigsResponse response;
     auto image = context->image();
     for (Resource& resource : message.resources) {
-        const Context::LinkReport* links = link_report_for(*context, resource);
+        const Context::Report* report = report_for(*context, resource);
         response.results.push_back(describe(*context, access, *image, std::move(resource),
                                             message.include_synonyms,
                                             message.include_documentation));
         Described& described = response.results.back();
         request->failed(described.error_code);
-        if (!links || !*links || described.error_code != ErrorCode::none) continue;
-        auto entries = co_await (*links)();
+        if (!report || !*report || described.error_code != ErrorCode::none) continue;
+        auto entries = co_await (*report)();
         for (auto& [name, value] : entries) {
             auto& entry = described.configs.emplace_back();
             entry.name = std::move(name);

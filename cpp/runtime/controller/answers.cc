@@ -455,11 +455,17 @@ io::Task<wire::BrokerHeartbeatResponse> Controller::answer(wire::BrokerHeartbeat
                                                            int, CallContext context) {
     const BrokerId id = request.broker_id;
     take_logs(request);
+    take_waits(request);
     const BrokerImage* known = active_ ? state_->head.broker(id) : nullptr;
     const bool was_leaving = known && known->in_controlled_shutdown;
     auto plan = [&](const ClusterImage& image) {
-        auto outcome = controller::heartbeat(
-            request, state_->sessions.others_know_of_shutdown(id, image), config_, image);
+        auto outcome =
+            controller::heartbeat(request, state_->sessions.others_know_of_shutdown(id, image),
+                                  config_, image, state_->sick_brokers.is_suspended(id));
+        if (request.reports_waits) {
+            outcome.response.metadata_offset = publisher_->image()->offset();
+            outcome.response.sick_brokers = state_->sick_brokers.list(ports_.clock.now());
+        }
         if (options_.time && request.clock >= 0) options_.time->fill(&outcome.response);
         return outcome;
     };
@@ -475,6 +481,7 @@ io::Task<wire::BrokerHeartbeatResponse> Controller::answer(wire::BrokerHeartbeat
             co_return std::move(outcome.response);
     }
     auto response = co_await carry_out<wire::BrokerHeartbeatResponse>(plan, &context);
+    if (request.reports_waits) response.metadata_offset = image()->offset();
     elect_by_logs(id);  // The broker may have been unfenced.
     // The records just committed may have begun the broker's controlled shutdown.
     const BrokerImage* now = active_ ? state_->head.broker(id) : nullptr;

@@ -100,8 +100,7 @@ Controller::Controller(io::Ports ports, const metadata::BrokerConfig& config, Qu
       options_(std::move(options)),
       quorum_(quorum),
       publisher_(publisher),
-      state_(std::make_unique<State>(config, ports_.random.fork("controller"),
-                                     options_.ignores_case)) {
+      state_(std::make_unique<State>(config, ports_.random.fork("controller"), options_)) {
     quorum_->on_leader_change([this](BrokerId leader, LeaderEpoch) { leader_changed(leader); });
     publisher_->on_publish([this] {
         wake_waiters();
@@ -142,6 +141,7 @@ Status Controller::activate() {
     PABAL_TRY(register_controller());
     const Instant now = ports_.clock.now();
     state_->sessions.begin(state_->head, now);
+    state_->sick_brokers.begin();
     state_->next_balance =
         now + Duration::seconds(config_.integer("leader.imbalance.check.interval.seconds"));
     state_->next_unclean_election =

@@ -96,6 +96,7 @@ struct ControllerOptions {
     std::vector<metadata::Record> first_records;
     bool ignores_case = false;  // The file system of one of this node's directories does.
     NodeTime* time = nullptr;   // Outlives the controller. Null if no clocks are compared.
+    bool counts_relapses = true;  // See controller::SickBrokers.
     // Called if the directory was formatted for a version that pabal does not support. May be null.
     std::function<void(const std::string& why)> on_unsupported;
 };
@@ -189,6 +190,7 @@ private:
     void elect_after_change_of_settings(const std::vector<metadata::Record>& records);
     void elect_uncleanly();
     void take_logs(const wire::BrokerHeartbeatRequest& request);
+    void take_waits(const wire::BrokerHeartbeatRequest& request);
     void elect_by_logs(BrokerId broker);
     void fence(BrokerId broker, std::string_view why);
     void probe_soon(BrokerId broker);

@@ -1,8 +1,9 @@
 // How the active controller detects dead brokers: by missing heartbeats, or at once when a broker's
-// connection ends and reconnecting is refused.
+// connection ends and reconnecting is refused. Sick brokers show in the heartbeats.
 #include <cerrno>
 
 #include "base/log.h"
+#include "base/probe.h"
 #include "controller/brokers.h"
 #include "controller/leadership.h"
 #include "io/network.h"
@@ -88,6 +89,29 @@ void Controller::fence(BrokerId broker, std::string_view why) {
                             {{"broker", broker.value()}, {"reason", submitted.error().message}});
 }
 
+void Controller::take_waits(const wire::BrokerHeartbeatRequest& request) {
+    const BrokerId id = request.broker_id;
+    if (!active_ ||
+        controller::check_broker_epoch(state_->head, id, request.broker_epoch) != ErrorCode::none)
+        return;
+    controller::SickBrokers& sick = state_->sick_brokers;
+    const bool was_suspended = sick.is_suspended(id);
+    sick.heard(request, state_->head, ports_.clock.now());
+    if (!sick.is_suspended(id)) return;
+    // A stalled node cannot apply what it decides. The next controller will suspend its broker.
+    if (id == config_.node_id() && sick.stalls_itself(id) && quorum_->voters().size() > 1) {
+        REACHED("sick-controller-resigns");
+        if (options_.log) options_.log->warning("the active controller is stalled and resigns");
+        return quorum_->resign();
+    }
+    if (was_suspended || !options_.log) return;
+    for (const auto& listed : sick.list(ports_.clock.now())) {
+        if (listed.broker_id != id) continue;
+        options_.log->warning("suspended a sick broker",
+                              {{"broker", id.value()}, {"reason", listed.reason}});
+    }
+}
+
 // A single node needs no ticks.
 void Controller::arm_tick() {
     if (state_->tick_timer != 0 || !active_ || state_->stopping) return;
@@ -104,8 +128,10 @@ void Controller::tick() {
     // The broker of this process is alive.
     if (const BrokerImage* self = state_->head.broker(config_.node_id()); self && !self->fenced)
         state_->sessions.spoke(self->id, self->epoch, image()->offset(), now);
-    for (BrokerId broker : state_->sessions.elapsed(state_->head, now))
+    for (BrokerId broker : state_->sessions.elapsed(state_->head, now)) {
+        state_->sick_brokers.session_expired(broker, now);
         fence(broker, "no heartbeat for broker.session.timeout.ms");
+    }
     if (now >= state_->next_unclean_election) {
         state_->next_unclean_election =
             now + Duration::milliseconds(config_.integer("unclean.leader.election.interval.ms"));

@@ -8,6 +8,7 @@
 
 #include "controller/log_reports.h"
 #include "controller/sessions.h"
+#include "controller/sick_brokers.h"
 #include "controller/tokens.h"
 #include "controller/topics.h"
 #include "io/condition.h"
@@ -23,9 +24,10 @@ struct Controller::Waiter {
 };
 
 struct Controller::State {
-    State(const metadata::BrokerConfig& config, Prng chance, bool ignores_case)
-        : topics(config, chance.fork("topics"), ignores_case),
+    State(const metadata::BrokerConfig& config, Prng chance, const ControllerOptions& options)
+        : topics(config, chance.fork("topics"), options.ignores_case),
           sessions(Duration::milliseconds(config.integer("broker.session.timeout.ms"))),
+          sick_brokers(&config, options.counts_relapses),
           random(chance.fork("reassignments")),
           tokens(config, chance.fork("tokens")),
           mutations(config) {}
@@ -33,6 +35,7 @@ struct Controller::State {
     metadata::ClusterImage head;  // With everything that was proposed. Valid while active.
     controller::Topics topics;
     controller::Sessions sessions;
+    controller::SickBrokers sick_brokers;
     controller::LogReports logs;
     Prng random;
     controller::Tokens tokens;

@@ -96,7 +96,7 @@ void CoordinatedTopic::share_cache(const Topic& topic) {
 void CoordinatedTopic::follow(PartitionIndex index, const std::shared_ptr<Partition>& partition) {
     std::shared_ptr<StateCopy>& copy = copies_[index];
     if (!copy) copy = std::make_shared<StateCopy>(&context_, partition);
-    const bool leads = partition->log() && partition->leads();
+    const bool leads = partition->log() && partition->leads() && !partition->is_superseded();
     if (const Pointer known = find(index)) {
         if (leads && known->log_->epoch() == partition->leader_epoch()) return;
         unload(known, ErrorCode::not_coordinator);

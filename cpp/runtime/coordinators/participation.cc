@@ -20,6 +20,8 @@ bool Participation::opens_transaction(const Partition& partition,
                                       const record::RecordBatchView& batch) const {
     if (!coordinator_ || !partition.leads() || SABOTAGED("participation-is-not-asked"))
         return false;
+    // The append is refused anyway, with the error that makes the client look for the leader.
+    if (partition.is_superseded()) return false;
     if (SABOTAGED("producer-epoch-is-not-checked")) {
         const auto last = partition.log()->active_producer(batch.producer_id());
         if (last && last->epoch > batch.producer_epoch()) return false;

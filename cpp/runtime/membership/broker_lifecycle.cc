@@ -197,6 +197,7 @@ io::Task<bool> BrokerLifecycle::send_heartbeat() {
     request.want_shut_down = want_shut_down_;
     request.want_fence = want_fence_;
     if (options_.time) options_.time->fill(&request);
+    options_.health->fill(&request);
     request.reports_logs = true;
     for (const auto& [partition, log] : logs_) request.logs.push_back(log);
     request.cordoned_log_dirs = cordon_to_report();
@@ -217,9 +218,10 @@ io::Task<bool> BrokerLifecycle::send_heartbeat() {
     // A response that has waited in a paused process tells an old time.
     const bool is_fresh = code == ErrorCode::none && clock_->now() <= deadline;
     if (options_.time && is_fresh && !controller_->active()) options_.time->answered(*response);
+    if (is_fresh) options_.health->answered(*response);
     if (code == ErrorCode::none && reported == failed_directories_.size())
         failures_reported_ = !want_fence_ || response->is_fenced;
-    co_return code == ErrorCode::none && response->should_shut_down;
+    co_return code == ErrorCode::none && response->should_shut_down && want_shut_down_;
 }
 
 io::Task<void> BrokerLifecycle::send_heartbeats() {
@@ -232,8 +234,8 @@ io::Task<void> BrokerLifecycle::send_heartbeats() {
             }
         }
         // A single-node cluster skips heartbeats.
-        const bool skips_heartbeats =
-            controller_->active() && is_alone() && serves() && logs_.empty();
+        const bool skips_heartbeats = controller_->active() && is_alone() && serves() &&
+                                      logs_.empty() && options_.health->is_quiet();
         if (!skips_heartbeats || want_shut_down_ || !failures_reported_ || cordon_to_report()) {
             auto end = co_await send_heartbeat();
             if (end) may_end_ = true;

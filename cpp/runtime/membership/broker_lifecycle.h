@@ -9,7 +9,7 @@
 //     -> serving         the controller has unfenced it, and this node has applied that
 //     -> unregistered    the controller has another process with its id, or none
 //   serving
-//     -> fenced          the controller received no heartbeats
+//     -> fenced          the controller received no heartbeats, or has suspended the broker
 //     -> shutting down   shut_down
 //   shutting down
 //     -> ended           other brokers lead its partitions where they can
@@ -31,6 +31,7 @@
 #include "io/task.h"
 #include "metadata/broker_config.h"
 #include "metadata/cluster_delta.h"
+#include "runtime/membership/broker_health.h"
 #include "runtime/membership/controller_link.h"
 #include "runtime/partitions/condition_reports.h"
 
@@ -54,6 +55,7 @@ public:
         // Returns the directories that are cordoned now.
         std::function<std::vector<DirectoryId>()> cordoned;
         NodeTime* time = nullptr;  // Null if no clocks are compared.
+        BrokerHealth* health = nullptr;
     };
     // All arguments outlive this object.
     BrokerLifecycle(io::Clock* clock, const metadata::BrokerConfig* config, Controller* controller,

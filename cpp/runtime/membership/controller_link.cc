@@ -66,7 +66,7 @@ std::optional<io::Address> ControllerLink::controller_address() const {
 // Without a new one they stay: the former controller may still lead and have handled them.
 void ControllerLink::leader_changed() {
     const std::optional<io::Address> address = controller_address();
-    if (address && last_address_ && last_address_ != address)
+    if (knows_controller() && last_address_ && last_address_ != address)
         for (Purpose purpose : {Purpose::heartbeat, Purpose::control, Purpose::forward})
             peers_->hang_up(*last_address_, purpose);
     if (address) last_address_ = address;

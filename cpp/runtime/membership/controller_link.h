@@ -137,6 +137,8 @@ public:
     // Whether this node knows an active controller.
     bool knows_controller() const { return controller_->active() || controller_address(); }
     std::size_t voter_count() const { return quorum_->voters().size(); }
+    Offset high_watermark() const { return quorum_->high_watermark(); }
+    bool others_can_elect() const { return quorum_->others_can_elect(); }
     // True if so many controllers are dead that none can be elected.
     io::Task<bool> resign_if_deserted();
     // The committed metadata; never null.

@@ -50,7 +50,7 @@ Offset Partition::readable_end(replication::Isolation isolation) const {
 
 ErrorCode Partition::check_leads(LeaderEpoch current) const {
     if (!log_) return unavailable();
-    return leader_->check_leads(current);
+    return is_superseded_ ? ErrorCode::not_leader_or_follower : leader_->check_leads(current);
 }
 
 ErrorCode Partition::end_is_known() const {
@@ -82,6 +82,7 @@ std::optional<replication::EpochEnd> Partition::end_of_epoch(LeaderEpoch epoch) 
 
 ErrorCode Partition::may_append(RequiredAcks acks, log::AppendOrigin origin) const {
     if (!log_) return unavailable();
+    if (is_superseded_) return ErrorCode::not_leader_or_follower;
     const metadata::TopicLink& link = config_->link;
     // Invariant: only-the-link-writes. The transactions of a sealed topic may still end.
     const bool refuses =
@@ -195,6 +196,7 @@ ReadOutcome Partition::read(const replication::ReadPlace& place, replication::Is
     // Its index of aborted transactions may be wrong, and the leader has everything.
     if (!leads() && (log_->is_damaged() || is_incomplete()))
         readable.error = ErrorCode::not_leader_or_follower;
+    if (is_superseded_) readable.error = ErrorCode::not_leader_or_follower;
     return read_up_to(readable, place.offset, isolation, max_bytes, at_least_one);
 }
 
@@ -361,6 +363,7 @@ void Partition::lead(const replication::Leadership& leadership) {
         return;
     leadership_ = leadership;
     if (!log_) return;
+    follow_successors();
     const bool led = leads();
     const bool is_new_epoch = leader_->lead(accepted_leadership(), bounds(), committable_end(),
                                             storage_->ports->clock.now());

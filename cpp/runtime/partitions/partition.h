@@ -273,6 +273,16 @@ public:
     // The topic has failed over, but the disk refused the records that complete this.
     bool awaits_reset() const { return awaits_reset_; }
 
+    // --- whether it can commit (partition_condition.cc)
+    // Empty unless this broker leads.
+    std::span<const replication::Follower> followers() const;
+    // See Fitness. Zero for an only copy, since nobody could take it over.
+    Duration sync_wait(Instant now);
+    // Clients get NOT_LEADER_OR_FOLLOWER, although replication goes on.
+    bool is_superseded() const { return is_superseded_; }
+    // To be called when the successors of this broker, or the in-sync replicas, have changed.
+    void follow_successors();
+
     // --- what a disk has lost or damaged (partition_condition.cc)
     // Names the partition in each line.
     Logger logger() const;
@@ -499,6 +509,7 @@ private:
     std::unique_ptr<replication::PartitionCopy> copy_;  // Null unless it leads a copy.
     std::optional<LeaderEpoch> deleted_epoch_;
     bool awaits_reset_ = false;
+    bool is_superseded_ = false;
     bool flushing_ = false;
     bool flush_wanted_ = false;
     bool flushes_paused_ = false;

@@ -1,5 +1,5 @@
 // What a partition does about a disk that has lost or damaged its records: its own, or its
-// leader's.
+// leader's. And what it does when it cannot commit.
 
 #include "base/probe.h"
 #include "controller/directories.h"
@@ -63,6 +63,30 @@ void Partition::check_room() {
         return;
     fitness_.has_room(storage_->ports->clock.now());
     context_->condition_changed(*this);
+}
+
+// --- whether it can commit
+
+std::span<const replication::Follower> Partition::followers() const {
+    if (!log_ || !leader_) return {};
+    return leader_->followers();
+}
+
+Duration Partition::sync_wait(Instant now) {
+    if (!log_ || leadership_.has_one_copy) return {};
+    return fitness_.sync_wait(durable_end_, flush_target_, now);
+}
+
+// The leader's state stays as it is, because the broker may turn out not to have been replaced.
+void Partition::follow_successors() {
+    const bool is_superseded = replication::Fitness::is_superseded(
+        leadership_.in_sync, leadership_.eligible, context_->successors);
+    if (std::exchange(is_superseded_, is_superseded) == is_superseded) return;
+    if (is_superseded && leads()) {
+        ++reign_;
+        wake(true);
+    }
+    changed();
 }
 
 // --- damage

@@ -46,6 +46,7 @@ struct PartitionContext {
     Duration replica_lag_max;
     bool rack_aware;  // Consumers may fetch from a replica in their own rack (KIP-392).
     std::shared_ptr<const metadata::ClusterImage> image;  // The newest that was applied, or null.
+    std::vector<BrokerId> successors;                     // See BrokerHealth; mostly empty.
     // Of the bytes that replicas out of sync may move (KIP-73).
     std::shared_ptr<ReplicationQuotas> quotas = std::make_shared<ReplicationQuotas>();
     record::Codecs codecs;

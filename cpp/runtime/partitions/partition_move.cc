@@ -53,6 +53,7 @@ void Partition::take_over(MovingPartition moving) {
     save_checkpoint();
     count_unflushed();
     remove_deleted_segments();
+    follow_successors();
     check_followers();
 }
 

@@ -88,6 +88,11 @@ std::shared_ptr<Partition> Partitions::make_partition(Topic* topic, PartitionInd
                log_directories()[directory].get(), journal, topic->config);
 }
 
+void Partitions::set_successors(std::vector<BrokerId> successors) {
+    context_.successors = std::move(successors);
+    topics_.each_partition(&Partition::follow_successors);
+}
+
 void Partitions::assign_directory(TopicPartition id, DirectoryId directory) {
     siblings_.notify(io::first_shard, [id, directory](Partitions* first) {
         if (first->options_.placed) first->options_.placed(id, directory);

@@ -112,6 +112,12 @@ public:
     std::vector<PartitionLoad> take_loads();
     // Ordered by name.
     std::vector<const Topic*> topics() const;
+    void each_partition(const std::function<void(Partition&)>& visit) const {
+        topics_.each_partition(visit);
+    }
+    // The brokers that may have taken over from this one; see BrokerHealth.
+    const std::vector<BrokerId>& successors() const { return context_.successors; }
+    void set_successors(std::vector<BrokerId> successors);
     std::size_t partition_count() const { return partition_count_; }
     const std::vector<std::unique_ptr<LogDirectory>>& log_directories() const {
         return storage_.directories.all();

@@ -146,10 +146,7 @@ io::Task<bool> Quorum::resign_if_deserted() {
     --tasks_;
     if (tasks_ == 0) tasks_ended_.notify_all();
     const bool deserted = alive < majority && !stopped_;
-    if (deserted && is_leader()) {
-        machine_.resign(now());
-        carry_out();
-    }
+    if (deserted && is_leader()) resign();
     co_return deserted;
 }
 

@@ -102,6 +102,12 @@ void Peers::hang_up(const io::Address& address, Purpose purpose) {
     if (!found->second->busy) found->second->connection.reset();
 }
 
+void Peers::hang_up_on_leader(const io::Address& address) {
+    for (const Purpose purpose : {Purpose::participation, Purpose::markers, Purpose::share_state,
+                                  Purpose::dead_letters, Purpose::end_offsets})
+        hang_up(address, purpose);
+}
+
 io::Task<void> Peers::stop() {
     stopped_ = true;
     for (auto& [key, link] : links_)

@@ -31,6 +31,7 @@ enum class Purpose {
     dead_letters,
     end_offsets,  // For the lag of share groups.
     repair,       // Fetches of damaged ranges.
+    trial,        // Whether the broker answers.
 };
 
 class Peers {
@@ -58,6 +59,8 @@ public:
 
     // Closes the connection: a call in progress over it ends with an error.
     void hang_up(const io::Address& address, Purpose purpose);
+    // Does that for the calls of coordinators and leaders, which then go to the next leader.
+    void hang_up_on_leader(const io::Address& address);
     // Both end all calls with an error and wait for them. `stop` closes the connections, `kill`
     // resets them.
     io::Task<void> stop();

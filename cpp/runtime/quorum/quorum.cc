@@ -597,15 +597,16 @@ io::Task<void> Quorum::wait_for_sync() {
     while (syncing_) co_await sync_ended_.wait(&ports_.clock);
 }
 
-// Ends when the current state is durable, or never will be.
-io::Task<void> Quorum::wait_for_save() {
-    if (saved_version_ >= state_version_ || failed_ || stopped_) co_return;
+// Returns whether the current state is durable. It gives up when the node that asked has, so that
+// requests and their connections do not pile up behind a hung disk.
+io::Task<bool> Quorum::wait_for_save() {
+    if (saved_version_ >= state_version_ || failed_ || stopped_) co_return is_running();
     SavedWait wait(ports_.clock, state_version_);
     saved_waits_.push_back(&wait);
-    const Instant never = Instant::never();
-    auto opened = co_await wait.gate.opened(never);
-    static_cast<void>(opened);
+    const Instant deadline = ports_.clock.now() + options_.request_timeout;
+    const bool in_time = co_await wait.gate.opened(deadline);
     std::erase(saved_waits_, &wait);
+    co_return in_time && is_running();
 }
 
 void Quorum::send_saved() {
@@ -708,10 +709,14 @@ io::Task<void> Quorum::wait_for_tasks() {
     co_await wait_for_sync();
 }
 
+void Quorum::resign() {
+    machine_.resign(now());
+    carry_out();
+}
+
 io::Task<void> Quorum::stop() {
     if (is_leader() && machine_.voters().size() > 1) {
-        machine_.resign(now());
-        carry_out();
+        resign();
         co_await wait_for_sync();
         // A node that receives this starts an election at once. The others find out by their
         // election timeout.

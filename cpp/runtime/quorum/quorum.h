@@ -208,6 +208,10 @@ public:
     // majority, nothing can be committed until one of them is back: returns true, and resigns if
     // this node leads. A voter that does not respond may be alive.
     io::Task<bool> resign_if_deserted();
+    // Hands leadership over to another voter.
+    void resign();
+    // The other voters are a majority, so they can change the metadata without this node.
+    bool others_can_elect() const { return !machine_.votes() || voters().size() > 2; }
     // Every known controller rejects this node's cluster id, so it will never find a leader.
     bool is_stranger() const;
     // no_broker while the leader is unknown.
@@ -267,7 +271,7 @@ private:
     void start_sync();
     io::Task<void> sync_until_done();
     io::Task<void> wait_for_sync();
-    io::Task<void> wait_for_save();
+    io::Task<bool> wait_for_save();
     io::Task<void> wait_for_tasks();
     void send_saved();
     void fail(IoError error);

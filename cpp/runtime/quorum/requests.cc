@@ -102,8 +102,8 @@ io::Task<wire::VoteResponse> Quorum::vote(wire::VoteRequest request, int version
         ask.pre_vote = asked->pre_vote;
         reply = machine_.vote(ask, now());
         carry_out();
-        co_await wait_for_save();
-        if (failed_ || stopped_) {
+        const bool is_saved = co_await wait_for_save();
+        if (!is_saved) {
             response.error_code = ErrorCode::broker_not_available;
             co_return response;
         }
@@ -127,7 +127,8 @@ io::Task<wire::BeginQuorumEpochResponse> Quorum::begin_epoch(wire::BeginQuorumEp
                 learn_address(asked->leader_id, endpoint.host, endpoint.port);
         reply = machine_.begin_epoch(asked->leader_id, asked->leader_epoch, now());
         carry_out();
-        co_await wait_for_save();
+        const bool is_saved = co_await wait_for_save();
+        if (!is_saved) reply = {ErrorCode::broker_not_available};
     }
     if (failed_ || stopped_) reply.error = ErrorCode::broker_not_available;
     add_response(&response, reply, version);
@@ -213,7 +214,8 @@ io::Task<wire::FetchResponse> Quorum::fetch(wire::FetchRequest request, int vers
         std::erase(delayed_fetches_, &delayed);
         reply = machine_.answer(ask);
     }
-    co_await wait_for_save();
+    const bool is_saved = co_await wait_for_save();
+    if (!is_saved && is_running()) reply = {ErrorCode::broker_not_available};
 
     partition.error_code = reply.error;
     partition.high_watermark = reply.high_watermark;

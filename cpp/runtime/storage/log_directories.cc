@@ -11,12 +11,6 @@
 #include "runtime/storage/boot_mark.h"
 
 namespace pabal::runtime {
-namespace {
-
-// Kafka ignores files in a log directory that it does not know.
-constexpr std::string_view disk_check_file = "/.disk-check";
-
-}  // namespace
 
 LogDirectories::LogDirectories(io::Ports* ports, const Logger* log, BackgroundWork* background,
                                std::vector<LogDirectory> directories)

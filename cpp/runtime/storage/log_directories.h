@@ -26,6 +26,9 @@ namespace pabal::runtime {
 
 class BackgroundWork;
 
+// Kafka ignores files in a log directory that it does not know.
+inline constexpr std::string_view disk_check_file = "/.disk-check";
+
 struct LogDirectory {
     std::string path;
     DirectoryId id;

@@ -135,7 +135,9 @@ private:
         request.current_metadata_offset = next_;
         request.want_shut_down = want_shut_down;
         request.want_fence = want_fence;
-        apply(heartbeat(request, random_.below(2) == 0, config_, image_).records);
+        request.reports_waits = random_.below(4) != 0;
+        const bool is_suspended = random_.below(4) == 0;
+        apply(heartbeat(request, random_.below(2) == 0, config_, image_, is_suspended).records);
     }
 
     // The leader of a random partition reports its in-sync replicas, sometimes with old epochs.
