@@ -223,6 +223,33 @@ bool Disk::blows() {
     return true;
 }
 
+void Disk::delay(Duration duration) {
+    if (duration == Duration()) return;
+    if (job_delay_) {
+        *job_delay_ = *job_delay_ + duration;
+        return;
+    }
+    const LaneId shard = scheduler_.current_lane();
+    Instant& until = held_until_.try_emplace(shard, scheduler_.now()).first->second;
+    until = until + duration;
+    scheduler_.set_paused(shard, true);
+    if (!lane_) lane_ = scheduler_.add_lane(machine_ + " disk");
+    scheduler_.at(until, *lane_, [this, shard] {
+        if (held_until_.contains(shard) && held_until_[shard] <= scheduler_.now()) release(shard);
+    });
+}
+
+void Disk::release(LaneId shard) {
+    held_until_.erase(shard);
+    scheduler_.set_paused(shard, false);
+}
+
+void Disk::end_delays() {
+    faults.sync_delay = faults.write_delay = faults.read_delay = Duration();
+    while (!held_until_.empty()) release(held_until_.begin()->first);
+    delays_ended_.notify_all();
+}
+
 bool Disk::draw(std::uint32_t per_million) {
     return per_million != 0 && fault_random_.chance(per_million, 1'000'000);
 }

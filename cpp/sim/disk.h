@@ -18,6 +18,7 @@
 #include "base/bytes.h"
 #include "base/prng.h"
 #include "base/result.h"
+#include "io/condition.h"
 #include "io/disk.h"
 #include "sim/scheduler.h"
 
@@ -90,12 +91,19 @@ public:
         Duration job_most = Duration::microseconds(400);
         // The threads of each of its queues; 0 lets all jobs run at once.
         std::size_t thread_count = 0;
+        // Each such call holds up its job of the disk pool, or else its shard, for this long.
+        Duration sync_delay;
+        Duration write_delay;
+        Duration read_delay;
     };
 
     Disk(Scheduler& scheduler, std::string machine, std::uint64_t capacity_bytes);
 
     Faults faults;
     DiskSabotage sabotage;
+
+    // Removes the delays, and lets everything that they hold up go on.
+    void end_delays();
 
     void set_capacity(std::uint64_t bytes) { capacity_bytes_ = bytes; }
     std::uint64_t capacity_bytes() const { return capacity_bytes_; }
@@ -152,6 +160,8 @@ private:
 
     // Returns true if this call kills the process: at most a part of it may still be done.
     bool blows();
+    void delay(Duration duration);
+    void release(LaneId shard);
     bool draw(std::uint32_t per_million);
     // Queues a job, and returns the time at which a thread starts it.
     Instant reserve_thread(io::DiskQueue queue, Instant now, Duration takes);
@@ -172,6 +182,10 @@ private:
     std::shared_ptr<Inode> root_;
     std::vector<NameChange> name_changes_;
     std::map<std::uint64_t, std::string> locks_;  // Paths by inode.
+    Duration* job_delay_ = nullptr;  // Set while a job of the disk pool runs.
+    io::Condition delays_ended_;
+    std::map<LaneId, Instant> held_until_;  // The shards that are held up.
+    std::optional<LaneId> lane_;            // Releases them.
     std::uint64_t fuse_ = 0;
     std::function<void()> blown_;
 };

@@ -53,6 +53,7 @@ public:
             mark = mark * 31 + fingerprint(piece);
         }
         disk_.note("disk-write", {inode_->id, position, total, mark});
+        disk_.delay(disk_.faults.write_delay);
 
         int error = 0;
         if (disk_.draw(disk_.faults.write_errors_per_million)) error = EIO;
@@ -87,6 +88,7 @@ public:
 
     IoResult<std::size_t> read(std::uint64_t position, MutableByteView into) const override {
         if (!*alive_) return killed_error("read", path());
+        disk_.delay(disk_.faults.read_delay);
         if (disk_.draw(disk_.faults.read_errors_per_million) || is_broken())
             return failed(EIO, "read", path());
         if (position >= inode_->content.size()) return std::size_t{0};
@@ -99,6 +101,7 @@ public:
     IoStatus sync() override {
         if (!*alive_) return killed_error("sync", path());
         disk_.note("disk-sync", {inode_->id});
+        disk_.delay(disk_.faults.sync_delay);
         if (disk_.blows()) return killed_error("sync", path());
         if (disk_.draw(disk_.faults.sync_errors_per_million) || is_broken()) {
             // The kernel marks the pages as clean: some have reached the disk, the others never
@@ -297,6 +300,7 @@ IoStatus DiskPort::sync_directory(const std::string& path) {
     if (!inode) return failed(ENOENT, "sync directory", path);
     if (!inode->is_directory) return failed(ENOTDIR, "sync directory", path);
     PABAL_TRY(admit_change("sync-directory", path));
+    disk_.delay(disk_.faults.sync_delay);
     if (disk_.draw(disk_.faults.sync_errors_per_million)) {
         return failed(EIO, "sync directory", path);
     }
@@ -343,7 +347,12 @@ io::Task<void> DiskPort::run_in(io::DiskQueue queue, std::function<void()> work)
     const Instant started = disk_.reserve_thread(queue, clock_.now(), Duration::nanoseconds(took));
     io::Sleep until_done(clock_, started + Duration::nanoseconds(before + 1));
     co_await until_done;
+    Duration delay;
+    disk_.job_delay_ = &delay;
     work();
+    disk_.job_delay_ = nullptr;
+    const Instant delayed = clock_.now() + delay;
+    if (delay > Duration()) co_await disk_.delays_ended_.wait(&clock_, delayed);
     io::Sleep until_reported(clock_, started + Duration::nanoseconds(took + 2));
     co_await until_reported;
 }

@@ -148,7 +148,11 @@ void Process::die(Death death) {
 }
 
 void Process::set_paused(bool paused) {
-    for (Shard& shard : shards_) machine_.scheduler_.set_paused(shard.clock.lane(), paused);
+    for (std::size_t shard = 0; shard < shards_.size(); ++shard) set_paused(shard, paused);
+}
+
+void Process::set_paused(std::size_t shard, bool paused) {
+    machine_.scheduler_.set_paused(shards_[shard].clock.lane(), paused);
 }
 
 }  // namespace pabal::sim

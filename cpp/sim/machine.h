@@ -88,6 +88,8 @@ public:
     bool is_alive() const { return alive_; }
     // A paused process does nothing.
     void set_paused(bool paused);
+    void set_paused(std::size_t shard, bool paused);
+    std::size_t shard_count() const { return shards_.size(); }
 
 private:
     friend class Machine;

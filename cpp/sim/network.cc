@@ -20,18 +20,19 @@ Duration Network::latency() {
                         std::max(most, profile.latency_least).to_nanoseconds()));
 }
 
-bool Network::is_cut(const std::string& from, const std::string& to) const {
-    return !cuts_.empty() && cuts_.contains({from, to});
+bool Network::is_cut(const Endpoint& from, const Endpoint& to) const {
+    return !cuts_.empty() && (cuts_.contains({from.host, to.host, any_port}) ||
+                              cuts_.contains({from.host, to.host, to.local.port}));
 }
 
-void Network::cut(const std::string& from, const std::string& to) {
+void Network::cut(const std::string& from, const std::string& to, std::uint16_t port) {
     scheduler_.trace().event(scheduler_.now(), "network-cut", from, {fingerprint(as_bytes(to))});
-    cuts_.emplace(from, to);
+    cuts_.emplace(from, to, port);
 }
 
 void Network::heal(const std::string& from, const std::string& to) {
     scheduler_.trace().event(scheduler_.now(), "network-heal", from, {fingerprint(as_bytes(to))});
-    cuts_.erase({from, to});
+    cuts_.erase({from, to, any_port});
     resume_stalled();
 }
 
@@ -117,7 +118,7 @@ void Network::deliver(const ConnectionPtr& connection, int from) {
     auto& receiver = connection->ends[1 - from];
     if (pipe.under_way.empty()) return;
     const auto state = host_state(receiver.host);
-    if (is_cut(sender.host, receiver.host) || state == HostState::silent) {
+    if (is_cut(sender, receiver) || state == HostState::silent) {
         pipe.stalled = true;
         return;
     }
@@ -203,8 +204,7 @@ void Network::try_connect(const ConnectionPtr& connection, std::function<void(bo
                               try_connect(connection, done, retry_after + retry_after);
                           });
         };
-        if (state == HostState::silent || is_cut(client.host, server.host) ||
-            is_cut(server.host, client.host)) {
+        if (state == HostState::silent || is_cut(client, server) || is_cut(server, client)) {
             retry();
             return;
         }

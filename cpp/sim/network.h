@@ -12,6 +12,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -99,7 +100,8 @@ public:
     NetworkSabotage sabotage;
 
     // Cuts everything that `from` sends to `to`. The other direction is a separate cut.
-    void cut(const std::string& from, const std::string& to);
+    static constexpr std::uint16_t any_port = 0;
+    void cut(const std::string& from, const std::string& to, std::uint16_t port = any_port);
     void heal(const std::string& from, const std::string& to);
     void heal_all();
     void set_host_state(const std::string& host, HostState state);
@@ -113,7 +115,7 @@ private:
     using ConnectionPtr = std::shared_ptr<Connection>;
 
     Duration latency();
-    bool is_cut(const std::string& from, const std::string& to) const;
+    bool is_cut(const Endpoint& from, const Endpoint& to) const;
     void send(const ConnectionPtr& connection, int from, Pipe::Segment segment);
     void arm(const ConnectionPtr& connection, int from);
     void deliver(const ConnectionPtr& connection, int from);
@@ -133,7 +135,7 @@ private:
     LaneId lane_;
     Prng random_;
     Prng cut_random_;  // Decides how streams are split into segments and reads.
-    std::set<std::pair<std::string, std::string>> cuts_;
+    std::set<std::tuple<std::string, std::string, std::uint16_t>> cuts_;  // The arguments of `cut`.
     std::map<std::string, HostState> hosts_;  // Only hosts that are not running.
     std::map<std::pair<std::string, std::uint16_t>, std::shared_ptr<ListenerState>> listeners_;
     std::map<std::uint64_t, ConnectionPtr> connections_;

@@ -170,6 +170,7 @@ void Scheduler::run_one() {
     now_ = now_ +
            Duration::nanoseconds(static_cast<std::int64_t>(order_.below(action_nanoseconds_max)));
     trace_.turn(now_, lanes_[picked].mark);
+    current_ = picked;
     entry.action();
 }
 

@@ -38,6 +38,9 @@ public:
     // grows.
     void set_paused(LaneId lane, bool paused);
 
+    // The lane whose action is running.
+    LaneId current_lane() const { return current_; }
+
     // Queues an action. Can be called from any thread, as the Clock port requires.
     void post(LaneId lane, std::function<void()> action);
     // Queues `action` on the lane when time reaches `when`. Events of the same time run in the
@@ -96,6 +99,7 @@ private:
     Trace trace_;
     Instant now_;
     std::vector<Lane> lanes_;
+    LaneId current_ = 0;
     std::vector<LaneId> ready_;  // Lanes that have actions and are not paused, sorted.
     // The timers. The id of an event consists of an ascending number and the index of its timer
     // here.

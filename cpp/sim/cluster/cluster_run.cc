@@ -10,6 +10,7 @@
 #include "sim/cluster/broker.h"
 #include "sim/cluster/run.h"
 #include "sim/cluster/sabotage.h"
+#include "sim/workloads/health.h"
 
 namespace pabal::sim {
 namespace {
@@ -33,7 +34,9 @@ public:
                  [this] { return restart(); },
                  [this](Broker* broker, bool held) { node_of(broker).held = held; },
                  [this](Broker* broker) { return stop_one(broker); },
-                 [this] { return settle(); }} {
+                 [this] { return settle(); },
+                 std::bind_front(&ClusterRun::demand_health, this),
+                 [this](const std::string& what) { fail_liveness(what); }} {
         for (std::uint32_t number = 0; number < scenario.brokers * load_.cluster_count();
              ++number) {
             nodes_.push_back(std::make_unique<Node>(this, make, number));
@@ -207,9 +210,11 @@ private:
             if (!in_sync.ok()) co_return !failed();
             has_lost_one_ = loses_one;
         }
-        // These faults would make a start fail, or take the last intact copy of a record.
+        // These faults would make a start fail, or take the last intact copy of a record. A
+        // sickness needs the other brokers to be well.
         if (spec->kind == "disk-damage" || spec->kind == "rot-everywhere" ||
-            spec->kind == "read-errors" || spec->kind == "disk-full") {
+            spec->kind == "read-errors" || spec->kind == "disk-full" ||
+            spec->kind == "sickness" || spec->kind == "slow-everywhere") {
             auto settled = co_await settle();
             if (!settled) co_return false;
         }
@@ -227,6 +232,25 @@ private:
         auto going_on = co_await fault->strike(&stage_, lasts);
         auto released = co_await release();
         co_return going_on&& released;
+    }
+
+    // Invariant: sick-server-is-replaced.
+    io::Task<bool> demand_health(Broker* sick, Duration duration) {
+        const Node* node = &node_of(sick);
+        const std::string during = "while " + name_of(*node) + " is sick, ";
+        tell("the cluster has had its time to recover");
+        std::vector<std::uint64_t> before;
+        for (const auto& workload : workloads_) before.push_back(workload->progress());
+        std::function<io::Task<Status>()> work = [this, node, duration] {
+            return watch_health(&load_, reader_, BrokerId(node->id), duration);
+        };
+        auto health = co_await in_each_cluster(work);
+        if (!health.ok()) fail_liveness(during + health.error().message);
+        for (std::size_t i = 0; i < workloads_.size(); ++i) {
+            if (workloads_[i]->progress() == before[i])
+                fail_liveness(during + "the " + workloads_[i]->name() + " make no progress");
+        }
+        co_return !failed();
     }
 
     io::Task<Status> come_in_sync(Duration patience) {

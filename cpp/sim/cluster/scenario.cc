@@ -305,6 +305,7 @@ Result<Scenario> parse_scenario(std::string_view content, const std::string& nam
             section.fail("kind", "is '" + fault.kind + "', which is not a fault");
         const bool is_of_several = fault.kind == "come-and-go" ||
                                    fault.kind == "kill-behind-split" ||
+                                   fault.kind == "sickness" || fault.kind == "slow-everywhere" ||
                                    fault.kind == "disk-damage" || fault.kind == "rot-everywhere";
         if (is_of_several && scenario.brokers == 1)
             section.fail("kind", "is '" + fault.kind + "', which needs more than one broker");

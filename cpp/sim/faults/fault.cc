@@ -5,6 +5,7 @@
 #include "io/gate.h"
 #include "sim/faults/clock_jump.h"
 #include "sim/faults/disk_damage.h"
+#include "sim/faults/sickness.h"
 
 namespace pabal::sim {
 namespace {
@@ -331,6 +332,8 @@ std::unique_ptr<Fault> make_fault(const std::string& kind) {
     if (kind == "cut-line") return std::make_unique<CutLine>();
     if (kind == "split") return std::make_unique<Split>();
     if (kind == "kill-behind-split") return std::make_unique<KillBehindSplit>();
+    if (kind == "sickness") return make_sickness();
+    if (kind == "slow-everywhere") return make_slow_everywhere();
     if (kind == "advance") return std::make_unique<Advance>();
     return nullptr;
 }

@@ -1,0 +1,16 @@
+// Faults that last while the run demands progress. Other faults end before anything is demanded,
+// so they cannot show a server that holds up the cluster for as long as it is sick.
+#pragma once
+
+#include <memory>
+
+#include "sim/faults/fault.h"
+
+namespace pabal::sim {
+
+// One server has bad links, a bad disk or a hung shard. The others have to replace it.
+std::unique_ptr<Fault> make_sickness();
+// All servers have a slow disk, or are paused together. None may be suspended for that.
+std::unique_ptr<Fault> make_slow_everywhere();
+
+}  // namespace pabal::sim
