@@ -26,7 +26,7 @@ OWNED = {
     *("fail", "lose_response", "delay_response", "shorten_fetches", "fill_disk"),
     *("disconnect", "cut_clients", "delay_clients", "partition", "delay"),
     *("rebalance", "expel", "fence", "time_out_transaction"),
-    *("move_coordinator", "move_leader", "crash_leader"),
+    *("move_coordinator", "move_leader", "crash_leader", "stall_disk", "delay_disk"),
 }
 
 

@@ -28,7 +28,7 @@ from pabal.cluster.parts import Parts
 from pabal.cluster.racks import Rack, rack_name
 from pabal.cluster.security import Security
 from pabal.cluster.timeline import Timeline
-from pabal.faults import Fault, on_coordinators, on_network, on_requests
+from pabal.faults import Fault, on_coordinators, on_disks, on_network, on_requests
 from pabal.faults.catalog import ErrorChoice
 from pabal.faults.on_requests import Selection
 from pabal.faults.requests import Requests, select_requests
@@ -719,6 +719,36 @@ class Cluster(BaseCluster):
         0
         """
         return on_requests.fill_disk(self._open(), broker)
+
+    def stall_disk(self, broker: BrokerId | None = None) -> Fault:
+        """Let the syncs of one broker or all hang, until `heal` or the end of the fault.
+
+        After some seconds, brokers with a healthy disk take over. Where none can, whatever needs a
+        sync waits: records with ``flush.messages=1``, and changes such as `create_topic`. The
+        broker can still be stopped and started.
+
+        Examples
+        --------
+        >>> _ = cluster.create_topic("payments", config={"flush.messages": 1})
+        >>> with cluster.stall_disk(0):
+        ...     sent = producer.send("payments", b"tea")
+        >>> sent.result().offset
+        0
+        """
+        self._open().forget_admin()
+        return on_disks.stall_disk(self._parts, broker)
+
+    def delay_disk(self, duration: Duration, *, broker: BrokerId | None = None) -> Fault:
+        """Delay the syncs of one broker or all by ``duration`` seconds; see `stall_disk`.
+
+        Examples
+        --------
+        >>> with cluster.delay_disk(0.01, broker=0):
+        ...     cluster.create_topic("payments").name
+        'payments'
+        """
+        self._open().forget_admin()
+        return on_disks.delay_disk(self._parts, duration, broker)
 
     def disconnect(
         self,

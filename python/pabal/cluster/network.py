@@ -1,9 +1,10 @@
-"""Which brokers of a cluster can reach each other."""
+"""Which brokers of a cluster can reach each other, and follow the metadata log."""
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Sequence
+from itertools import chain
 
 from pabal.cluster.broker import Broker
 from pabal.faults.table import FaultTable
@@ -19,9 +20,9 @@ class BrokerNetwork:
         self._brokers = brokers
 
     @property
-    def is_cut(self) -> bool:
-        """Whether some brokers cannot reach each other."""
-        return bool(self._cuts())
+    def may_lag(self) -> bool:
+        """Whether a cut or a slow disk may keep some brokers from following the metadata log."""
+        return bool(self._obstacles())
 
     def place(self, broker: Broker) -> None:
         """Attribute the connections to a broker's ports to that broker."""
@@ -29,11 +30,13 @@ class BrokerNetwork:
             self._faults.file.set_listener(port.number, broker.id)
 
     def best_connected(self) -> list[Broker]:
-        """All brokers, starting with those that run and are cut off from the fewest others."""
-        cuts = Counter(broker_id for pair in self._cuts() for broker_id in pair)
+        """All brokers, starting with those that run and have the fewest cuts and slow disks."""
+        counts = self._obstacles()
         return sorted(
-            self._brokers(), key=lambda one: (one.is_paused or not one.is_running, cuts[one.id])
+            self._brokers(), key=lambda one: (one.is_paused or not one.is_running, counts[one.id])
         )
 
-    def _cuts(self) -> set[tuple[int, int]]:
-        return {pair for fault in self._faults.active() for pair in fault.cuts}
+    def _obstacles(self) -> Counter[int]:
+        faults = self._faults.active()
+        cuts = {pair for fault in faults for pair in fault.cuts}
+        return Counter(chain(*cuts, *(fault.slow_disks for fault in faults)))

@@ -215,7 +215,8 @@ class Parts(Backend):
         """The cluster's own connection, which no fault hits."""
         self.check_open()
         if self._admin_client is None:
-            self._admin_client = self._connect(self.logins.internal_servers())
+            addresses = (broker._internal_address for broker in self.network.best_connected())
+            self._admin_client = self._connect(",".join(addresses))
         return self._admin_client
 
     def connect_to(self, broker_id: int) -> Client:
@@ -281,7 +282,7 @@ class Parts(Backend):
                 return is_applied(admin)
 
         brokers = self.network.best_connected()
-        wait_for_brokers(brokers, is_applied_by, what, deadline, is_brief=self.network.is_cut)
+        wait_for_brokers(brokers, is_applied_by, what, deadline, is_brief=self.network.may_lag)
 
     def check_acls(self) -> None:
         if not self.logins.secured().security._acls:
@@ -300,7 +301,7 @@ class Parts(Backend):
         """Plan moves of replicas, once the controller has noticed which brokers run."""
         self.check_open()
         running = {one.id for one in self.brokers if one.is_running and not one.is_paused}
-        if not self.network.is_cut:
+        if not self.network.may_lag:
             wait_until(
                 lambda: set(_requests.cluster.running_brokers(self.admin())) == running,
                 self.brokers,

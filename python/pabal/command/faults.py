@@ -17,7 +17,7 @@ from pabal.command.fault_socket import VARIABLE, RunTarget
 from pabal.command.parser import CommandParser, count, node_id, offset, partition, seconds
 from pabal.command.terminal import print_json, print_table
 from pabal.errors import PabalError
-from pabal.faults import Fault, Request, on_coordinators, on_network, on_requests
+from pabal.faults import Fault, Request, on_coordinators, on_disks, on_network, on_requests
 from pabal.faults.catalog import short_name
 from pabal.faults.requests import select_requests
 from pabal.faults.table import FaultTable
@@ -126,6 +126,8 @@ _METHODS = {
         "answer each fetch with few records",
     ),
     "fill_disk": ("--broker", "refuse records and commits, as with a full disk"),
+    "stall_disk": ("--broker", "let the syncs of a disk hang"),
+    "delay_disk": ("duration --broker", "slow the syncs of a disk"),
     "disconnect": (_CLIENTS, "reset the connections of clients"),
     "cut_clients": (_CLIENTS, "cut the network between clients and brokers"),
     "delay_clients": (f"duration {_CLIENTS}", "slow the network between clients and brokers"),
@@ -188,7 +190,7 @@ def _run(run: Callable[..., int], name: str, options: Namespace) -> int:
 def _call(cluster: FaultTarget, method: str, options: Namespace, given: dict[str, Any]) -> int:
     limit = {"timeout": options.timeout} if method in _WAITING else {}
     module = next(
-        one for one in (on_requests, on_network, on_coordinators) if method in one.__all__
+        one for one in (on_requests, on_network, on_disks, on_coordinators) if method in one.__all__
     )
     result = getattr(module, method)(cluster, **given, **limit)
     if isinstance(result, Fault):

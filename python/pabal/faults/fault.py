@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 __all__ = ["Fault", "NeverFiredError", "Row", "call_text"]
 
 # The effects that hold back whatever passes, without counting it.
-_ON_LINES = ("cut_clients", "delay_clients", "cut_brokers", "delay_brokers")
+_UNCOUNTED = ("cut_clients", "delay_clients", "cut_brokers", "delay_brokers", "delay_disk")
 
 
 class NeverFiredError(AssertionError):
@@ -78,6 +78,7 @@ class Fault(Connected):
         self._explain = explain  # Says what the application did instead.
         self._final: int | None = None  # Its count at its end, when the place is free for reuse.
         self._cuts: list[tuple[int, int]] = []
+        self._slow_disks: list[int] = []
         self._action: Background | None = None  # Its end waits for this.
 
     @property
@@ -96,14 +97,19 @@ class Fault(Connected):
         return tuple(self._cuts)
 
     @property
+    def slow_disks(self) -> tuple[int, ...]:
+        """The brokers that `Cluster.stall_disk` or `Cluster.delay_disk` has selected."""
+        return tuple(self._slow_disks)
+
+    @property
     def is_active(self) -> bool:
         """Whether it has not ended."""
         return self._final is None
 
     @property
     def fired(self) -> int | None:
-        """How many requests it has hit, on all brokers. None for cuts and delays of a line."""
-        if self._row.effect in _ON_LINES:
+        """How many requests it has hit, on all brokers. None for a cut, or a slow line or disk."""
+        if self._row.effect in _UNCOUNTED:
             return None
         hits = max(0, self._selected() - self._row.skip)
         return hits if self._row.times < 0 else min(hits, self._row.times)
@@ -162,7 +168,7 @@ class Fault(Connected):
     def end_after(self, duration: Duration) -> Self:
         """Let the fault end this long after its first hit, and return it at once.
 
-        For a cut or a delay of a line, the time begins now.
+        For a cut, or a slow line or disk, the time begins now.
 
         Examples
         --------
