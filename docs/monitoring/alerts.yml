@@ -12,6 +12,18 @@ groups:
           summary: "Broker {{ $labels.instance }} is down"
           description: "Its partitions have one in-sync replica less until it is started again."
 
+      - alert: PabalBrokerSick
+        # A broker that is cut off cannot report to the controller, and is only fenced.
+        expr: |
+          max by (job) (pabal_sick_brokers{job="pabal"}) > 0
+          or (max by (job) (pabal_fenced_brokers{job="pabal"}) > 0 and min by (job) (up{job="pabal"}) == 1)
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "A broker runs, but cannot commit records"
+          description: "pabal cluster check names the broker, and its stalled disk, shard or connection."
+
       - alert: PabalNoActiveController
         expr: sum by (job) (pabal_active_controller{job="pabal"}) == 0
         for: 1m
@@ -170,7 +182,7 @@ groups:
           severity: critical
         annotations:
           summary: "Partitions below min.insync.replicas: {{ $value }}"
-          description: "They refuse writes with acks=all. Start the missing brokers, and stop no other."
+          description: "They refuse writes with acks=all. Run pabal cluster check, and stop no broker."
 
       - alert: PabalUnderReplicatedPartitions
         expr: sum by (job) (pabal_under_replicated_partitions{job="pabal"}) > 0

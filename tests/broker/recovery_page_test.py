@@ -152,9 +152,18 @@ def deleted_topic(cluster, operator):
     assert_on_disks(cluster, ledger)
 
 
+def sick_server(cluster, operator):
+    ledger = orders_on(cluster, [2, 0, 1])
+    with cluster.stall_disk(2):
+        operator.follow()
+        write_ten(ledger)
+    assert_on_disks(cluster, ledger)
+
+
 # With the number of controllers. Only brokers that are none can be down two at a time.
 INCIDENTS = {
     "A file or folder is damaged or missing": (3, missing_file),
+    "A server is sick": (3, sick_server),
     "A disk is lost": (3, lost_disk),
     "A partition has no leader": (1, no_leader),
     "Replicas have different records": (1, different_records),

@@ -62,6 +62,7 @@ class Client:
     ) -> None:
         self.connections = _core.Admin(servers, client_id, request_timeout, credentials, max_idle)
         self.servers = servers
+        self._client_id, self._credentials = client_id, credentials
         self.timeout = timeout
         self.versions: dict[tuple[int, str], int] = {}
         self.silent: dict[int, KafkaError] | None = None
@@ -90,6 +91,10 @@ class Client:
         )
         client._security = security
         return client
+
+    def at(self, address: str) -> Client:
+        """Return a new client with the same login, for a broker that the metadata does not list."""
+        return Client(address, self._client_id, credentials=self._credentials, timeout=self.left)
 
     @property
     def left(self) -> float:

@@ -21,6 +21,7 @@ __all__ = [
     "LINK_INVENTORY",
     "LINK_STATUS",
     "RESTORE_LINK",
+    "SICK_BROKERS",
     "Changes",
     "alter",
     "alter_each",
@@ -35,6 +36,7 @@ Changes = Mapping[str, str | None] | list[tuple[str, int, str | None]]
 
 LINK_STATUS = "pabal.link.status"  # Only pabal's brokers have it, and only on request.
 LINK_INVENTORY = "pabal.link.inventory"  # Likewise.
+SICK_BROKERS = "pabal.sick.brokers"  # Likewise.
 RESTORE_LINK = "(restore)"  # The pabal.link of a restored topic; see cpp/metadata/restores.h.
 
 _DESCRIBE = Api("DescribeConfigs", "describing settings", "1.1", "DESCRIBE_CONFIGS")

@@ -65,7 +65,8 @@ def read_disks(admin: Admin, layout: Layout, timeout: float) -> Disks:
     """
     client = monitor(admin, timeout)
     results = _requests.replicas.log_dirs_of_each(client, layout.running, with_logs=True)
-    unknown = {one.id: f"broker {one.id} is down" for one in layout.brokers if one.is_fenced}
+    fenced = (node.id for node in layout.brokers if node.is_fenced)
+    unknown = {broker: f"broker {broker} is {layout.outages[broker]}" for broker in fenced}
     unknown |= {broker: str(error) for broker, error in results.errors.items()}
     stored = {topic for own in results.found.values() for one in own for topic, _ in one.replicas}
     if not (unlisted := stored - layout.topics.keys()):

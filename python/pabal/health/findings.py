@@ -92,10 +92,20 @@ def _of_brokers(layout: Layout, groups: Groups | None) -> list[Finding]:
     advice = "Start it again; if it is running, check its connection to the controllers."
     down = [
         Finding(
-            "problem", "broker-down", f"Broker {one.id} is down.", advice, "broker", str(one.id)
+            "problem", "broker-down", f"Broker {broker} is down.", advice, "broker", str(broker)
         )
-        for one in layout.brokers
-        if one.is_fenced
+        for broker in layout.down
+    ]
+    sick = [
+        Finding(
+            "problem",
+            "broker-sick",
+            f"Broker {broker} is sick: {reason}.",
+            "Repair its disk or network, and stop no other broker. It returns by itself.",
+            "broker",
+            str(broker),
+        )
+        for broker, reason in sorted(layout.sick.items())
     ]
     silent = [
         Finding(
@@ -107,9 +117,13 @@ def _of_brokers(layout: Layout, groups: Groups | None) -> list[Finding]:
             str(broker),
         )
         for broker, reason in (groups.silent.items() if groups else ())
-        if broker in layout.running
+        if broker in layout.running and broker not in layout.sick
     ]
-    return summed(down, "brokers are down") + summed(silent, "brokers do not answer")
+    return [
+        *summed(down, "brokers are down"),
+        *summed(sick, "brokers are sick"),
+        *summed(silent, "brokers do not answer"),
+    ]
 
 
 def _of_quorum(layout: Layout) -> Iterator[Finding]:
@@ -128,6 +142,7 @@ def _of_quorum(layout: Layout) -> Iterator[Finding]:
         one.id
         for one in quorum.voters
         if one.id != quorum.leader
+        and one.id not in layout.sick
         and one.log_end_offset < quorum.high_watermark
         and (
             now - one.last_caught_up > _VOTER_DELAY
@@ -161,14 +176,15 @@ def _of_partitions(
                 too_few.append(place)
             elif missing - {broker for broker, log in logs.items() if log.faults}:
                 behind.append(place)  # A replica with a fault has a finding of its own.
+    remedy = "Start the missing brokers" if layout.down else "Look for a slow disk or network"
     if too_few:
         subject, name = partitions_text(too_few)
         text = f"{subject} fewer in-sync replicas than min.insync.replicas: acks=all is rejected."
-        advice = "Start the missing brokers, and stop no other."
+        advice = f"{remedy}, and stop no other broker."
         yield Finding("problem", "too-few-replicas", text, advice, "topic", name)
     if behind:
         subject, name = partitions_text(behind)
-        advice = "Start the missing brokers, or look for a slow disk or network."
+        advice = f"{remedy}."
         text = f"{subject} a replica that is out of sync."
         yield Finding("warning", "under-replicated", text, advice, "topic", name)
 

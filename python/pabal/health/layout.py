@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from functools import cached_property
 from weakref import WeakKeyDictionary
 
 from pabal import _requests, errors
 from pabal._base import real_time
+from pabal._base.arguments import address_text
 from pabal._requests.client import Client, Refusals
 from pabal.admin import Admin, client_of
 from pabal.descriptions import (
@@ -54,6 +55,8 @@ class Layout:
         Why ``"quorum"`` or ``"moves"`` could not be read.
     is_controller_silent : bool
         Whether a broker has answered, but no controller.
+    sick : dict of int to str
+        The reason for each broker that runs but cannot commit, be it fenced or not.
     """
 
     cluster_id: str
@@ -65,6 +68,7 @@ class Layout:
     quorum: QuorumDescription | None = field(default=None, compare=False)
     unknown: dict[str, str] = field(default_factory=dict)
     is_controller_silent: bool = False
+    sick: dict[int, str] = field(default_factory=dict)
 
     @cached_property
     def places(self) -> dict[str, list[TopicPartition]]:
@@ -99,6 +103,16 @@ class Layout:
     def running(self) -> list[int]:
         """The ids of the brokers that are not fenced."""
         return [broker.id for broker in self.brokers if not broker.is_fenced]
+
+    @cached_property
+    def down(self) -> list[int]:
+        """The ids of the fenced brokers that are not known to run."""
+        return [node.id for node in self.brokers if node.is_fenced and node.id not in self.sick]
+
+    @cached_property
+    def outages(self) -> dict[int, str]:
+        """The word ``"down"`` or ``"sick"`` for each broker that is not well."""
+        return dict.fromkeys(self.down, "down") | dict.fromkeys(self.sick, "sick")
 
 
 def read_layout(admin: Admin, timeout: float, *, controller_wait: float = 1.0) -> Layout:
@@ -154,6 +168,8 @@ def read_layout(admin: Admin, timeout: float, *, controller_wait: float = 1.0) -
     lists = {one.replicas for topic in topics.values() for one in topic.partitions}
     for absent in {broker for replicas in lists for broker in replicas} - brokers.keys():
         brokers[absent] = BrokerNode(absent, "", -1, None, is_fenced=True)
+    sick = _sick_brokers(briefly())
+    sick = _cut_off_brokers(client.within(_FIRST_WAIT_SECONDS), cluster) | sick
     return Layout(
         cluster.cluster_id,
         None if controller is None or controller < 0 else controller,
@@ -163,7 +179,30 @@ def read_layout(admin: Admin, timeout: float, *, controller_wait: float = 1.0) -
         quorum,
         unknown,
         is_silent,
+        sick,
     )
+
+
+def _sick_brokers(client: Client) -> dict[int, str]:
+    """Returns nothing after a refusal or silence, which the check of the settings reports."""
+    with suppress(errors.KafkaError):
+        found = _requests.configs.values(client, "broker", [""], [_requests.configs.SICK_BROKERS])
+        return {int(name): reason for name, reason in found.one().items() if name.isdecimal()}
+    return {}
+
+
+def _cut_off_brokers(client: Client, cluster: ClusterDescription) -> dict[int, str]:
+    """The controller cannot tell these from dead brokers."""
+    taken = {(node.host, node.port) for node in cluster.brokers if not node.is_fenced}
+    found = {}
+    for node in cluster.brokers:
+        if (node.host, node.port) in taken or not node.host or not client.left:
+            continue
+        address = address_text(node.host, node.port)
+        with suppress(errors.KafkaError), closing(client.at(address)) as direct:
+            if direct.metadata([])[0] == cluster.cluster_id:
+                found[node.id] = "it answers clients, but is cut off from the active controller"
+    return found
 
 
 def monitor(admin: Admin, timeout: float) -> Client:

@@ -43,11 +43,11 @@ def of_leaderless(layout: Layout, disks: Disks | None) -> Iterator[Finding]:
 
 def _holdings_text(partition: TopicPartition, layout: Layout, logs: Logs) -> str:
     """Returns a sentence on what each replica of a partition has."""
-    running = layout.running
+    running, outages = layout.running, layout.outages
     states = (
         f"broker {broker} has {logs[broker]}"
         if broker in logs
-        else f"broker {broker} {'reports no log' if broker in running else 'is down'}"
+        else f"broker {broker} {'reports no log' if broker in running else 'is ' + outages[broker]}"
         for broker in sorted(_replicas(partition, layout))
     )
     return f"Of {_name(partition)}, {'; '.join(states)}."
@@ -57,6 +57,8 @@ def _way_to_a_leader(partition: TopicPartition, layout: Layout, logs: Logs) -> s
     """Returns advice in which ``{elect}`` stands for the command."""
     replicas = _replicas(partition, layout)
     down = replicas.difference(layout.running)
+    if sick := down.intersection(layout.sick):
+        return f"Repair the disk or network of {_brokers(sick)}, and keep the data."
     if down == replicas:
         return f"Start {_brokers(down)}."
     if any(log.contradicts_leader for log in logs.values()):

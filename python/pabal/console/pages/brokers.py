@@ -63,8 +63,8 @@ def _counts(layout: Layout) -> tuple[Counter[int], Counter[int]]:
 
 
 def _state(node: BrokerNode, layout: Layout, out: dict[int, str]) -> Child:
-    if node.id in out or node.is_fenced:
-        return badge("bad", out.get(node.id, "down"))
+    if outage := (layout.outages | out).get(node.id):
+        return badge("bad", outage)
     return badge("good", "up"), node.id == layout.controller and [" ", badge("info", "controller")]
 
 
@@ -213,7 +213,7 @@ def broker(visit: Visit, name: str) -> Page:
 
         return Page(title, [visit.panel("", absent)])
     out = outages(visit)
-    outage = out.get(node.id) or (node.is_fenced and "down")
+    outage = out.get(node.id) or (node.is_fenced and layout.outages[node.id])
 
     def settings() -> Child:
         if outage:
@@ -229,10 +229,12 @@ def broker(visit: Visit, name: str) -> Page:
 
 
 def _summary(visit: Visit, node: BrokerNode) -> Child:
-    leaders, replicas = _counts(visit.get(subjects.layout))
+    layout = visit.get(subjects.layout)
+    leaders, replicas = _counts(layout)
     cluster = visit.source.cluster
     is_local = cluster is not None and any(one.id == node.id for one in cluster.brokers)
     return [
+        node.id in layout.sick and notice("bad", f"This broker is sick: {layout.sick[node.id]}."),
         figures(
             {"Leaders": count_text(leaders[node.id]), "Replicas": count_text(replicas[node.id])}
         ),

@@ -44,7 +44,7 @@ def picture(
     """Return the picture. ``outages`` has what is known about brokers besides the layout."""
     brokers = sorted(layout.brokers, key=lambda broker: (broker.rack or "", broker.id))
     fenced = {one.id for one in brokers if one.is_fenced}
-    states = dict.fromkeys(fenced, "down") | dict(outages)
+    states = layout.outages | dict(outages)
     down = fenced | {one for one in outages if outages[one] != CUT_OFF}  # Clients reach those.
     roles = {name: _roles(layout, topic, down) for name, topic in layout.topics.items()}
     names, internal = [one.name for one in layout.own], [one.name for one in layout.internal]
