@@ -1,0 +1,33 @@
+"""Makes the calls of other processes on some files slow, by preloading `slow_disk.cc`."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from pathlib import Path
+from typing import Literal
+
+__all__ = ["SlowDisk"]
+
+
+class SlowDisk:
+    """One fault at a time, for the processes that were started with `environment`."""
+
+    def __init__(self, directory: Path) -> None:
+        library, source = directory / "slow_disk.so", Path(__file__).with_suffix(".cc")
+        subprocess.run(["c++", "-shared", "-fPIC", "-o", library, source, "-ldl"], check=True)
+        self._rule = directory / "slow_disk.rule"
+        self.environment = {
+            "LD_PRELOAD": f"{os.environ.get('LD_PRELOAD', '')} {library}",
+            "PABAL_SLOW_DISK": str(self._rule),
+        }
+
+    def block(
+        self, kind: Literal["sync", "write", "read"], folder: Path, seconds: float = 3600
+    ) -> None:
+        """Lets each such call on a file in the folder, which may be a glob, take so long."""
+        self._rule.symlink_to(f"{kind} {seconds * 1000:.0f} {folder.resolve()}")
+
+    def heal(self) -> None:
+        """Also ends the calls that are blocked."""
+        self._rule.unlink(missing_ok=True)
