@@ -24,6 +24,7 @@ TABLES_WITH_OPTIONS = {
     "console": "console",
     "coordinators": "coordinators",
     "damage": "damage",
+    "sick": "sick",
     "links": "links",
     "queues": "queues",
     "quiet": "quiet.cells",
