@@ -478,10 +478,13 @@ class _LoopOverConsumer:
         return self
 
     async def __anext__(self) -> Record:
-        if self._holder.is_noted and not self._topic_changes and (record := self._quick_step()):
+        is_quick = self._holder.is_noted and not self._topic_changes
+        if is_quick and (record := self._quick_step()):
             return record
         consumer = self._consumer
-        record = await consumer._take(consumer._poller.next_record(self._holder, self._worker))
+        will_wait = is_quick and not consumer._poller.core.needs_poll(0)
+        steps = consumer._poller.next_record(self._holder, self._worker)
+        record = await consumer._take(steps, will_wait=will_wait)
         if record is None:
             raise StopAsyncIteration
         return record
@@ -631,9 +634,10 @@ class Consumer(_Client[blocking_consumer.Consumer]):
 
         return unless_blocking if self._poller.defers_lookups else step
 
-    async def _take(self, steps: Steps[T]) -> T:
+    async def _take(self, steps: Steps[T], *, will_wait: bool = False) -> T:
         await self._begin()
-        await asyncio.sleep(0)  # A backlog must not keep other tasks from running.
+        if not will_wait:
+            await asyncio.sleep(0)  # A backlog must not keep other tasks from running.
         return await self._driver.run(steps)
 
     seek = _stepped(blocking_consumer.Consumer.seek, calls.seek)

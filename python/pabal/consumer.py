@@ -162,13 +162,16 @@ class Consumer(Connected):
         return run_steps(self._core, steps)
 
     def _take(self, steps: Steps[_T]) -> _T:
+        return self._alone(run_steps, self._core, steps)
+
+    def _alone(self, take: Callable[..., _T], *arguments: object) -> _T:
         polling = self._polling
         if not polling.acquire(blocking=False):
             raise RuntimeError(
                 "another thread is polling this consumer; use one consumer per thread"
             )
         try:
-            return run_steps(self._core, steps)
+            return take(*arguments)
         finally:
             polling.release()
 
@@ -265,9 +268,8 @@ class Consumer(Connected):
         ...     [record.value for record in consumer.poll(timeout=10)]
         [b'tea']
         """
-        poller, caller = self._poller, ThreadWorker.current()
         most = max_records if limit is None else either(limit=limit, max_records=max_records)
-        return self._take(poller.poll(poller.take_records, timeout, most, caller))
+        return self._alone(self._poller.poll_blocking, timeout, most, ThreadWorker.current())
 
     def poll_arrow(
         self, timeout: Duration = 0.0, max_records: int = ARROW_RECORDS, *, limit: int | None = None
@@ -367,7 +369,8 @@ class Consumer(Connected):
         """
         holder, topic_changes = Holder(), self._poller.follower.pending
         quick_step = self._core.quick_step_function(holder.number)
-        while record := self._take(self._poller.next_record(holder, ThreadWorker.current())):
+        full_step = self._poller.next_record_blocking
+        while record := self._alone(full_step, holder, ThreadWorker.current()):
             yield record
             while holder.is_noted and not topic_changes and (record := quick_step()) is not None:
                 yield record

@@ -143,16 +143,21 @@ def commit(
     if poller.group is None:
         raise ValueError("commit() needs a consumer with a group_id")
     limit, waits = seconds(timeout, "timeout"), flag(wait, "wait")
-    if offsets is None:
-        positions = poller.commits.described(poller.positions())
+    commits = poller.commits
+    if offsets is None and poller.taker is None and poller.subscription.joins_group:
+        positions, on_success = commits.changed_positions()
     else:
-        positions = positions_of(offsets)
+        positions = poller.positions() if offsets is None else positions_of(offsets)
+        commits.reset_revisions()
+        on_success = commits.reset_revisions  # Another thread may commit meanwhile.
+    if offsets is None:
+        positions = commits.described(positions)
     # Lost partitions have no positions any more; the core reports that as an error.
     if positions or (poller.has_lost_partitions() and not poller.in_listener):
         poller.finish_before(positions)
-        yield from poller.commits.commit(positions, limit, wait=waits)
+        yield from commits.commit(positions, limit, on_success, wait=waits)
     else:
-        yield from poller.commits.finish(limit if waits else None)
+        yield from commits.finish(limit if waits else None)
 
 
 def committed(

@@ -14,6 +14,7 @@ from pabal._client.finished_ahead import FinishedRanges
 from pabal._client.holders import Holder, ThreadWorker
 from pabal._client.offset_lookups import list_offsets
 from pabal._client.poller import Partition, Poller, Taker
+from pabal._client.read_positions import finished, handed_out
 from pabal._client.steps import Steps, call_plain, run_steps
 from pabal._core import Record
 
@@ -72,7 +73,7 @@ class Feed:
         def is_over() -> bool:
             return self._is_woken or (most > 0 and self._poller.is_stopped)
 
-        if self.must_release():  # A poll that gets records does not look at that.
+        if self.must_release():  # A poll that gets records does not check for a rebalance.
             self._run(self._poller.rebalance())
         take = partial(self._core.take_chunks, most, self._holder.number)
         taken = self._run(self._poller.await_records(take, timeout, is_over))
@@ -105,8 +106,9 @@ class Feed:
     ) -> dict[Partition, FinishedRanges | None]:
         """Go back to the first unfinished records, and return what a commit lists beyond them."""
         listed = {}
-        for topic, index, offset, _, _ in self._core.finished():
-            if (partition := (topic, index)) in partitions:
+        for row in finished(self._core):
+            partition, offset = row.partition, row.offset
+            if partition in partitions:
                 self._ahead.keep(partition)
                 self._core.rewind(partition, offset)
                 metadata = self._ahead.metadata(partition, offset)
@@ -120,6 +122,9 @@ class Feed:
 
     def is_caught_up(self) -> bool:
         """Whether there are partitions, and those that the user has not paused are all taken."""
+        if self._core.needs_poll(0):
+            self._had_partitions_at = monotonic()
+            return False
         lags, paused = self._poller.lags(), set(self._core.paused()) - self._poller.held
         if lags:
             self._had_partitions_at = monotonic()
@@ -137,7 +142,7 @@ class Feed:
             ends = self._run(list_offsets(self._core, read, LOG_END, self._poller.call_seconds))
         except (errors.RetriableError, errors.BrokerNotAvailableError):
             return False
-        positions = {partition: state[0] for partition, state in self._core.states().items()}
+        positions = {row.partition: row.offset for row in handed_out(self._core)}
         return all(positions.get(partition, -1) >= end for partition, end in ends.items())
 
     def commit_finished(self, limit: float) -> None:
@@ -148,6 +153,7 @@ class Feed:
         """Leave the unfinished records to the consumer's other calls."""
         self._poller.taker = self._ahead.of_run = None
         self._poller.start.is_bounded = False
+        self._poller.commits.reset_revisions()  # The run has changed the commits' metadata.
         self._core.take_back(self._holder.number)
         if has_failed:
             self._poller.leave_unless_used()

@@ -9,6 +9,7 @@ from pabal import _core
 from pabal._base.arguments import LOG_START
 from pabal._base.topic_changes import Deleted, Grown, TopicChange, Truncated
 from pabal._client.offset_commits import OffsetCommits
+from pabal._client.read_positions import handed_out
 from pabal._client.steps import Steps, answer
 from pabal._client.subscription import Subscription
 
@@ -90,7 +91,7 @@ class ConsumerFollower:
     def start_new(
         self, assigned: list[tuple[str, int]], limit: float
     ) -> Steps[list[tuple[str, int]]]:
-        """Read the new ones among a group's partitions from the start, unless it has committed.
+        """Read newly created partitions from the start, unless the group has committed them.
 
         ``auto_offset_reset="latest"`` would skip the records that arrived during the rebalance.
         Returns the partitions that it has moved.
@@ -124,9 +125,10 @@ class ConsumerFollower:
         self.awaited = {one for one in self.awaited if one[0] != change.topic}
 
     def _skip_deleted(self, change: Truncated) -> None:
-        for topic, index, position, *_ in self._core.positions():
-            if topic == change.topic and position < change.starts.get(index, 0):
-                self._core.seek((topic, index), change.starts[index], LOG_START)
+        for row in handed_out(self._core):
+            start = change.starts.get(row.partition_index, 0)
+            if row.topic == change.topic and row.offset < start:
+                self._core.seek(row.partition, start, LOG_START)
 
     def _partitions_of(self, topic: str) -> list[tuple[str, int]]:
         return [one for one in self._core.assignment() if one[0] == topic]

@@ -1,7 +1,7 @@
 """Decides when the records that a consumer has handed out are finished.
 
 The core keeps the unfinished offsets by holder. Each loop is a holder, so that several can share a
-consumer. All polls and reads are one more. This module knows the thread or task behind each.
+consumer. All polls and reads share one holder. This module knows each holder's thread or task.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from typing import NamedTuple, Protocol
 from pabal import _core
 from pabal._client.interruptions import SignalMark
 from pabal._client.polled_records import PolledRecords
+from pabal._client.read_positions import finished, handed_out
 
 __all__ = ["POLLS", "Holder", "Holders", "ThreadWorker", "Worker"]
 
@@ -32,7 +33,7 @@ class Worker(Protocol):
         """Whether its work is known to have been cut short."""
 
     def has_succeeded(self) -> bool:
-        """Whether it is known to have ended without that."""
+        """Whether it is known to have ended without a failure."""
 
 
 class ThreadWorker(NamedTuple):
@@ -59,7 +60,7 @@ class ThreadWorker(NamedTuple):
 
 
 class Holder:
-    """The identity of a holder. A loop keeps its own alive, so both end together."""
+    """The identity of a holder. Only its loop refers to it, so both end together."""
 
     def __init__(self) -> None:
         self.number = next(_numbers)
@@ -80,7 +81,7 @@ class Holders:
         self._polled: PolledRecords | None = None
         self._has_batch = False  # The last records came from a poll, not one by one.
         self._is_repeat_expected = False
-        self.has_exception = False  # One is under way while the consumer closes.
+        self.has_exception = False  # An exception is propagating while the consumer closes.
         self.signals: SignalMark | None = None  # When the last records were handed out.
 
     def watched(self, records: list[_core.Record]) -> list[_core.Record]:
@@ -91,8 +92,8 @@ class Holders:
         return polled
 
     def note(self, holder: Holder, worker: Worker, *, is_batch: bool = False) -> None:
-        """Note who has got records."""
-        if self._has_group:
+        """Note the holder and the worker that have just got records."""
+        if self._has_group and not (self.signals and self.signals.is_current()):
             self.signals = SignalMark()
         self._has_batch = is_batch
         self._working[holder.number] = (weakref.ref(holder), worker)
@@ -165,20 +166,20 @@ class Holders:
             )
 
     def _unfinished(self) -> str:
-        positions = {(topic, index): offset for topic, index, offset, *_ in self._core.positions()}
+        positions = {row.partition: row.offset for row in handed_out(self._core)}
         names = [
-            f"{topic}-{index} from offset {offset}"
-            for topic, index, offset, *_ in self._core.finished()
-            if offset < positions.get((topic, index), offset)
+            f"{row.topic}-{row.partition_index} from offset {row.offset}"
+            for row in finished(self._core)
+            if row.offset < positions.get(row.partition, row.offset)
         ]
         return ", ".join(names[:3]) + (" and more" if len(names) > 3 else "")
 
     def _unseen(self) -> dict[tuple[str, int], int]:
         """Return the first offsets of unseen records, unless a commit or a seek has passed them."""
-        finished = {(topic, index): offset for topic, index, offset, *_ in self._core.finished()}
+        passed = {row.partition: row.offset for row in finished(self._core)}
         firsts: dict[tuple[str, int], int] = {}
         for record in self._polled.unseen() if self._polled else ():
             partition = record.topic, record.partition
-            if record.offset >= finished.get(partition, 0):
+            if record.offset >= passed.get(partition, 0):
                 firsts[partition] = min(record.offset, firsts.get(partition, record.offset))
         return firsts

@@ -23,9 +23,13 @@ class SignalMark:
         self._generation, self._counts = _core.count_signals()
         self.handlers = _handlers_of(self._generation)
 
+    def is_current(self) -> bool:
+        """Whether no signal has arrived since, and no handler was set."""
+        return _core.count_signals() == (self._generation, self._counts)
+
     def is_undisturbed(self) -> bool:
         """Whether it is certain that no handler has run in the caller's thread since."""
-        return not _is_main_thread() or _core.count_signals() == (self._generation, self._counts)
+        return not _is_main_thread() or self.is_current()
 
     def was_interrupted(self) -> bool:
         """Whether Python's own handler has raised `KeyboardInterrupt` in that thread since."""

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import math
 from collections import deque
-from collections.abc import Iterable, Mapping
-from typing import Any
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any, NamedTuple
 
 from pabal import _core, errors
 from pabal._base.arguments import INT32, mapping_of, offset, short_text, topic_partition, whole
 from pabal._base.real_time import monotonic, time_until
 from pabal._client.finished_ahead import PREFIX, FinishedAhead
+from pabal._client.offset_lookups import Partition
+from pabal._client.read_positions import CommittedRevision, ReadPosition, finished, handed_out
 from pabal._client.start_offsets import StartOffsets
 from pabal._client.steps import LONGEST_WAIT, Steps, answer
 from pabal._client.work_sends import Marks, WorkSends
@@ -17,11 +20,21 @@ from pabal.descriptions import OffsetAndMetadata
 
 __all__ = ["OffsetCommits", "Position", "positions_of"]
 
-# Topic, partition, offset of the next record, leader epoch of the last one, metadata.
-Position = tuple[str, int, int, int, str]
+Position = ReadPosition  # Its name in `pabal.offset_commits`.
 
-# Seconds between two looks at the sends. Their producers do not wake the consumer.
+# Seconds between two checks of the sends. Their producers do not wake the consumer.
 _SENDS_PAUSE = 0.002
+
+
+class _Running(NamedTuple):
+    """A commit that no caller waits for."""
+
+    call: _core.PendingCall[None]
+    on_success: Callable[[], None] | None  # None for an automatic commit.
+
+    @property
+    def is_users(self) -> bool:
+        return self.on_success is not None
 
 
 class OffsetCommits:
@@ -39,33 +52,58 @@ class OffsetCommits:
         self._timeout = timeout
         self._next = monotonic() + (interval or 0.0)
         self.ahead = FinishedAhead(core)
-        self._committed: dict[tuple[str, int], tuple[int, str]] = {}  # With the metadata of a run.
+        self._users_revision = CommittedRevision(core)
+        self._automatic_revision = CommittedRevision(core)
+        self._committed: dict[Partition, tuple[int, str]] = {}  # With the metadata of a run.
         self._replacement_count = 0
         self.are_automatic = interval is not None
-        # The commits that no caller waits for, and whether each is the user's.
-        self._running: deque[tuple[_core.PendingCall[None], bool]] = deque()
-        self._error: errors.KafkaError | None = None  # Of such a commit of the user.
+        self._running: deque[_Running] = deque()
+        self._error: errors.KafkaError | None = None  # Of the user's commit without a wait.
         self._sends = WorkSends()
         self._has_raised_send_error = False
         # The next automatic commit, and the sends that it waits for.
-        self._prepared: dict[tuple[str, int], Position] = {}
+        self._prepared: dict[Partition, ReadPosition] = {}
         self._marks: Marks = []
+        self._advance_revision = self._automatic_revision.propose()
 
-    def commit(self, positions: list[Position], limit: float, *, wait: bool) -> Steps[None]:
+    def changed_positions(self) -> tuple[list[ReadPosition], Callable[[], None]]:
+        """Return what a member's ``commit()`` has to send, and what to call after its success.
+
+        No other member can commit its partitions, so acknowledged positions are left out.
+        """
+        on_success = self._users_revision.propose()
+        # The last change is repeated, so that even an idle member learns of a refusal.
+        since = max(self._users_revision.value - 1, 0)
+        return handed_out(self._core, since) or handed_out(self._core), on_success
+
+    def reset_revisions(self) -> None:
+        """Make the next commits look at all partitions, whose stored offsets may differ now."""
+        self._users_revision.reset()
+        self._automatic_revision.reset()
+
+    def commit(
+        self,
+        positions: list[ReadPosition],
+        limit: float,
+        on_success: Callable[[], None],
+        *,
+        wait: bool,
+    ) -> Steps[None]:
         """Commit for the user. Without waiting, an error is raised by the next `finish`."""
         yield from self.finish(None)
         self._prepared.clear()
         if wait:
             yield from self._commit(positions, limit)
+            on_success()
             yield from self.finish(None)  # The core ends commits in their order.
         else:
-            self._begin(positions, limit, is_users=True)
+            self._begin(positions, limit, on_success)
 
     def finish(self, limit: float | None) -> Steps[None]:
         """Wait for the user's earlier commits, and raise their error; None does not wait."""
         deadline = monotonic() + (limit or 0.0)
         self._collect()
-        while limit is not None and any(is_users for _, is_users in tuple(self._running)):
+        while limit is not None and any(commit.is_users for commit in tuple(self._running)):
             if not (left := time_until(deadline)):
                 late = "an earlier commit is still waiting for the group's coordinator"
                 raise TimeoutError(self._core.outages.explain(late))
@@ -86,21 +124,31 @@ class OffsetCommits:
             self._sends.track(takes_offer=False)
 
     def note_poll(self) -> None:
-        """Count the caller's sends as work. One that polls after a failed send accepts the loss."""
+        """Count the caller's sends as work. A poll after a failed send accepts the loss."""
         self._sends.track()
         if self._has_raised_send_error:
             self._has_raised_send_error = False
             self._sends.excuse()
 
+    def due_at(self) -> float:
+        """Return when `keep_up` has work to do."""
+        if not self.are_automatic:
+            return math.inf
+        return 0.0 if self._prepared or self._running else self._next
+
     def keep_up(self) -> None:
         """Take the next step of the automatic commits, without waiting."""
         self._collect()
-        if not (self._prepared or self._running) and (now := monotonic()) >= self._next:
+        was_prepared = bool(self._prepared)
+        if not (was_prepared or self._running) and (now := monotonic()) >= self._next:
             self._next = now + (self._interval or 0.0)
-            self._prepared = {position[:2]: position for position in self._new()}
+            self._advance_revision = self._automatic_revision.propose()
+            self._prepared = {position.partition: position for position in self._new()}
             self._marks = self._sends.marks()
-            if not self._prepared and self._sends.error() and self._is_idle():
-                self._sends.excuse()
+            if not self._prepared:
+                self._advance_revision()
+                if self._sends.error() and self._is_idle():
+                    self._sends.excuse()
         if not self._prepared or not self._sends.have_ended(self._marks):
             return
         if (error := self._sends.error()) is not None:
@@ -109,15 +157,16 @@ class OffsetCommits:
                 f"the consumer has not committed, because the work on its records has lost a send: "
                 f"{error}. Restart it to repeat that work, or poll again to go on without"
             )
-        # The user may have sought back since.
-        due = [
-            min(new, self._prepared[new[:2]]) for new in self._new() if new[:2] in self._prepared
-        ]
+        prepared = self._prepared.copy()
+        # The user may have sought back since an earlier call has prepared the commit.
+        latest = self._new() if was_prepared else prepared.values()
+        due = [min(new, prepared[new.partition]) for new in latest if new.partition in prepared]
         self._prepared.clear()
         if due:
-            self._begin(due, self._timeout, is_users=False)
+            self._begin(due, self._timeout, None)
+        self._advance_revision()  # A failure resets it.
 
-    def commit_last(self, partitions: list[tuple[str, int]], limit: float) -> Steps[None]:
+    def commit_last(self, partitions: list[Partition], limit: float) -> Steps[None]:
         """Commit automatically before the partitions are given up. A failure is logged."""
         if self.are_automatic:
             try:
@@ -126,7 +175,7 @@ class OffsetCommits:
                 self._report(error)
 
     def commit_at_end(
-        self, partitions: list[tuple[str, int]], limit: float, *, is_normal: bool
+        self, partitions: list[Partition], limit: float, *, is_normal: bool
     ) -> Steps[None]:
         """Do the same when the consumer closes or unsubscribes."""
         if self._sends.may_have_ended_the_work(is_caller_done=is_normal):
@@ -135,14 +184,14 @@ class OffsetCommits:
             yield from self.commit_last(partitions, limit)
 
     def commit_finished(
-        self, limit: float, only: set[tuple[str, int]] | None = None
+        self, limit: float, only: set[Partition] | None = None
     ) -> Steps[None]:
         """Wait for the sends of the work, and commit the finished records."""
         deadline = monotonic() + limit
         self._collect()
         if self._running:
-            self._committed.clear()  # These commits may still fail.
-        positions = [new for new in self._new() if only is None or new[:2] in only]
+            self._forget_committed()  # These commits may still fail.
+        positions = [new for new in self._new() if only is None or new.partition in only]
         if not positions:
             return
         marks = self._sends.marks()
@@ -155,12 +204,17 @@ class OffsetCommits:
         self._prepared.clear()
         yield from self._commit(positions, time_until(deadline))
 
-    def described(self, positions: list[Position]) -> list[Position]:
+    def described(self, positions: list[ReadPosition]) -> list[ReadPosition]:
         """Return the positions, with the records that a run has finished beyond them."""
-        return [(*row[:4], self.ahead.metadata(row[:2], row[2])) for row in positions]
+        described = []
+        for row in positions:
+            metadata = self.ahead.metadata(row.partition, row.offset)
+            described.append(row if metadata == row.metadata else row._replace(metadata=metadata))
+        return described
 
-    def forget(self, partitions: Iterable[tuple[str, int]]) -> None:
+    def forget(self, partitions: Iterable[Partition]) -> None:
         """Note that other members may commit these partitions from now on."""
+        self.reset_revisions()
         for partition in partitions:
             self._committed.pop(partition, None)
             self._prepared.pop(partition, None)
@@ -169,12 +223,12 @@ class OffsetCommits:
         """Stop following the sends of the work."""
         self._sends.close()
 
-    def _commit(self, positions: list[Position], limit: float) -> Steps[None]:
+    def _commit(self, positions: list[ReadPosition], limit: float) -> Steps[None]:
         self._remember(positions)
         try:
             yield from answer(self._core.commit(positions, limit))
         except BaseException as error:
-            is_of_run = any(row[4].startswith(PREFIX) for row in positions)
+            is_of_run = any(row.metadata.startswith(PREFIX) for row in positions)
             if not (self._note_failure(error) and is_of_run):
                 raise
             yield from self._commit(self.described(positions), limit)
@@ -182,7 +236,7 @@ class OffsetCommits:
     def _note_failure(self, error: BaseException) -> bool:
         """Forget what was committed, and return whether the metadata of a run was the reason."""
         has_metadata = any(metadata for _, metadata in tuple(self._committed.values()))
-        self._committed.clear()
+        self._forget_committed()
         if not (has_metadata and isinstance(error, errors.OffsetMetadataTooLargeError)):
             return False
         self.ahead.is_refused = True
@@ -192,11 +246,17 @@ class OffsetCommits:
         )
         return True
 
-    def _begin(self, positions: list[Position], limit: float, *, is_users: bool) -> None:
-        self._running.append((self._core.commit(positions, limit), is_users))
+    def _forget_committed(self) -> None:
+        self._committed.clear()
+        self.reset_revisions()
+
+    def _begin(
+        self, positions: list[ReadPosition], limit: float, on_success: Callable[[], None] | None
+    ) -> None:
+        self._running.append(_Running(self._core.commit(positions, limit), on_success))
         self._remember(positions)
 
-    def _remember(self, positions: list[Position]) -> None:
+    def _remember(self, positions: list[ReadPosition]) -> None:
         for topic, index, at, _, metadata in positions:
             self._committed[topic, index] = at, metadata if metadata.startswith(PREFIX) else ""
 
@@ -204,7 +264,7 @@ class OffsetCommits:
         """Take the outcomes of the commits that no caller waits for."""
         while self._running:
             try:
-                call, is_users = oldest = self._running.popleft()
+                call, on_success = oldest = self._running.popleft()
             except IndexError:
                 return  # Another thread has taken it.
             if not call.done():
@@ -215,43 +275,50 @@ class OffsetCommits:
             except errors.KafkaError as error:
                 self._note_failure(error)
                 self._report(error)
-                if is_users:
+                if oldest.is_users:
                     self._error = error
+            else:
+                if on_success is not None:
+                    on_success()
 
     def _report(self, error: Exception | str) -> None:
         self._core.outages.report(f"a commit has failed, so records may be read again: {error}")
 
     def _is_idle(self) -> bool:
-        return [row[:3] for row in self._core.finished()] == [
-            row[:3] for row in self._core.positions()
-        ]
+        offsets = {row.partition: row.offset for row in finished(self._core)}
+        return offsets == {row.partition: row.offset for row in handed_out(self._core)}
 
-    def _new(self) -> list[Position]:
+    def _new(self) -> list[ReadPosition]:
         if (count := self._core.replacement_count()) != self._replacement_count:
             self._replacement_count = count
-            self._committed.clear()  # A recreated topic has no committed offsets.
+            self._forget_committed()  # A recreated topic has no committed offsets.
             self._prepared.clear()
-        finished = self.described(self._core.finished())
-        new = [row for row in finished if self._committed.get(row[:2]) != (row[2], row[4])]
+        new = [
+            row
+            for row in self.described(finished(self._core, self._automatic_revision.value))
+            if self._committed.get(row.partition) != (row.offset, row.metadata)
+        ]
         # Until an assignment is carried out, a listener or a read may still choose where to begin.
         kind, partitions = self._core.rebalance() or ("", [])
         undecided = self._start.moving.union(partitions if kind == "assigned" else [])
-        return [row for row in new if row[:2] not in undecided]
+        if undecided:
+            self._automatic_revision.reset()
+        return [row for row in new if row.partition not in undecided]
 
 
-def positions_of(offsets: Mapping[Any, int | OffsetAndMetadata]) -> list[Position]:
+def positions_of(offsets: Mapping[Any, int | OffsetAndMetadata]) -> list[ReadPosition]:
     """Return the positions that a caller gave by partition, checked.
 
     Examples
     --------
     >>> positions_of({("orders", 0): 5})
-    [('orders', 0, 5, -1, '')]
+    [ReadPosition(topic='orders', partition_index=0, offset=5, leader_epoch=-1, metadata='')]
     """
     positions = []
     for partition, value in mapping_of(offsets, "offsets by partition").items():
         given = value if isinstance(value, OffsetAndMetadata) else OffsetAndMetadata(value)
         positions.append(
-            (
+            ReadPosition(
                 *topic_partition(partition),
                 offset(given.offset),
                 whole(given.leader_epoch, "a leader epoch", -1, INT32),

@@ -30,7 +30,7 @@ class PolledRecords(list[Record]):
     def __iter__(self) -> Iterator[Record]:
         loop = super().__iter__()
         self.thread = threading.current_thread()
-        self._loops = [min(self._loops, key=length_hint, default=loop), loop]
+        self._loops = [min(self._loops, key=length_hint), loop] if self._loops else [loop]
         self._open_loops.add(loop)
         return chain(loop, self._end_of(loop))
 

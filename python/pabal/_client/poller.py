@@ -23,10 +23,11 @@ from pabal._base.real_time import monotonic, time_until
 from pabal._client.finished_ahead import FinishedRanges
 from pabal._client.following import ConsumerFollower
 from pabal._client.holders import POLLS, Holder, Holders, Worker
-from pabal._client.offset_commits import OffsetCommits, Position, positions_of
+from pabal._client.offset_commits import OffsetCommits, positions_of
 from pabal._client.offset_lookups import Partition
+from pabal._client.read_positions import PartitionState, ReadPosition, finished, handed_out
 from pabal._client.start_offsets import StartOffsets
-from pabal._client.steps import LONGEST_WAIT, Listen, Steps, Uninterrupted
+from pabal._client.steps import LONGEST_WAIT, Listen, Steps, Uninterrupted, run_steps
 from pabal._client.subscription import Subscription
 from pabal._core import ArrowBatch, Record
 from pabal.descriptions import OffsetAndMetadata, TopicPartition
@@ -45,6 +46,8 @@ _LONGEST_STOP = 0.05
 # Seconds for which a loop takes records from the core alone. Then it commits if that is due, and
 # lets other tasks run.
 _QUICK_SECONDS = 0.01
+# The errors of the core that a poll deals with itself.
+_RECOVERABLE = errors.UnsupportedVersionError, errors.PositionOutOfRangeError
 
 _log = logging.getLogger("pabal")
 # Identifies the call of a listener, also in the tasks that it awaits.
@@ -74,7 +77,7 @@ class Taker(Protocol):
         """Return whether the work on partitions that are "revoked" or "lost" has ended."""
 
     def release(self, partitions: list[Partition]) -> None:
-        """Forget them, before their last commit and the user's listener."""
+        """Forget the partitions, before their last commit and the user's listener."""
 
 
 class Poller:
@@ -136,24 +139,85 @@ class Poller:
         self, take: Callable[[int], Batch], timeout: Duration, most: int | None, caller: Worker
     ) -> Steps[Batch]:
         """Carry out `Consumer.poll`, with `take_records` or `take_arrow`."""
+        limit, most = self._begin_poll(timeout, most, caller)
+        if got := (yield from self.await_records(partial(take, most), limit)):
+            self.holders.note(POLLS, caller, is_batch=True)
+        return got
+
+    def poll_blocking(self, timeout: Duration, most: int | None, caller: Worker) -> list[Record]:
+        """Do the same in this thread, without steps if nothing else is due."""
+        limit, most = self._begin_poll(timeout, most, caller)
+        take, deadline = partial(self.take_records, most), monotonic() + limit
+        was_open = not self.is_closed
+        records = self._take_directly(take, limit)
+        if not records:
+            try:
+                records = run_steps(self.core, self.await_records(take, time_until(deadline)))
+            except RuntimeError:
+                if was_open and self.is_closed:  # By another thread, during the wait.
+                    return []
+                raise
+        if records:
+            self.holders.note(POLLS, caller, is_batch=True)
+        return records
+
+    def _begin_poll(self, timeout: Duration, most: int | None, caller: Worker) -> tuple[float, int]:
         limit = seconds(timeout, "timeout")
         most = self.max_poll_records if most is None else whole(most, "limit or max_records", 1)
         self.ask_for_more(POLLS, caller)
         self.end_read()
-        if got := (yield from self.await_records(partial(take, most), limit)):
-            self.holders.note(POLLS, caller, is_batch=True)
-        return got
+        return limit, most
 
     def next_record(self, holder: Holder, caller: Worker) -> Steps[Record | None]:
         """Make a full step of a loop. Returns None when the loop has to end."""
         self.ask_for_more(holder, caller)
         self.end_read()
+        take = partial(self.take_next, holder)
+        if (free := self._seconds_until_due()) > 0 and not self.core.needs_poll(0):
+            yield min(free, LONGEST_WAIT)
+        record = self._take_directly(take, 0) or (yield from self._await_record(take))
+        self.holders.note(holder, caller)
+        return record
+
+    def next_record_blocking(self, holder: Holder, caller: Worker) -> Record | None:
+        """Do the same in this thread, without steps if nothing else is due."""
+        self.ask_for_more(holder, caller)
+        self.end_read()
+        take = partial(self.take_next, holder)
+        record = self._take_directly(take, LONGEST_WAIT)
+        record = record or run_steps(self.core, self._await_record(take))
+        self.holders.note(holder, caller)
+        return record
+
+    def _await_record(self, take: Callable[[], Record | None]) -> Steps[Record | None]:
         record = None
         with self._unless_closed():
             while record is None and not self.is_stopped:
-                record = yield from self.await_records(partial(self.take_next, holder), 1.0)
-        self.holders.note(holder, caller)
+                record = yield from self.await_records(take, 1.0)
         return record
+
+    def _take_directly(self, take: Callable[[], T], limit: float) -> T | None:
+        """Block until records arrive or other work is due, and return the records, if any."""
+        free = self._seconds_until_due()
+        if free <= 0 or not self.core.needs_poll(min(free, limit, LONGEST_WAIT)):
+            return None
+        if self.is_stopped or self.follower.pending or self.defers_lookups:
+            return None
+        try:
+            return take()
+        except _RECOVERABLE as error:
+            self._recover(error)
+        except RuntimeError:
+            if not self.is_closed:  # By another thread, just now.
+                raise
+        return None
+
+    def _seconds_until_due(self) -> float:
+        """Return for how long a poll has nothing to do but to take records."""
+        start = self.start
+        if self.follower.pending or start.unplaced or start.checks or self._rebalance_error:
+            return 0.0
+        return min(self.commits.due_at(), self.subscription.match_due_at()) - monotonic()
 
     def ask_for_more(self, holder: Holder, caller: Worker) -> None:
         """Note that the caller has finished its records."""
@@ -195,14 +259,17 @@ class Poller:
                 yield LONGEST_WAIT
 
     def attempt(self, take: Callable[[], T]) -> Steps[T]:
-        """Commit and follow topics if it is time to, and then take what is fetched."""
+        """Commit and follow topics if it is time to, and then take what is fetched.
+
+        `_seconds_until_due` has to know of all such work.
+        """
         self.follow()
         self.start.keep_up()
         if self.taker is not None and self.group is not None:
             yield from self.commits.ahead.load(LONGEST_END)
         if self.commits.are_automatic and not self.is_closed:
             self.commits.keep_up()
-        if self.subscription.must_match_again():
+        if monotonic() >= self.subscription.match_due_at():
             yield from self.subscription.match_again()
         self._raise_rebalance_error()
         while True:
@@ -210,12 +277,15 @@ class Poller:
                 return without_blocking(take) if self.defers_lookups else take()
             except WouldBlock as blocked:
                 yield Listen(blocked.call)
-            except errors.UnsupportedVersionError:
-                if not self.subscription.fall_back():
-                    raise
-            except errors.PositionOutOfRangeError as notice:  # See cpp/client/log_truncation.h.
-                _log.warning("%s; it goes on with the records that the log has now", notice)
-                self.on_truncation(str(notice))
+            except _RECOVERABLE as error:
+                self._recover(error)
+
+    def _recover(self, error: errors.KafkaError) -> None:
+        if isinstance(error, errors.PositionOutOfRangeError):  # See cpp/client/log_truncation.h.
+            _log.warning("%s; it goes on with the records that the log has now", error)
+            self.on_truncation(str(error))
+        elif not self.subscription.fall_back():
+            raise error
 
     @contextmanager
     def _unless_closed(self) -> Iterator[None]:
@@ -260,7 +330,7 @@ class Poller:
         self.start.add(partitions)
 
     def end_read(self) -> None:
-        """Remove the stops of the last read, as a ``break`` does not tell it to."""
+        """Remove the stops of the last read, which stay if a ``break`` has ended it."""
         if self.read is not None:
             self.read, self.is_reading = None, False
             self.core.set_stops({})
@@ -299,10 +369,10 @@ class Poller:
         self._is_about_to_leave = True
         self.core.expect_poll(ending.LONGEST)
 
-    def finish_before(self, positions: list[Position]) -> None:
+    def finish_before(self, positions: list[ReadPosition]) -> None:
         """Note that the user has declared the records before these positions finished."""
-        for topic, index, at, _, _ in positions:
-            self.core.finish_before((topic, index), at)
+        for position in positions:
+            self.core.finish_before(position.partition, position.offset)
 
     def pause(self, arguments: Sequence[Any], is_paused: bool) -> None:
         """Pause or resume partitions for the user."""
@@ -314,7 +384,7 @@ class Poller:
         self.held.difference_update(partitions)
 
     def _warn_of_no_arguments(self, is_paused: bool) -> None:
-        """The program may mean all partitions, or the none of ``pause(*[])``."""
+        """Warn that the call affects all partitions, although ``pause(*[])`` may mean none."""
         method = "pause" if is_paused else "resume"
         if method in self._warned_methods or not (is_paused or self.core.paused()):
             return
@@ -336,34 +406,35 @@ class Poller:
 
     def lag(self, partition: Partition) -> int | None:
         """Return how many offsets are not handed out; None before the first fetch."""
-        return self._lag_of(self.core.state(partition))
+        return self._lag_of(PartitionState(*self.core.state(partition)))
 
     def lags(self) -> dict[Partition, int | None]:
         """Return the same for all partitions."""
-        return {partition: self._lag_of(state) for partition, state in self.core.states().items()}
+        return {
+            partition: self._lag_of(PartitionState(*state))
+            for partition, state in self.core.states().items()
+        }
 
     def lags_of_finished(self, ends: Mapping[Partition, int]) -> dict[Partition, int | None]:
         """Return the lags of the first unfinished records. ``ends`` may be newer than a fetch."""
         states = self.core.states()
         lags: dict[Partition, int | None] = dict.fromkeys(states)
         with self._unless_closed():
-            for topic, index, at, _, _ in self.core.finished():
-                if (state := states.get(partition := (topic, index))) is not None:
-                    fetched = self._lag_of((at, *state[1:])) or 0
-                    lags[partition] = max(fetched, ends.get(partition, 0) - at)
+            for row in finished(self.core):
+                if (state := states.get(partition := row.partition)) is not None:
+                    fetched = self._lag_of(PartitionState(*state)._replace(position=row.offset))
+                    lags[partition] = max(fetched or 0, ends.get(partition, 0) - row.offset)
         return lags
 
-    def _lag_of(self, state: tuple[int, int, int, int]) -> int | None:
-        position, end, stable, _ = state
+    def _lag_of(self, state: PartitionState) -> int | None:
+        position, end, stable = state.position, state.high_watermark, state.last_stable_offset
         if position < 0 or end < 0:
             return None
         return max(0, (stable if self.reads_committed and 0 <= stable < end else end) - position)
 
-    def positions(self) -> list[Position]:
+    def positions(self) -> list[ReadPosition]:
         """Return what a commit of the user covers by default: all that was handed out to them."""
-        if self.taker is not None:
-            return self.core.finished()
-        return [(*position[:4], "") for position in self.core.positions()]
+        return handed_out(self.core) if self.taker is None else finished(self.core)
 
     def has_lost_partitions(self) -> bool:
         """Whether the group has removed the consumer since the last poll."""
@@ -372,7 +443,7 @@ class Poller:
 
     def of_transaction(
         self, offsets: Mapping[Any, int | OffsetAndMetadata] | None
-    ) -> tuple[str, str, int, list[Position]]:
+    ) -> tuple[str, str, int, list[ReadPosition]]:
         """Group, member, generation and offsets, for a transaction that commits them."""
         if self.group is None:
             raise ValueError("a transaction can only commit offsets of a consumer with a group_id")
@@ -400,6 +471,7 @@ class Poller:
         if generation <= 0:
             member, generation = "", -1  # Partitions were assigned by hand, without membership.
         self.finish_before(positions)
+        self.commits.reset_revisions()
         return self.group, member, generation, positions
 
     def rebalance(self) -> Steps[bool]:

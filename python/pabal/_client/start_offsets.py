@@ -27,7 +27,7 @@ class StartOffsets:
         self._core = core
         self._group = group
         self._is_given = is_given
-        self._checks: list[Steps[None]] = []
+        self.checks: list[Steps[None]] = []  # The running checks for skipped records.
         self._has_warned = False
 
     def add(self, partitions: Iterable[Partition]) -> None:
@@ -47,7 +47,7 @@ class StartOffsets:
             yield from self.place_at_beginning(limit)
             return
         if self._group is not None and not self._has_warned:
-            self._checks.append(self._warn_of_skipped(self._assigned(), limit))
+            self.checks.append(self._warn_of_skipped(self._assigned(), limit))
         self.discard(self.unplaced)
 
     def place_at_beginning(self, limit: float) -> Steps[None]:
@@ -67,8 +67,8 @@ class StartOffsets:
 
     def keep_up(self) -> None:
         """Take the next step of the checks for skipped records. No poll waits for them."""
-        if self._checks:
-            self._checks = [check for check in self._checks if next(check, None) is not None]
+        if self.checks:
+            self.checks = [check for check in self.checks if next(check, None) is not None]
 
     def _assigned(self) -> list[Partition]:
         return sorted(self.unplaced.intersection(self._core.assignment()))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import math
 import re
 from collections.abc import Mapping
 from typing import Any
@@ -39,8 +40,7 @@ class Subscription:
         self._pattern: str | re.Pattern[str] | None = None
         self._next_match = 0.0
         self._spell_checked: set[str] = set()
-        # When to check whether any broker answers, if the group is not joined by then.
-        self._check_after = monotonic() + self._call_seconds
+        self._reached_at = monotonic()  # When a broker was last known to answer.
 
     @property
     def joins_group(self) -> bool:
@@ -164,10 +164,10 @@ class Subscription:
         if self._pattern is not None and not self._has_group:
             self.resize(topic, 0)
 
-    def must_match_again(self) -> bool:
-        """Whether it is time to look for new topics, which classic members do themselves."""
+    def match_due_at(self) -> float:
+        """Return when to look for new topics, which classic members do themselves."""
         is_own_job = self._pattern is not None and self._has_group and self._is_classic
-        return is_own_job and monotonic() >= self._next_match
+        return self._next_match if is_own_job else math.inf
 
     def match_again(self) -> Steps[None]:
         """Follow the topics that match the pattern now."""
@@ -190,14 +190,15 @@ class Subscription:
     def check_reached(self) -> Steps[None]:
         """Raise an error if an address has never worked, or no broker answers a joining member."""
         self._core.outages.check_addresses(self._call_seconds)
-        if not self.joins_group:
-            return
         now = monotonic()
+        # Asking for the member wakes the core's thread, which is too costly for each empty poll.
+        if not self.joins_group or now < self._reached_at + LONGEST_WAIT:
+            return
         if self._core.member()[1] <= 0:
-            if now < self._check_after:
+            if now < self._reached_at + self._call_seconds:
                 return
             yield from answer(self._core.topics())
-        self._check_after = now + self._call_seconds
+        self._reached_at = now
 
     def _matching(self, pattern: str | re.Pattern[str]) -> Steps[list[str]]:
         try:
