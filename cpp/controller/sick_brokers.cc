@@ -74,12 +74,19 @@ void SickBrokers::heard(const wire::BrokerHeartbeatRequest& heartbeat, const Clu
     count_sickness(&broker, now);
 }
 
-void SickBrokers::session_expired(BrokerId id, Instant now) {
+void SickBrokers::session_expired(BrokerId id, Offset last_offset, Instant now) {
     const auto found = brokers_.find(id);
     if (found == brokers_.end() || is_suspended(id)) return;
     Broker& broker = found->second;
+    broker.expired_after = last_offset;
     count_sickness(&broker, now);
     if (broker.probation > patience_) broker.suspended_for = "its heartbeats keep stopping";
+}
+
+bool SickBrokers::is_unaware(const wire::BrokerHeartbeatRequest& heartbeat) const {
+    const auto found = brokers_.find(heartbeat.broker_id);
+    return found != brokers_.end() && !is_suspended(heartbeat.broker_id) &&
+           heartbeat.current_metadata_offset <= found->second.expired_after;
 }
 
 void SickBrokers::count_sickness(Broker* broker, Instant now) const {

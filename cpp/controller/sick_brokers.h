@@ -31,7 +31,11 @@ public:
     // Takes a heartbeat of a registered broker, and decides on that broker.
     void heard(const wire::BrokerHeartbeatRequest& heartbeat, const metadata::ClusterImage& image,
                Instant now);
-    void session_expired(BrokerId id, Instant now);
+    // `last_offset` is that of the metadata before the broker is fenced.
+    void session_expired(BrokerId id, Offset last_offset, Instant now);
+    // Returns whether the broker has yet to learn that its session expired. It stays fenced until
+    // then, because it may have been silent for a stall that it cannot report yet.
+    bool is_unaware(const wire::BrokerHeartbeatRequest& heartbeat) const;
 
     bool is_suspended(BrokerId id) const;
     // Returns whether one of the broker's own shards or disks is stalled.
@@ -49,6 +53,7 @@ private:
         Instant inactive_at;        // When it was last seen fenced or suspended.
         std::string suspended_for;  // Empty unless it is suspended.
         Instant sick_at;
+        std::optional<Offset> expired_after;
         Duration probation;  // How long it has to be well; zero before its first sickness.
     };
     // A wait of the broker `waiter`.

@@ -457,6 +457,7 @@ io::Task<wire::BrokerHeartbeatResponse> Controller::answer(wire::BrokerHeartbeat
     take_logs(request);
     take_waits(request);
     const BrokerImage* known = active_ ? state_->head.broker(id) : nullptr;
+    request.want_fence |= known && known->fenced && state_->sick_brokers.is_unaware(request);
     const bool was_leaving = known && known->in_controlled_shutdown;
     auto plan = [&](const ClusterImage& image) {
         auto outcome =

@@ -129,7 +129,7 @@ void Controller::tick() {
     if (const BrokerImage* self = state_->head.broker(config_.node_id()); self && !self->fenced)
         state_->sessions.spoke(self->id, self->epoch, image()->offset(), now);
     for (BrokerId broker : state_->sessions.elapsed(state_->head, now)) {
-        state_->sick_brokers.session_expired(broker, now);
+        state_->sick_brokers.session_expired(broker, state_->head.offset(), now);
         fence(broker, "no heartbeat for broker.session.timeout.ms");
     }
     if (now >= state_->next_unclean_election) {

@@ -11,7 +11,8 @@ namespace pabal::runtime {
 namespace {
 
 // Shorter waits cannot matter beside a stall.
-constexpr Duration shortest_reported_wait = Duration::milliseconds(50);
+constexpr Duration shortest_reported_wait = Duration::milliseconds(20);
+constexpr Duration hung_anyway = Duration::seconds(30);
 
 }  // namespace
 
@@ -74,10 +75,8 @@ void BrokerHealth::log_stalls() {
         if (part->broker != no_broker && !controller::is_active(*link_->image(), part->broker))
             continue;
         stalled.insert(part->name);
-        if (stalled_.contains(part->name)) continue;
-        log_->warning(
-            "commits are stalled",
-            {{"part", part->name}, {"milliseconds", part->stall.longest_wait().to_milliseconds()}});
+        if (!stalled_.contains(part->name))
+            log_->warning("commits are stalled", {{"part", part->name}});
     }
     stalled_ = std::move(stalled);
 }
@@ -143,9 +142,11 @@ std::vector<BrokerId> BrokerHealth::find_successors() const {
 // --- for operators
 
 const CommitWaits::Part* BrokerHealth::hung_part() const {
+    // Brokers that are all slow alike stay in service.
+    const Duration limit = suspended_for_.empty() ? hung_anyway : waits_.patience();
     for (const CommitWaits::Part* part : waits_.parts() | std::views::reverse) {
         if (part->broker == no_broker && part->is_being_tried && part->stall.is_stalled() &&
-            part->trial_wait >= waits_.patience())
+            part->trial_wait >= limit)
             return part;
     }
     return nullptr;

@@ -221,7 +221,10 @@ io::Task<bool> BrokerLifecycle::send_heartbeat() {
     if (is_fresh) options_.health->answered(*response);
     if (code == ErrorCode::none && reported == failed_directories_.size())
         failures_reported_ = !want_fence_ || response->is_fenced;
-    co_return code == ErrorCode::none && response->should_shut_down && want_shut_down_;
+    const bool should_end = code == ErrorCode::none && response->should_shut_down;
+    if (should_end && !want_shut_down_ && log_)
+        log_->error("an older controller cannot end this broker's suspension; restart the broker");
+    co_return should_end;
 }
 
 io::Task<void> BrokerLifecycle::send_heartbeats() {

@@ -10,6 +10,13 @@
 namespace pabal::runtime {
 namespace {
 
+// Records wait for a chain of syncs and fetches, whose length differs between brokers that are
+// equally slow. Returns the wait for one step, which the controller can compare.
+Duration wait_per_step(Duration of_records, Duration of_trial) {
+    constexpr std::int64_t most_steps = 8;
+    return std::max(Duration::nanoseconds(of_records.to_nanoseconds() / most_steps), of_trial);
+}
+
 // Overwrites a byte in place, so that the sync need not wait for the file system's journal.
 IoStatus write_sync_and_read(io::Disk& disk, const std::string& path) {
     PABAL_TRY_ASSIGN(const auto file, disk.open(path, io::OpenMode::create));
@@ -17,7 +24,8 @@ IoStatus write_sync_and_read(io::Disk& disk, const std::string& path) {
     const ByteView piece(content);
     PABAL_TRY(file->write(0, {&piece, 1}));
     PABAL_TRY(file->sync());
-    const auto read = file->read(0, content);
+    PABAL_TRY_ASSIGN(const auto uncached, disk.open(path, io::OpenMode::uncached));
+    const auto read = uncached->read(0, content);
     return read.ok() ? IoStatus() : IoStatus(read.error());
 }
 
@@ -38,15 +46,18 @@ void CommitWaits::check(const metadata::ClusterImage& image, const std::set<Brok
                         Duration delay, Duration metadata_wait) {
     intervals_ = 1 + (delay.to_nanoseconds() / interval_.to_nanoseconds());
     checked_.clear();
-    note(&metadata_log_, metadata_wait, metadata_wait >= patience_);
+    note(&metadata_log_, wait_per_step(metadata_wait, {}), metadata_wait >= patience_);
     for (std::size_t shard = 0; shard < shards_.size(); ++shard)
         check_shard(shard, shard == io::first_shard ? delay : Duration());
     std::set<std::string> paths{config_->metadata_log_directory()};
     for (const auto& directory : partitions_->log_directories()) {
         if (directory->online()) paths.insert(directory->path);
     }
-    for (const std::string& path : paths)
-        check_directory(path, suspended.contains(config_->node_id()));
+    const Instant now = partitions_->clock().now();
+    const bool is_on_probation = suspended.contains(config_->node_id()) && now < suspect_until_;
+    for (const std::string& path : paths) check_directory(path, is_on_probation);
+    if (std::ranges::any_of(checked_, [](const Part* part) { return part->stall.is_stalled(); }))
+        suspect_until_ = now + patience_ + patience_;
     for (const auto& [id, broker] : image.brokers()) {
         if (id != config_->node_id()) check_broker(broker, suspended.contains(id));
     }
@@ -70,7 +81,7 @@ void CommitWaits::check_shard(std::size_t shard, Duration delay) {
     if (!part->is_being_tried) io::detach(run_trial(part, try_shard(shard)));
 }
 
-void CommitWaits::check_directory(const std::string& path, bool is_suspended) {
+void CommitWaits::check_directory(const std::string& path, bool is_on_probation) {
     Part* part = &directories_[path];
     part->name = "log directory " + path;
     Duration of_records;
@@ -79,8 +90,8 @@ void CommitWaits::check_directory(const std::string& path, bool is_suspended) {
     // Most topics commit without a sync, so a slow trial alone is no reason to hand over.
     // To return, it has to be fast enough for records, which wait for several syncs.
     const Duration tolerated =
-        is_suspended ? Duration::nanoseconds(interval_.to_nanoseconds() / 4) : patience_;
-    note(part, std::max(of_records, of_trial),
+        is_on_probation ? Duration::nanoseconds(interval_.to_nanoseconds() / 4) : patience_;
+    note(part, wait_per_step(of_records, of_trial),
          of_records + of_records > interval_ || of_trial >= tolerated);
     if (!part->is_being_tried) io::detach(run_trial(part, try_directory(path)));
 }
@@ -102,7 +113,7 @@ void CommitWaits::check_broker(const metadata::BrokerImage& broker, bool is_susp
     // A fetch may wait at the leader, and a large response takes its time.
     const Duration tolerated =
         patience_ + Duration::milliseconds(config_->integer("replica.fetch.wait.max.ms"));
-    note(part, std::max(of_records, of_trial),
+    note(part, wait_per_step(of_records, of_trial),
          of_records >= tolerated || of_trial >= interval_ + interval_);
     if (!part->is_being_tried)
         io::detach(run_trial(part, try_broker(part, {endpoint->host, endpoint->port})));

@@ -67,7 +67,7 @@ private:
     Duration trial_wait(Part* part) const;
     void note(Part* part, Duration wait, bool is_late);
     void check_shard(std::size_t shard, Duration delay);
-    void check_directory(const std::string& path, bool is_suspended);
+    void check_directory(const std::string& path, bool is_on_probation);
     void check_broker(const metadata::BrokerImage& broker, bool is_suspended);
     io::Task<void> run_trial(Part* part, io::Task<bool> trial);
     io::Task<bool> try_shard(std::size_t shard);
@@ -80,6 +80,7 @@ private:
     Duration patience_;
     Duration interval_;
     std::int64_t intervals_ = 1;  // Between the last two checks.
+    Instant suspect_until_;       // A part of this broker itself was stalled shortly before.
     // Parts are never removed, because their trials point to them.
     Part metadata_log_{.name = "metadata log"};
     std::vector<Part> shards_;
