@@ -16,6 +16,12 @@ constexpr Duration shortest_attempt = Duration::milliseconds(200);
 // The time for asking another broker about a silent one. Only one such check runs at a time.
 constexpr Duration check_timeout = Duration::milliseconds(1500);
 
+bool lists_address(const wire::MetadataResponse& response, const io::Address& address) {
+    return std::ranges::any_of(response.brokers, [&](const auto& broker) {
+        return broker.host == address.host && broker.port == address.port;
+    });
+}
+
 void update_topic(const wire::MetadataResponse::MetadataResponseTopic& update,
                   Brokers::Topic* topic) {
     topic->name = *update.name;
@@ -162,7 +168,7 @@ io::Task<void> Brokers::check_on(io::Address silent) {
     wire::MetadataRequest request;
     request.topics.emplace();
     auto response = co_await connection->call<wire::MetadataResponse>(std::move(request), deadline);
-    if (response.ok()) leave_unlisted_brokers(*response);
+    if (response.ok() && !lists_address(*response, silent)) leave_unlisted_brokers(*response);
 }
 
 // Closes the connections to brokers that have left the cluster, so that their requests are retried.
