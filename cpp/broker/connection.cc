@@ -8,6 +8,7 @@
 #include "broker/fetch_sessions.h"
 #include "broker/routing.h"
 #include "broker/share_sessions.h"
+#include "metadata/broker_config.h"
 #include "runtime/coordinators/group_coordinator.h"
 #include "runtime/partitions/partitions.h"
 #include "wire/api_key.h"
@@ -369,6 +370,9 @@ void Connection::parse() {
             long_frame_->beginning = std::move(content);
             unparsed_ = Bytes();
             if (!needs_reservation(length) || budget()->try_reserve(length)) fill_long_frame();
+            // A stranger must not wait for memory, because a reset would not end that wait.
+            if (!long_frame_->reserved && peer_.must_be_node && !peer_.is_identified())
+                input_ended_ = closing_ = true;
             return;
         }
         unparsed_ = content.slice(length);
@@ -402,7 +406,7 @@ bool Connection::needs_reservation(std::size_t frame_bytes) const {
     return logged_in_ && (peer_.is_identified() || frame_bytes > greeting_bytes);
 }
 
-// Called when a request has arrived or completed the login, until the peer's kind is known.
+// Called when a request has arrived or completed the login, so no long frame is reserved.
 void Connection::identify(const RequestContext& request) {
     if (!is_node_client(request.client_id)) {
         peer_.kind = PeerKind::client;
@@ -447,7 +451,13 @@ void Connection::take_frame(Bytes frame, std::size_t reserved_bytes, Bytes buffe
     held_bytes_ += reserved_bytes;
     if (work->call.pipelined()) *shared_.produce_bytes += reserved_bytes;
     calls_.push_back(std::move(work));
-    if (!peer_.is_identified()) identify(calls_.back()->call.request);
+    const RequestContext& request = calls_.back()->call.request;
+    // A node may have connected before this one knew of its right.
+    const bool claims_again =
+        peer_.kind == PeerKind::client && is_node_client(request.client_id) &&
+        (peer_.role == ListenerRole::controller ||
+         peer_.listener_name == shared_.context->config.inter_broker_listener());
+    if (!peer_.is_identified() || claims_again) identify(request);
 }
 
 // Invariant: requests-in-order.

@@ -107,9 +107,10 @@ void Connections::admit(std::unique_ptr<io::Stream> stream, const Accepting& acc
     peer.host = stream->peer().host;
     peer.listener_name = accepting.name;
     peer.role = accepting.role;
-    if (accepting.name == context_->config.inter_broker_listener()) peer.kind = PeerKind::unknown;
-    if (peer.role == ListenerRole::controller) peer.kind = PeerKind::node;
-    peer.must_be_node = peer.kind != PeerKind::node && lacks_descriptors();
+    if (peer.role == ListenerRole::controller ||
+        accepting.name == context_->config.inter_broker_listener())
+        peer.kind = PeerKind::unknown;
+    peer.must_be_node = lacks_descriptors();
     if (peer.must_be_node && peer.kind == PeerKind::client) return stream->close();
     const Result<Duration> delay = limits_.admit(peer);
     if (!delay.ok()) {

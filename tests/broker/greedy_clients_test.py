@@ -125,6 +125,14 @@ def test_a_follower_returns_while_clients_hold_all_memory(pair, take_memory):
     assert not client.has_answer(0)
 
 
+def test_a_client_of_the_controller_listener_cannot_take_the_memory_of_nodes(pair):
+    pair.stop_follower()
+    port = int(pair.leader.properties["controller.quorum.voters"].rpartition(":")[2])
+    send_half_a_frame(pair.enter_context(Wire(port)))
+    pair.await_full_memory()
+    pair.assert_follower_returns()
+
+
 @pytest.mark.skipif(sys.platform != "linux", reason="needs prlimit")
 @pytest.mark.parametrize("greets", [True, False], ids=["clients", "silent connections"])
 def test_a_follower_returns_while_clients_hold_all_descriptors(pair, greets):
