@@ -235,14 +235,14 @@ private:
     }
 
     // Invariant: sick-server-is-replaced.
-    io::Task<bool> demand_health(Broker* sick, Duration duration) {
+    io::Task<bool> demand_health(Broker* sick, Duration duration, bool must_rest) {
         const Node* node = &node_of(sick);
         const std::string during = "while " + name_of(*node) + " is sick, ";
         tell("the cluster has had its time to recover");
         std::vector<std::uint64_t> before;
         for (const auto& workload : workloads_) before.push_back(workload->progress());
-        std::function<io::Task<Status>()> work = [this, node, duration] {
-            return watch_health(&load_, reader_, BrokerId(node->id), duration);
+        std::function<io::Task<Status>()> work = [this, node, duration, must_rest] {
+            return watch_health(&load_, reader_, BrokerId(node->id), duration, must_rest);
         };
         auto health = co_await in_each_cluster(work);
         if (!health.ok()) fail_liveness(during + health.error().message);

@@ -35,8 +35,8 @@ struct Stage {
     std::function<io::Task<bool>(Broker*)> stop;
     // Waits until all brokers are up and in sync; the run fails if that takes too long.
     std::function<io::Task<bool>()> settle;
-    // Watches the cluster for a while; the run fails unless it works and rests despite `sick`.
-    std::function<io::Task<bool>(Broker* sick, Duration)> demand_health;
+    // Watches the cluster for a while; the run fails unless it works despite `sick`.
+    std::function<io::Task<bool>(Broker* sick, Duration, bool must_rest)> demand_health;
     std::function<void(const std::string& what)> fail;
 };
 

@@ -24,11 +24,12 @@ public:
         const std::uint64_t kind = stage->random.below(8);
         const bool flaps = kind == 0;
         const Duration grace = flaps ? time_to_outlast_flapping : time_to_recover;
+        bool may_relapse = false;
         if (kind < 4) {
             choose_links();
             cut_links();
         } else if (kind < 7) {
-            delay_disk();
+            may_relapse = delay_disk();
         } else {
             const std::size_t shard = stage->random.below(sick_->process().shard_count());
             stage->load.tell(fmt::format("shard {} hangs", shard));
@@ -42,7 +43,11 @@ public:
             flap(true);
         }
         co_await wait(&stage->clock, grace);
-        const bool is_healthy = co_await stage->demand_health(sick_, duration);
+        bool is_healthy = co_await stage->demand_health(sick_, duration, !may_relapse);
+        if (is_healthy && may_relapse) {
+            co_await wait(&stage->clock, time_to_outlast_flapping);
+            is_healthy = co_await stage->demand_health(sick_, duration, true);
+        }
         stage->clock.cancel(flap_timer_);
         stage->network.heal_all();
         sick_->machine().disk().end_delays();
@@ -91,7 +96,8 @@ private:
         });
     }
 
-    void delay_disk() {
+    // Returns whether shards now run only from time to time, so that the heartbeats flap.
+    bool delay_disk() {
         Disk::Faults& faults = sick_->machine().disk().faults;
         const std::array calls{std::pair("sync", &faults.sync_delay),
                                std::pair("write", &faults.write_delay),
@@ -100,6 +106,7 @@ private:
         const Duration slow = Duration::milliseconds(stage_->random.between(700, 2500));
         *delay = stage_->random.chance(1, 2) ? slow : hung;
         stage_->load.tell(fmt::format("each {} takes {} ms", name, delay->to_milliseconds()));
+        return *delay != hung && delay != &faults.sync_delay;
     }
 
     Stage* stage_ = nullptr;

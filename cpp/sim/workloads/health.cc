@@ -77,7 +77,8 @@ io::Task<Status> check_claims(Client* client) {
 
 }  // namespace
 
-io::Task<Status> watch_health(Load* load, Client* client, BrokerId sick, Duration duration) {
+io::Task<Status> watch_health(Load* load, Client* client, BrokerId sick, Duration duration,
+                              bool must_rest) {
     auto claims = co_await check_claims(client);
     if (!claims.ok()) co_return claims;
     auto before = co_await read_cluster_state(load, client, sick);
@@ -85,7 +86,8 @@ io::Task<Status> watch_health(Load* load, Client* client, BrokerId sick, Duratio
     co_await wait(&client->clock(), duration);
     auto after = co_await read_cluster_state(load, client, sick);
     if (!after.ok()) co_return after.error();
-    if (const std::int64_t count = after->metadata_end - before->metadata_end; count > 0)
+    const std::int64_t count = after->metadata_end - before->metadata_end;
+    if (must_rest && count > 0)
         co_return unhealthy(fmt::format("the metadata keeps changing: {} records", count));
     for (const auto& [partition, high_watermark] : after->high_watermarks) {
         if (high_watermark <= before->high_watermarks[partition])

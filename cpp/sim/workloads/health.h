@@ -5,8 +5,10 @@
 
 namespace pabal::sim {
 
-// Watches the cluster for `duration`. Returns an error unless every replicated partition commits
-// records, the metadata stays as it is, and `sick` names no outdated leader as itself.
-io::Task<Status> watch_health(Load* load, Client* client, BrokerId sick, Duration duration);
+// Watches the cluster for `duration`. Returns an error unless every partition with three replicas
+// commits records, and no two brokers claim to lead one. With `must_rest`, the metadata has to stay
+// as it is.
+io::Task<Status> watch_health(Load* load, Client* client, BrokerId sick, Duration duration,
+                              bool must_rest);
 
 }  // namespace pabal::sim
