@@ -59,6 +59,8 @@ def _way_to_a_leader(partition: TopicPartition, layout: Layout, logs: Logs) -> s
     down = replicas.difference(layout.running)
     if sick := down.intersection(layout.sick):
         return f"Repair the disk or network of {_brokers(sick)}, and keep the data."
+    if not down and (layout.is_controller_silent or replicas & layout.sick.keys()):
+        return "A sick or cut-off broker may not know the new leader: check through another broker."
     if down == replicas:
         return f"Start {_brokers(down)}."
     if any(log.contradicts_leader for log in logs.values()):
