@@ -564,7 +564,7 @@ class Producer:
         group: str,
         member: str,
         generation: int,
-        positions: list[tuple[str, int, int, int, str]],
+        positions: Sequence[tuple[str, int, int, int, str]],
         timeout: float,
     ) -> None: ...
     def give_transaction_up(self) -> None: ...

@@ -162,7 +162,7 @@ class Consumer(Connected):
         return run_steps(self._core, steps)
 
     def _take(self, steps: Steps[_T]) -> _T:
-        return self._alone(run_steps, self._core, steps)
+        return self._alone(lambda: self._call(steps))
 
     def _alone(self, take: Callable[..., _T], *arguments: object) -> _T:
         polling = self._polling
