@@ -10,6 +10,7 @@
 #include "node/node.h"
 #include "node/reserve.h"
 #include "raft/voters.h"
+#include "runtime/storage/log_directories.h"
 #include "runtime/storage/partition_directory.h"
 
 namespace pabal::node {
@@ -20,6 +21,7 @@ using metadata::MetaProperties;
 // Returns whether a directory that contains this entry still counts as empty.
 bool is_innocent(std::string_view name) {
     return name == ".lock" || name == "lost+found" || name == reserve_file ||
+           name == runtime::disk_check_file.substr(1) ||
            name == "meta.properties.tmp";  // Formatting was interrupted.
 }
 
