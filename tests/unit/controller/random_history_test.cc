@@ -136,7 +136,8 @@ private:
         request.want_shut_down = want_shut_down;
         request.want_fence = want_fence;
         request.reports_waits = random_.below(4) != 0;
-        const bool is_suspended = random_.below(4) == 0;
+        // The topics are created with all their replicas in sync.
+        const bool is_suspended = image_.topic("unclean") && random_.below(4) == 0;
         apply(heartbeat(request, random_.below(2) == 0, config_, image_, is_suspended).records);
     }
 
