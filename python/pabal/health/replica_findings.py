@@ -43,11 +43,12 @@ def of_leaderless(layout: Layout, disks: Disks | None) -> Iterator[Finding]:
 
 def _holdings_text(partition: TopicPartition, layout: Layout, logs: Logs) -> str:
     """Returns a sentence on what each replica of a partition has."""
-    running, outages = layout.running, layout.outages
+    reasons = {broker: f"is {outage}" for broker, outage in layout.outages.items()}
+    reasons |= dict.fromkeys(layout.running, "reports no log")
     states = (
         f"broker {broker} has {logs[broker]}"
         if broker in logs
-        else f"broker {broker} {'reports no log' if broker in running else 'is ' + outages[broker]}"
+        else f"broker {broker} {reasons.get(broker, 'is down')}"
         for broker in sorted(_replicas(partition, layout))
     )
     return f"Of {_name(partition)}, {'; '.join(states)}."
