@@ -90,3 +90,19 @@ def test_a_cut_holds_for_a_broker_that_starts_during_it():
             cluster.broker(2).start(timeout=0.5)
         cluster.start()
         cluster.wait_until_in_sync()
+
+
+def test_a_request_ends_the_wait_of_a_heartbeat_that_is_still_on_its_way():
+    with pabal.Cluster() as cluster, wire_to(cluster) as wire:
+        cluster.admin().list_group_offsets("shop")  # Waits for the coordinator.
+        wire.ask("api_versions", 3, client_software_name="pabal", client_software_version="1")
+        protocol = {"protocol_type": "other", "protocols": [{"name": "any", "metadata": b""}]}
+        joined = wire.ask("join_group", 0, group_id="shop", session_timeout=30_000, **protocol)
+        member = {name: joined[name] for name in ("generation_id", "member_id")}
+        wire.ask("sync_group", 0, group_id="shop", assignments=[], **member)
+        with cluster.delay_clients(0.05):
+            with wire.together():
+                wire.post("heartbeat", 0, group_id="shop", **member)
+                wire.post("list_groups", 0)
+            assert wire.has_answer(within=3)  # A heartbeat alone is held for four seconds.
+            assert wire.answer("heartbeat", 0, later=1)["error_code"] == "none"

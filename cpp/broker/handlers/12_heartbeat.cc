@@ -20,7 +20,7 @@ io::Task<wire::HeartbeatResponse> handle_heartbeat(Context* context, RequestCont
         co_return response;
     }
     const bool may_wait = context->takes_shortcuts() && request->peer->supports_long_heartbeats();
-    io::Gate** delayed = may_wait ? &request->delayed : nullptr;
+    io::Gate** delayed = may_wait && !request->released ? &request->delayed : nullptr;
     response = co_await context->groups.heartbeat(std::move(message), delayed);
     if (may_wait && request->peer->is_librdkafka()) {
         response.error_code = request->peer->first_heartbeat.amend(

@@ -66,7 +66,7 @@ io::Task<wire::ConsumerGroupHeartbeatResponse> handle_consumer_group_heartbeat(
     group::Caller caller = request->caller();
     group::LastHeartbeat last{message.group_id, message.member_id, request->received, Duration()};
     const bool may_wait = context->takes_shortcuts() && request->peer->supports_long_heartbeats();
-    io::Gate** delayed = may_wait ? &request->delayed : nullptr;
+    io::Gate** delayed = may_wait && !request->released ? &request->delayed : nullptr;
     response =
         co_await context->groups.consumer_heartbeat(std::move(message), std::move(caller), delayed);
     last.response_time = context->clock.now() - last.received;

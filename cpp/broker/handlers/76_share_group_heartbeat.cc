@@ -34,7 +34,8 @@ io::Task<wire::ShareGroupHeartbeatResponse> handle_share_group_heartbeat(
     group::LastHeartbeat last{message.group_id, message.member_id, request->received, Duration()};
     const bool may_wait =
         request->peer->supports_long_heartbeats() || message.member_epoch == group::join_epoch;
-    io::Gate** delayed = may_wait && context->takes_shortcuts() ? &request->delayed : nullptr;
+    io::Gate** delayed =
+        may_wait && context->takes_shortcuts() && !request->released ? &request->delayed : nullptr;
     group::Caller caller = request->caller();
     response =
         co_await context->groups.share_heartbeat(std::move(message), std::move(caller), delayed);
