@@ -183,10 +183,14 @@ def test_a_folder_that_missed_an_undeletion_is_not_taken_for_the_topic(cluster, 
 def test_two_topics_from_one_deleted_topic_stay_apart(cluster, admin):
     absent = cluster.add_broker()
     admin.create_topic("orders", replicas=[[0, absent.id]])
+    # A follower that learns of the creation and the deletion together makes no folder.
+    eventually((absent.directory / "orders-0").exists)
     delete(admin)
+    eventually(lambda: kept_folders(absent))
     absent.stop()
     admin.undelete_topic("orders", new_name="peek")
     absent.start()
+    eventually(admin.list_deleted_topics)
     admin.undelete_topic("orders")
     cluster.wait_until_in_sync()
     for name in ("orders", "peek"):

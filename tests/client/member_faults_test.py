@@ -116,9 +116,16 @@ def test_a_commit_that_fails_in_a_rebalance_stalls_nothing(
         read(consumer, 10)
         consumer.pause()
         refused = cluster.fail("OffsetCommit", error=errors.IllegalGenerationError)
+        records: list[pabal.Record] = []
+
+        def has_failed() -> bool:
+            records.extend(consumer.poll())  # One poll may fail to commit, rejoin and fetch.
+            return "a commit has failed" in caplog.text
+
         with refused, member(cluster, topic, heartbeat_interval_ms=50):
-            eventually(lambda: not consumer.poll() and "a commit has failed" in caplog.text)
-        assert read(consumer, 1)[0].offset == 0  # Neither the pause nor the position has stayed.
+            eventually(has_failed)
+        first, *_ = records or read(consumer, 1)
+        assert first.offset == 0  # Neither the pause nor the position has stayed.
 
 
 def test_a_failed_fetch_of_offsets_resets_nothing(cluster: pabal.Cluster, topic: str) -> None:
