@@ -4,6 +4,8 @@
 
 namespace pabal::io {
 
+bool is_damage(const IoError& error) { return error.errno_value == 0; }
+
 bool may_pass(const IoError& error) {
     switch (error.errno_value) {
         case ENOSPC:
@@ -16,7 +18,7 @@ bool may_pass(const IoError& error) {
 }
 
 bool is_disk_failure(const IoError& error) {
-    return error.errno_value != 0 && error.errno_value != ECANCELED && !may_pass(error);
+    return !is_damage(error) && error.errno_value != ECANCELED && !may_pass(error);
 }
 
 }  // namespace pabal::io

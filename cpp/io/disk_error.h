@@ -5,6 +5,8 @@
 
 namespace pabal::io {
 
+// Returns true if a file could be read, but its content is invalid.
+bool is_damage(const IoError& error);
 // Returns true for errors that can go away: no space, quota, descriptors or memory left.
 bool may_pass(const IoError& error);
 // Returns true if the disk itself failed. Only an operator can fix that, so the log directory goes

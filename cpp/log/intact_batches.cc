@@ -5,6 +5,7 @@
 
 #include "base/big_endian.h"
 #include "io/disk.h"
+#include "io/disk_error.h"
 #include "log/leader_epoch_history.h"
 
 namespace pabal::log {
@@ -46,7 +47,7 @@ IoResult<std::string> IntactBatches::judge_next(BatchScanner& scanner) {
     if (!found) return scanner.reason();
     const auto checksum_is_right = scanner.crc_is_right();
     if (!checksum_is_right.ok()) {
-        if (checksum_is_right.error().errno_value != 0) return checksum_is_right.error();
+        if (!io::is_damage(checksum_is_right.error())) return checksum_is_right.error();
         return std::string("the file ends within a batch");
     }
     if (!*checksum_is_right) return std::string("the batch checksum is wrong");

@@ -66,7 +66,7 @@ IoStatus PartitionLog::caught_up() {
 // --- reads
 
 Error PartitionLog::State::read_error(const Segment& segment, const IoError& error) const {
-    if (copies == Copies::unknown || (error.errno_value != 0 && error.errno_value != ENOENT))
+    if (copies == Copies::unknown || (!io::is_damage(error) && error.errno_value != ENOENT))
         return storage_error(error);
     segment.suspect();
     return Error{ErrorCode::kafka_storage_error, error.message};

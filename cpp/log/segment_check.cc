@@ -24,8 +24,7 @@ IoResult<std::int64_t> SegmentCheck::step(std::int64_t bytes) {
     const Extent& rest = batches_->rest();
     const std::int64_t begin = rest.position;
     if (const IoStatus read = read_up_to(std::min(begin + bytes, rest.end_position)); !read.ok()) {
-        if (read.error().errno_value != 0 && !io::is_disk_failure(read.error()))
-            return read.error();
+        if (!io::is_damage(read.error()) && !io::is_disk_failure(read.error())) return read.error();
         finish(rest, read.error().message);
     } else if (rest.position == rest.end_position) {
         // An open file stays readable when its name is removed.

@@ -3,6 +3,7 @@
 
 #include "base/probe.h"
 #include "controller/directories.h"
+#include "io/disk_error.h"
 #include "log/segment_rewrite.h"
 #include "runtime/partitions/partition.h"
 #include "runtime/partitions/partition_context.h"
@@ -117,7 +118,7 @@ IoStatus Partition::change_log(const std::function<IoStatus()>& change) {
     const std::vector<log::Damage> known = log_->damage();
     const bool was_damaged = log_->is_damaged();
     IoStatus changed = change();
-    if (!changed.ok() && (changed.error().errno_value != 0 || !log_->usable()))
+    if (!changed.ok() && (!io::is_damage(changed.error()) || !log_->usable()))
         context_->write_failed(*this, changed.error());
     report_findings(known);
     if (was_damaged != log_->is_damaged() || known != log_->damage()) want_flush();

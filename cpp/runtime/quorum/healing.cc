@@ -39,7 +39,7 @@ IoStatus Quorum::open() {
             options_.log->warning("rebuilt the indexes of the metadata log", {{"reason", reason}});
     }
     // A disk that refuses a call says nothing about the files.
-    if (!loaded.ok() && loaded.error().errno_value != 0) return loaded;
+    if (!loaded.ok() && !io::is_damage(loaded.error())) return loaded;
     if (loaded.ok() && fresh_ && !found_state_ && options_.holds_partitions && !marked_incomplete_)
         loaded = IoError{0, directory_ + " was missing or empty, but this node has partitions"};
 
