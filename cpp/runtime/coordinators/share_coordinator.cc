@@ -1,5 +1,6 @@
 #include "runtime/coordinators/share_coordinator.h"
 
+#include <algorithm>
 #include <map>
 #include <utility>
 
@@ -29,7 +30,11 @@ public:
         machine.evict(id);
         return snapshot;
     }
-    bool keeps_summary(const Bytes&, std::span<const LogChange>) const override { return false; }
+    // Only a tombstone can remove a group.
+    bool keeps_summary(const Bytes&, std::span<const LogChange> changes) const override {
+        return std::ranges::all_of(
+            changes, [](const LogChange& change) { return change.record.value.has_value(); });
+    }
 
     share::Shard machine{0};
 };
