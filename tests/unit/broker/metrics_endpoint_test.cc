@@ -148,7 +148,7 @@ TEST(MetricsEndpoint, the_number_of_connections_is_limited) {
                              [](const auto& each) { return each.has_value(); }) == 4;
     }));
     std::optional<std::string> asked;
-    EXPECT_TRUE(world.soon([&] { return silent[0].has_value() && silent[19].has_value(); }));
+    for (const auto& each : silent) EXPECT_TRUE(world.soon([&] { return each.has_value(); }));
     world.say("GET /metrics HTTP/1.1\r\n\r\n", &asked);
     EXPECT_TRUE(world.soon([&] { return asked.has_value(); }));
     EXPECT_THAT(*asked, HasSubstr("200 OK"));
