@@ -11,9 +11,9 @@ from __future__ import annotations
 import sys
 import tempfile
 import time
-from collections.abc import Sequence
-from concurrent.futures import ProcessPoolExecutor
-from contextlib import ExitStack
+from collections.abc import Iterator, Mapping, Sequence
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from multiprocessing import get_context
 from pathlib import Path
@@ -22,7 +22,7 @@ from threading import Barrier
 import pabal
 from benchmarks import raw
 from benchmarks.damage import running, turns
-from benchmarks.load import loading, touch_free_memory
+from benchmarks.load import Clients, loading, touch_free_memory
 from benchmarks.options import Options
 from benchmarks.report import Report
 from benchmarks.targets import CONFIG, Brokers
@@ -140,23 +140,39 @@ def elections(report: Report, options: Options) -> None:
                 report.add(f"{title}: {what}", name, epoch - before[what], "≤ baseline")
 
 
+@contextmanager
+def loaded(program: Path | None, workload: Workload) -> Iterator[Clients]:
+    """Runs a server for each replica, and connects the clients."""
+    with running(workload.replicas, CONFIG, program) as nodes:
+        brokers = Brokers(
+            {int(node.properties["node.id"]): int(node.address.split(":")[1]) for node in nodes},
+            [node.process.pid for node in nodes],
+            [Path(node.properties["log.dirs"]) for node in nodes],
+        )
+        with loading(brokers, workload) as clients:
+            yield clients
+
+
+def costs(programs: Mapping[str, Path | None], workload: Workload) -> dict[str, float]:
+    """Loads all programs at once: the price of a page of memory varies too much between runs."""
+    with ExitStack() as stack, ThreadPoolExecutor(len(programs)) as pool:
+        clients = {
+            name: stack.enter_context(loaded(program, workload))
+            for name, program in programs.items()
+        }
+        touch_free_memory()
+        samples = {name: pool.submit(clients[name].measure, 3) for name in programs}
+        return {name: samples[name].result().throughput()["cpu_per_gb"] for name in programs}
+
+
 def producing(report: Report, options: Options) -> None:
     """The processor time of three servers for each GB."""
+    programs = list(turns(replace(options, runs=1)))
     for title, workload in WORKLOADS.items():
-        for name, program in turns(options):
-            touch_free_memory()
-            with running(3, CONFIG, program) as nodes:
-                brokers = Brokers(
-                    {
-                        int(node.properties["node.id"]): int(node.address.split(":")[1])
-                        for node in nodes
-                    },
-                    [node.process.pid for node in nodes],
-                    [Path(node.properties["log.dirs"]) for node in nodes],
-                )
-                with loading(brokers, workload) as clients:
-                    cost = clients.measure(3).throughput()["cpu_per_gb"]
-            report.add(f"producing {title}: processor s/GB", name, cost, "ratio ≤ 1.02")
+        for _ in range(options.runs):
+            for name, cost in costs(dict(programs), workload).items():
+                report.add(f"producing {title}: processor s/GB", name, cost, "ratio ≤ 1.02")
+            programs.reverse()
 
 
 def run(options: Options) -> None:
