@@ -53,6 +53,8 @@ ErrorCode check_registration(const wire::BrokerRegistrationRequest& request,
     }
 
     for (const auto& [feature, level] : image.features()) {
+        // No node of pabal claims a level that it does not know, and none uses it.
+        if (level > metadata::highest_level_of(feature)) continue;
         bool supported = false;
         for (const auto& offered : request.features)
             if (offered.name == feature)
@@ -256,6 +258,7 @@ Outcome<wire::ControllerRegistrationResponse> register_controller(
             std::find_if(request.features.begin(), request.features.end(),
                          [&](const auto& candidate) { return candidate.name == feature; });
         if (offered == request.features.end()) continue;
+        if (level > metadata::highest_level_of(feature)) continue;
         if (level < offered->min_supported_version || level > offered->max_supported_version)
             return refuse(ErrorCode::unsupported_version,
                           "The controller does not support " + feature + " at level " +

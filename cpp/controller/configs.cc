@@ -9,6 +9,7 @@
 #include "controller/eligible_leaders.h"
 #include "metadata/image_records.h"
 #include "metadata/links.h"
+#include "metadata/tiers.h"
 
 namespace pabal::controller {
 namespace {
@@ -161,6 +162,12 @@ Status check_group(const ConfigResource& resource, const Changes& changes,
 Status check_topic(const ConfigResource& resource, const Changes& changes,
                    const BrokerConfig& config, const ClusterImage& image) {
     if (resource.type != ResourceType::topic) return {};
+    // Only Kafka knows which changes are safe for the remote records.
+    if (metadata::is_tiered(image, resource.name)) {
+        return Error{ErrorCode::invalid_config,
+                     "Topic '" + resource.name + "' uses tiered storage, so its settings can be " +
+                         "changed only while the active controller is Kafka."};
+    }
     const ConfigMap settings = with_changes(image.config(resource.type, resource.name), changes);
     return metadata::ConfigView(config, image).validate_topic(settings);
 }

@@ -1,5 +1,7 @@
 #include "embedded/broker.h"
 
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <chrono>
 #include <condition_variable>
@@ -248,9 +250,13 @@ Broker::~Broker() {
 
 Result<std::unique_ptr<Broker>> Broker::make(const std::map<std::string, std::string>& properties,
                                              Logger log, BrokerOptions options) {
-    std::vector<std::string> warnings;
-    PABAL_TRY_ASSIGN(auto config, metadata::BrokerConfig::parse(properties, &warnings));
-    for (const auto& warning : warnings) log.warning(warning);
+    metadata::IgnoredSettings ignored;
+    PABAL_TRY_ASSIGN(auto config, metadata::BrokerConfig::parse(properties, &ignored));
+    for (const auto& warning : ignored.warnings) log.warning(warning);
+    if (!ignored.harmless.empty()) {
+        log.info("ignoring settings that only tune Kafka",
+                 {{"settings", fmt::to_string(fmt::join(ignored.harmless, ","))}});
+    }
     os::raise_descriptor_limit();
     survive_mistakes(std::getenv("PABAL_ABORT_ON_MISTAKE") == nullptr);
     return std::unique_ptr<Broker>(new Broker(std::make_unique<Parts>(

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "metadata/cordon.h"
 #include "metadata/ip_address.h"
+#include "metadata/setting_review.h"
 #include "security/text.h"
 #include "wire/config_table.h"
 
@@ -101,16 +102,6 @@ Result<std::vector<Endpoint>> parse_listeners(std::string_view setting,
     return endpoints;
 }
 
-// Settings with a Java class that decides who a client is or what it may do. pabal does what
-// Kafka's own classes do. Ignoring another class could let the wrong clients in.
-bool names_security_class(std::string_view name) {
-    return security::contains(
-        {"authorizer.class.name", "principal.builder.class", "ssl.engine.factory.class",
-         "sasl.server.callback.handler.class", "sasl.login.callback.handler.class",
-         "sasl.oauthbearer.jwt.validator.class"},
-        wire::without_listener(name));
-}
-
 Status check_super_users(const BrokerConfig& config) {
     const std::string super_users = config.text("super.users");
     for (const std::string_view each : security::split(super_users, ';'))
@@ -184,35 +175,28 @@ std::vector<std::string> BrokerConfig::list(std::string_view name) const {
 }
 
 Result<BrokerConfig> BrokerConfig::parse(const std::map<std::string, std::string>& properties,
-                                         std::vector<std::string>* warnings) {
+                                         IgnoredSettings* ignored) {
+    const auto roles = properties.find("process.roles");
+    if (properties.contains("zookeeper.connect") &&
+        (roles == properties.end() || security::trim(roles->second).empty()))
+        return invalid(
+            "these are the settings of a broker that uses ZooKeeper, which pabal does not support: "
+            "migrate the cluster to KRaft with Kafka 3.9; or set process.roles for a new cluster, "
+            "and copy the topics that you need with pabal link");
     BrokerConfig config;
     for (const auto& [written_name, text] : properties) {
         const std::string name = written_name.starts_with("listener.name.")
                                      ? security::to_lower(written_name)
                                      : written_name;
+        const SettingReview review = review_file_setting(name, text);
+        if (review.verdict == Verdict::refused) return invalid(review.text);
+        if (review.verdict == Verdict::differs && ignored) ignored->warnings.push_back(review.text);
+        if (review.verdict == Verdict::harmless && ignored) ignored->harmless.push_back(name);
         if (names_security_class(name)) {
-            const std::string java_class(security::trim(text));
-            if (!java_class.empty() && !java_class.starts_with("org.apache.kafka."))
-                return invalid(name + " is " + java_class +
-                               ", but pabal runs no Java classes; use one of Kafka's own, from "
-                               "org.apache.kafka");
-            config.properties_[name] = java_class;
-            continue;
+            config.properties_[name] = security::trim(text);
+        } else if (review.verdict == Verdict::works) {
+            config.properties_[name] = text;
         }
-        const ConfigRow* row = wire::find_config(ConfigScope::broker, name);
-        if (!row) {
-            // ssl.protocol only chooses a Java class; a warning would suggest that TLS is missing.
-            if (warnings && name != "ssl.protocol")
-                warnings->push_back(wire::unknown_config(ConfigScope::broker, name).message);
-            continue;
-        }
-        if (const Status valid = validate_config(ResourceType::broker, name, text); !valid.ok()) {
-            // Kafka also takes host names here, which should not keep a broker from starting.
-            if (name != "max.connections.per.ip.overrides") return valid.error();
-            if (warnings) warnings->push_back(valid.error().message);
-            continue;
-        }
-        config.properties_[name] = text;
     }
     if (!config.is_set("node.id") && config.integer("broker.id") >= 0)
         config.properties_["node.id"] = config.text("broker.id");

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/exported.h"
 #include "base/ids.h"
 #include "base/result.h"
 #include "metadata/cluster_image.h"
@@ -35,12 +36,17 @@ struct QuorumVoter {
     std::uint16_t port = 0;
 };
 
+// The settings of a properties file that have no effect.
+struct IgnoredSettings {
+    std::vector<std::string> warnings;  // For those that change behaviour, and for unknown ones.
+    std::vector<std::string> harmless;  // The names of the others.
+};
+
 class BrokerConfig {
 public:
-    // Parses a properties file. Adds ignored settings (unknown ones, as in Kafka) to `warnings` if
-    // it is given. INVALID_CONFIG names the setting, its value, and what is expected.
-    static Result<BrokerConfig> parse(const std::map<std::string, std::string>& properties,
-                                      std::vector<std::string>* warnings = nullptr);
+    // Parses a properties file. INVALID_CONFIG names the setting, its value, and what is expected.
+    PABAL_EXPORTED static Result<BrokerConfig> parse(
+        const std::map<std::string, std::string>& properties, IgnoredSettings* ignored = nullptr);
 
     // Return the value in the properties file, or the default. `name` must be a broker setting of
     // that type. Integers of every width; milliseconds and bytes as in Kafka. A null text is "".

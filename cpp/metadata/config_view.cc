@@ -9,6 +9,8 @@
 #include "metadata/links.h"
 #include "metadata/metric_subscription.h"
 #include "metadata/share_settings.h"
+#include "metadata/tiers.h"
+#include "security/text.h"
 #include "wire/config_table.h"
 
 namespace pabal::metadata {
@@ -24,12 +26,13 @@ std::optional<std::string> find(const ConfigMap& settings, std::string_view name
 }
 
 // Converts a broker setting's value to the unit of the topic setting that uses it as default.
-std::string scaled(const std::string& text, std::int64_t factor) {
-    if (factor == 1) return text;
+std::string scaled(std::string_view text, std::int64_t factor) {
+    text = security::trim(text);
+    if (factor == 1) return std::string(text);
+    security::skip(&text, "+");
     std::int64_t value = 0;
-    const char* end = text.data() + text.size();
-    auto [rest, error] = std::from_chars(text.data(), end, value);
-    if (error != std::errc() || rest != end) return text;
+    const auto parsed = std::from_chars(text.data(), text.data() + text.size(), value);
+    ASSERT(parsed.ec == std::errc(), "settings in other units come from the validated file");
     if (value < 0) return "-1";
     if (value > INT64_MAX / factor) return std::to_string(INT64_MAX);
     return std::to_string(value * factor);
@@ -122,12 +125,12 @@ const ConfigRow& topic_row(std::string_view name) {
     return *row;
 }
 
-// Returns the default if the stored value is invalid. An older version of pabal, or Kafka, may have
-// accepted it.
+// Kafka, or an older version of pabal, may have stored a value that is invalid here.
+// Invariant: unknown-data-is-kept.
 template <class T>
-T parsed_or_default(const ConfigRow& row, const std::optional<std::string>& text) {
+T parsed_or_fallback(const ConfigRow& row, const std::optional<std::string>& text) {
     auto value = wire::parse_config(row, text.value_or(""));
-    if (!value.ok()) value = wire::parse_config(row, row.default_value.value_or(""));
+    if (!value.ok()) value = wire::parse_config(row, row.fallback);
     ASSERT(value.ok() && std::holds_alternative<T>(*value), "a setting is read as its type");
     return std::get<T>(std::move(*value));
 }
@@ -197,16 +200,16 @@ std::optional<std::string> ConfigView::broker_value(std::string_view name) const
 }
 
 std::int64_t ConfigView::broker_integer(std::string_view name) const {
-    return parsed_or_default<std::int64_t>(*wire::find_config(ConfigScope::broker, name),
-                                           broker_value(name));
+    return parsed_or_fallback<std::int64_t>(*wire::find_config(ConfigScope::broker, name),
+                                            broker_value(name));
 }
 double ConfigView::broker_number(std::string_view name) const {
-    return parsed_or_default<double>(*wire::find_config(ConfigScope::broker, name),
-                                     broker_value(name));
+    return parsed_or_fallback<double>(*wire::find_config(ConfigScope::broker, name),
+                                      broker_value(name));
 }
 bool ConfigView::broker_boolean(std::string_view name) const {
-    return parsed_or_default<bool>(*wire::find_config(ConfigScope::broker, name),
-                                   broker_value(name));
+    return parsed_or_fallback<bool>(*wire::find_config(ConfigScope::broker, name),
+                                    broker_value(name));
 }
 
 std::optional<std::string> ConfigView::topic_value(std::string_view topic,
@@ -224,30 +227,30 @@ std::optional<std::string> ConfigView::group_value(std::string_view group,
     const auto candidates =
         own_candidates(config_, image_, image_.config(ResourceType::group, group), *row);
     if (candidates.empty()) return std::nullopt;
-    return candidates.front().place.value;
+    return scaled(*candidates.front().place.value, 1);
 }
 
 std::int64_t ConfigView::group_integer(std::string_view group, std::string_view name) const {
-    return parsed_or_default<std::int64_t>(*wire::find_config(ConfigScope::group, name),
-                                           group_value(group, name));
+    return parsed_or_fallback<std::int64_t>(*wire::find_config(ConfigScope::group, name),
+                                            group_value(group, name));
 }
 bool ConfigView::group_boolean(std::string_view group, std::string_view name) const {
-    return parsed_or_default<bool>(*wire::find_config(ConfigScope::group, name),
-                                   group_value(group, name));
+    return parsed_or_fallback<bool>(*wire::find_config(ConfigScope::group, name),
+                                    group_value(group, name));
 }
 
 std::int64_t ConfigView::topic_integer(std::string_view topic, std::string_view name) const {
-    return parsed_or_default<std::int64_t>(topic_row(name), topic_value(topic, name));
+    return parsed_or_fallback<std::int64_t>(topic_row(name), topic_value(topic, name));
 }
 double ConfigView::topic_number(std::string_view topic, std::string_view name) const {
-    return parsed_or_default<double>(topic_row(name), topic_value(topic, name));
+    return parsed_or_fallback<double>(topic_row(name), topic_value(topic, name));
 }
 bool ConfigView::topic_boolean(std::string_view topic, std::string_view name) const {
-    return parsed_or_default<bool>(topic_row(name), topic_value(topic, name));
+    return parsed_or_fallback<bool>(topic_row(name), topic_value(topic, name));
 }
 std::vector<std::string> ConfigView::topic_list(std::string_view topic,
                                                 std::string_view name) const {
-    return parsed_or_default<std::vector<std::string>>(topic_row(name), topic_value(topic, name));
+    return parsed_or_fallback<std::vector<std::string>>(topic_row(name), topic_value(topic, name));
 }
 
 std::vector<EffectiveConfig> ConfigView::describe_topic(std::string_view topic) const {
@@ -256,6 +259,10 @@ std::vector<EffectiveConfig> ConfigView::describe_topic(std::string_view topic) 
 
 std::vector<EffectiveConfig> ConfigView::describe_topic_with(const ConfigMap& settings) const {
     auto configs = describe_own(config_, image_, settings, ConfigScope::topic);
+    if (is_tiered(settings)) {
+        const ConfigRow row = row_of(*wire::find_unused_config(ConfigScope::topic, tier_setting));
+        configs.push_back(effective(row, own_candidates(config_, image_, settings, row)));
+    }
     add_link_settings(settings, ConfigSource::topic, configs);
     return configs;
 }
@@ -312,7 +319,7 @@ Status ConfigView::validate_topic(const ConfigMap& settings) const {
     const auto value = [&](std::string_view name) {
         const ConfigRow& row = topic_row(name);
         const auto best = own_candidates(config_, image_, settings, row).front();
-        return parsed_or_default<std::int64_t>(row, scaled(*best.place.value, best.factor));
+        return parsed_or_fallback<std::int64_t>(row, scaled(*best.place.value, best.factor));
     };
     const std::int64_t least = value("min.compaction.lag.ms");
     const std::int64_t most = value("max.compaction.lag.ms");

@@ -55,12 +55,19 @@ inline constexpr std::array<SupportedFeature, 7> supported_features() {
              {"transaction.version", {0, transaction_version}}}};
 }
 
-// Returns the feature versions that a node registers. Levels of unsupported features that another
-// implementation finalized in this log are accepted, because nothing here uses them.
-std::map<std::string, VersionRange> features_for(const ClusterImage& image);
+// Returns 0 for a feature that is not listed above.
+std::int16_t highest_level_of(std::string_view feature);
+// Returns UNSUPPORTED_VERSION if the cluster has finalized a level that is not listed above.
+Status check_features(const ClusterImage& image);
+
+// Brokers register this feature too, which is never finalized. Unlike a tagged field, it survives
+// Kafka's controllers and snapshots.
+inline constexpr SupportedFeature pabal_feature{"pabal.version", {0, 1}};
+// Also true for pabal 0.3 and older. Invariant: kafka-is-an-older-pabal.
+bool may_be_kafka(const BrokerImage& broker);
 
 // Returns UNSUPPORTED_VERSION if the consumer group protocol is switched off. A cluster that is
-// older than group.version has the protocol.
+// older than group.version has the protocol, unless one of its brokers is that old too.
 Status check_group_feature(const ClusterImage& image);
 
 }  // namespace pabal::metadata

@@ -14,6 +14,11 @@ std::string MetaProperties::text() const {
            "\nversion=1\ncluster.id=" + cluster_id + "\n";
 }
 
+bool MetaProperties::is_of_zookeeper(std::string_view text) {
+    const auto lines = parse_properties(text);
+    return lines.ok() && lines->contains("broker.id") && !lines->contains("node.id");
+}
+
 Result<MetaProperties> MetaProperties::parse(std::string_view text) {
     const auto invalid = [](std::string what) {
         return Error{ErrorCode::invalid_config, std::move(what)};

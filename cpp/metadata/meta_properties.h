@@ -21,6 +21,8 @@ struct MetaProperties {
     std::string text() const;
     // INVALID_CONFIG describes what is wrong; the caller adds the path.
     static Result<MetaProperties> parse(std::string_view text);
+    // Returns whether a broker that used ZooKeeper has written the file.
+    static bool is_of_zookeeper(std::string_view text);
 };
 
 }  // namespace pabal::metadata

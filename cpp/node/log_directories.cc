@@ -7,6 +7,7 @@
 #include "io/disk_error.h"
 #include "metadata/meta_properties.h"
 #include "metadata/snapshot.h"
+#include "node/foreign_data.h"
 #include "node/node.h"
 #include "node/reserve.h"
 #include "raft/voters.h"
@@ -117,6 +118,12 @@ Result<Claimed> claim(io::Disk& disk, const std::string& path, const NodeOptions
         auto text = io::read_file(disk, file, 64 << 10);
         if (!text.ok()) return refuse(text.error());
         auto parsed = MetaProperties::parse(*text);
+        if (!parsed.ok() && MetaProperties::is_of_zookeeper(*text)) {
+            return refused(ErrorCode::invalid_config, path,
+                           "belongs to a cluster whose metadata is in ZooKeeper: migrate it to "
+                           "KRaft with Kafka 3.9; or use an empty volume or directory, and copy "
+                           "the topics that you need with pabal link");
+        }
         if (!parsed.ok()) {
             return refused(ErrorCode::invalid_config, path,
                            "has a meta.properties that cannot be used: " + parsed.error().message +
@@ -281,6 +288,7 @@ IoStatus write_snapshot_with_voters(io::Disk& disk, const std::string& folder,
 Result<LogDirectories> claim_log_directories(io::Disk& disk, const metadata::BrokerConfig& config,
                                              const NodeOptions& options, Prng random,
                                              WallTime now) {
+    PABAL_TRY(refuse_foreign_data(disk, config));
     std::vector<std::string> paths = config.log_directories();
     const std::string& metadata_path = config.metadata_log_directory();
     bool metadata_apart = std::find(paths.begin(), paths.end(), metadata_path) == paths.end();

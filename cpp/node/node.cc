@@ -22,6 +22,7 @@
 #include "node/broker_shard.h"
 #include "node/checked_clock.h"
 #include "node/health.h"
+#include "node/ineffective_settings.h"
 #include "node/log_directories.h"
 #include "node/reserve.h"
 #include "runtime/controller/controller.h"
@@ -36,36 +37,20 @@ namespace {
 
 // The time that stop() gives clients to read their last responses.
 constexpr Duration farewell = Duration::seconds(5);
-// The time that stop() gives the controller to move leaderships to other brokers.
-constexpr Duration handover = Duration::seconds(5);
+
+// Returns the time that stop() gives the controller to move leaderships to other brokers. Kafka's
+// brokers confirm that only with their next heartbeats.
+Duration handover_time(const metadata::ClusterImage& image) {
+    for (const auto& [id, broker] : image.brokers())
+        if (!broker.fenced && metadata::may_be_kafka(broker)) return Duration::seconds(20);
+    return Duration::seconds(5);
+}
 
 struct Bound {
     metadata::ListenerConfig config;
     std::unique_ptr<io::Listener> listener;
     metadata::Endpoint advertised;  // With the chosen port.
 };
-
-// Logs the settings of this node's file, and the features of the cluster, that have no effect.
-void log_ineffective(const metadata::BrokerConfig& config, const metadata::ClusterImage& image,
-                     const Logger& log) {
-    for (const std::string_view name :
-         {"auto.leader.rebalance.enable", "delete.topic.enable", "unclean.leader.election.enable",
-          "default.replication.factor", "num.partitions"}) {
-        if (!config.is_controller() && config.is_set(name))
-            log.info("the controllers need this setting in their files too", {{"setting", name}});
-    }
-    const auto in_sync = metadata::ConfigView(config, image).broker_integer("min.insync.replicas");
-    if (in_sync < config.integer("min.insync.replicas")) {
-        log.warning("a lower dynamic min.insync.replicas overrides the one in this node's file",
-                    {{"value", in_sync}});
-    }
-    auto supported = metadata::features_for(metadata::ClusterImage());
-    for (const auto& [name, level] : image.features()) {
-        if (level <= supported[name].max) continue;
-        log.warning("a feature level is too new for this version of pabal, and is ignored",
-                    {{"feature", name}, {"value", level}, {"supported", supported[name].max}});
-    }
-}
 
 io::Task<std::vector<std::pair<std::string, std::string>>> report_sick_brokers(
     const runtime::BrokerHealth* health) {
@@ -511,7 +496,7 @@ io::Task<void> Node::Parts::stop() {
     if (!first->context) co_return co_await release();
     if (lifecycle) {
         health->stop();
-        const Instant deadline = ports.clock.now() + handover;
+        const Instant deadline = ports.clock.now() + handover_time(*publisher->image());
         co_await lifecycle->shut_down(deadline);
     }
     log.info("stopping", {{"connections", first->connections->count()}});
@@ -603,6 +588,7 @@ io::Task<void> Node::Parts::tell_shards(std::shared_ptr<const metadata::ClusterD
         delta =
             std::make_shared<const metadata::ClusterDelta>(metadata::ClusterDelta::all_of(*image));
     }
+    log_unusable_settings(*delta, *image, log);
     lost_brokers->apply(*delta, *image);
     co_await first->partitions->apply(delta, image);
     co_await first->siblings.call_each(&BrokerShard::apply, delta, image);

@@ -53,10 +53,12 @@ struct ConfigRow {
     bool sensitive;                                 // The value is never shown.
     std::optional<std::string_view> default_value;  // pabal's default; nothing if it is null.
     std::optional<std::string_view> kafka_default;
+    std::string_view fallback;  // Replaces a stored value that cannot be used.
     std::optional<std::int64_t> min;
     std::optional<std::int64_t> max;
     std::optional<std::int64_t> also;           // Another allowed value, outside of these bounds.
     std::span<const std::string_view> allowed;  // Empty if all values are allowed.
+    bool is_set_of_words;                       // The list may be empty, or repeat an element.
     std::span<const ConfigSynonym> synonyms;    // In order of precedence.
     std::span<const RefusedValue> refused;
     std::optional<std::int64_t> sim_min;  // Lower bound of the simulator's random values.
@@ -69,6 +71,8 @@ struct UnusedConfig {
     ConfigScope scope;
     std::string_view name;
     UpdateMode update;  // Read-only if clients cannot set it.
+    std::string_view consequence;     // Of ignoring it; empty if it only tunes Kafka.
+    std::string_view harmless_value;  // With this value, there is no consequence.
 };
 
 using ConfigValue = std::variant<bool, std::int64_t, double, std::string, std::vector<std::string>>;

@@ -90,11 +90,11 @@ Result<ConfigValue> parse_list(const ConfigRow& row, std::string_view text) {
         text = comma == text.npos ? std::string_view() : trimmed(text.substr(comma + 1));
         if (word.empty()) return invalid(row, word, "a list must not have empty elements");
         PABAL_TRY(permitted(row, word));
-        if (std::ranges::find(words, word) != words.end())
+        if (std::ranges::find(words, word) != words.end() && !row.is_set_of_words)
             return invalid(row, word, "it is listed twice");
         words.emplace_back(word);
     }
-    if (words.empty() && !row.allowed.empty())
+    if (words.empty() && !row.allowed.empty() && !row.is_set_of_words)
         return invalid(row, text, "expected " + joined(row.allowed));
     return ConfigValue(std::move(words));
 }

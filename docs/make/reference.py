@@ -201,11 +201,18 @@ def _broker_settings() -> Iterator[str]:
         yield f"## {title}"
         yield _table(("Setting", "Default", "Description"), cells)
     yield "## Ignored settings"
-    yield "These settings of Kafka have no effect. Those of topics and groups are refused."
+    yield "A server warns of these settings. Clients cannot set those of topics and groups."
+    known = re.findall(r"^known (\w+) (\S+).*(?:\n  (?:unless \S+: )?(.*))?", table, re.MULTILINE)
+    by_consequence: dict[str, list[str]] = {}
+    for _, name, consequence in known:
+        by_consequence.setdefault(consequence, []).append(name)
+    cells = ((_code(names), text) for text, names in by_consequence.items() if text)
+    yield _table(("Setting", "Consequence"), cells)
+    yield "The others only tune Kafka, and share one line of the log."
     for title in scopes:
         scope = title.lower().removesuffix("s")
-        ignored = re.findall(rf"^known {scope} (\S+)", table, re.MULTILINE)
-        yield f"**{title}:** {_code(ignored)}."
+        harmless = [name for kind, name, text in known if kind == scope and not text]
+        yield f"**{title}:** {_code(harmless)}."
 
 
 def _config_row(row: config.Config, table: str) -> tuple[str, str, str]:

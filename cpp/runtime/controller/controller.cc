@@ -77,8 +77,7 @@ Result<std::vector<Record>> bootstrap_records(io::Disk& disk, const std::string&
 wire::BrokerRegistrationRequest registration_of(const metadata::BrokerConfig& config,
                                                 const std::string& cluster_id, Uuid incarnation,
                                                 const std::vector<metadata::Endpoint>& endpoints,
-                                                const std::vector<DirectoryId>& directories,
-                                                const ClusterImage& image) {
+                                                const std::vector<DirectoryId>& directories) {
     wire::BrokerRegistrationRequest request;
     request.broker_id = config.node_id();
     request.cluster_id = cluster_id;
@@ -86,8 +85,10 @@ wire::BrokerRegistrationRequest registration_of(const metadata::BrokerConfig& co
     for (const metadata::Endpoint& endpoint : endpoints)
         request.listeners.push_back(
             {endpoint.name, endpoint.host, endpoint.port, endpoint.security_protocol});
-    for (const auto& [name, range] : metadata::features_for(image))
-        request.features.push_back({name, range.min, range.max});
+    for (const auto& [name, range] : metadata::supported_features())
+        request.features.push_back({std::string(name), range.min, range.max});
+    const auto& [own_name, own_range] = metadata::pabal_feature;
+    request.features.push_back({std::string(own_name), own_range.min, own_range.max});
     request.rack = config.value("broker.rack");
     request.log_dirs = directories;
     return request;
@@ -217,8 +218,8 @@ Status Controller::register_controller() {
     for (const metadata::Endpoint& endpoint : options_.controller_endpoints)
         record.end_points.push_back(
             {endpoint.name, endpoint.host, endpoint.port, endpoint.security_protocol});
-    for (const auto& [name, range] : metadata::features_for(state_->head))
-        record.features.push_back({name, range.min, range.max});
+    for (const auto& [name, range] : metadata::supported_features())
+        record.features.push_back({std::string(name), range.min, range.max});
     return submit({record});
 }
 
@@ -226,7 +227,7 @@ Status Controller::register_local_broker(const std::vector<metadata::Endpoint>& 
                                          const std::vector<DirectoryId>& directories,
                                          BrokerEpoch previous_epoch) {
     wire::BrokerRegistrationRequest request = registration_of(
-        config_, options_.cluster_id, options_.incarnation, endpoints, directories, state_->head);
+        config_, options_.cluster_id, options_.incarnation, endpoints, directories);
     request.previous_broker_epoch = previous_epoch;
     const bool lost_its_end = controller::lost_its_end(request, state_->head);
     auto outcome = controller::register_broker(request, controller::Predecessor::is_replaced,

@@ -105,8 +105,7 @@ struct ControllerOptions {
 wire::BrokerRegistrationRequest registration_of(const metadata::BrokerConfig& config,
                                                 const std::string& cluster_id, Uuid incarnation,
                                                 const std::vector<metadata::Endpoint>& endpoints,
-                                                const std::vector<DirectoryId>& directories,
-                                                const metadata::ClusterImage& image);
+                                                const std::vector<DirectoryId>& directories);
 
 class Controller {
 public:

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "controller/directories.h"
 #include "metadata/cordon.h"
+#include "metadata/features.h"
 #include "runtime/controller/node_time.h"
 #include "wire/broker_registration.h"
 
@@ -121,7 +122,7 @@ wire::BrokerRegistrationRequest BrokerLifecycle::registration() const {
         if (!failed_directories_.contains(directory)) directories.push_back(directory);
     wire::BrokerRegistrationRequest request =
         registration_of(*config_, options_.cluster_id, options_.incarnation, options_.endpoints,
-                        directories, *publisher_->image());
+                        directories);
     request.previous_broker_epoch = options_.previous_epoch;
     return request;
 }
@@ -162,6 +163,8 @@ io::Task<Status> BrokerLifecycle::register_broker() {
                 why +=
                     "; its directories were formatted for another cluster than that of "
                     "controller.quorum.voters";
+            if (const Status known = metadata::check_features(*publisher_->image()); !known.ok())
+                why += "; " + known.error().message;
             co_return Error{code, why};
         }
         const bool duplicate = code == ErrorCode::duplicate_broker_registration;

@@ -55,8 +55,8 @@ io::Task<void> ControllerRegistration::run() {
             for (const metadata::Endpoint& endpoint : options_.controller_endpoints)
                 request.listeners.push_back(
                     {endpoint.name, endpoint.host, endpoint.port, endpoint.security_protocol});
-            for (const auto& [name, range] : metadata::features_for(*publisher_->image()))
-                request.features.push_back({name, range.min, range.max});
+            for (const auto& [name, range] : metadata::supported_features())
+                request.features.push_back({std::string(name), range.min, range.max});
             const Instant deadline = clock_->now() + Duration::seconds(10);
             auto response = co_await link_->call<wire::ControllerRegistrationResponse>(
                 std::move(request), deadline);

@@ -21,6 +21,10 @@ constexpr std::int64_t step_bytes = 1 << 20;
 // The wait may be in vain: a follower may have truncated the records.
 constexpr Duration longest_flush = Duration::seconds(30);
 
+bool is_switched_off(const metadata::BrokerConfig& config, const metadata::ClusterImage& image) {
+    return metadata::ConfigView(config, image).broker_integer("log.cleaner.threads") == 0;
+}
+
 }  // namespace
 
 struct Cleaner::Work {
@@ -127,6 +131,7 @@ io::Task<void> Cleaner::run() {
         const auto pause = backoff();
         const bool slept = co_await storage_->background.policy_sleep(pause);
         if (!slept) break;
+        if (is_switched_off(*config_, *context_->image)) continue;
         std::vector<bool> finished(siblings.count());
         while (std::find(finished.begin(), finished.end(), false) != finished.end()) {
             for (io::ShardId shard = 0; shard < siblings.count(); ++shard) {

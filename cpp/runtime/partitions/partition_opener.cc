@@ -189,7 +189,7 @@ io::Task<void> PartitionOpener::reopen(std::shared_ptr<Partition> partition,
     pass.leave();
     const auto wanted = [&] {
         return !storage_->background.stopping() && !partition->deleted() &&
-               partition->directory()->online();
+               partition->directory()->online() && !partition->config()->is_tiered;
     };
     while (wanted()) {
         opening.config = partition->config();

@@ -181,6 +181,7 @@ private:
 
     // --- partitions_metadata.cc
     void place(Update* update);
+    void withdraw_tiered(const std::string& topic, TopicPartition id);
     log::LogCheckpoint checkpoint_of(const TopicPartition& id, const NamedPartition& name,
                                      const metadata::PartitionImage& image,
                                      const LogDirectory* found) const;

@@ -8,6 +8,7 @@
 #include "controller/similar_topics.h"
 #include "metadata/broker_config.h"
 #include "metadata/cordon.h"
+#include "metadata/tiers.h"
 #include "runtime/partitions/deleted_replicas.h"
 #include "runtime/partitions/directory_moves.h"
 #include "runtime/partitions/partitions.h"
@@ -60,7 +61,8 @@ struct Partitions::Update {
     std::shared_ptr<const metadata::ClusterDelta> delta;
     std::shared_ptr<const metadata::ClusterImage> image;
     std::map<TopicPartition, Placement> placements;
-    std::set<TopicPartition> absent;  // Placed partitions that wait for their disk, without a log.
+    // Placed partitions that get no log, because they wait for their disk or are tiered.
+    std::set<TopicPartition> absent;
 };
 
 io::Task<void> Partitions::apply(std::shared_ptr<const metadata::ClusterDelta> delta,
@@ -110,6 +112,11 @@ void Partitions::place(Update* update) {
             Placement& placement = update->placements[id] = placer_.place(
                 name, *image, found, siblings_.count(), left_counts[image->replicas.front()]--);
             const LogDirectory& directory = *log_directories()[placement.directory];
+            if (metadata::is_tiered(*update->image, topic->name)) {
+                withdraw_tiered(topic->name, id);
+                update->absent.insert(id);
+                continue;
+            }
             if (!found && directory.online() &&
                 awaits_its_disk(*image, *config_, storage_.directories)) {
                 storage_.log->error(
@@ -132,6 +139,15 @@ void Partitions::place(Update* update) {
             if (kept) kept->restore(&placement);
         }
     }
+}
+
+// Invariant: unknown-data-is-kept.
+void Partitions::withdraw_tiered(const std::string& topic, TopicPartition id) {
+    storage_.log->error(
+        "a topic uses tiered storage, which pabal lacks, so this replica stays offline. Move it to "
+        "a broker that runs Kafka, or run Kafka here again",
+        {{"topic", topic}, {"partition", id.partition}});
+    assign_directory(id, lost_directory());
 }
 
 // `found` is the directory that has the partition's folder, or null.
@@ -247,7 +263,12 @@ void Partitions::reconfigure(const metadata::ClusterDelta& delta,
     const auto update = [&](Topic* topic) {
         topic->config = config_of(image, topic->name());
         for (const auto& partition : topic->partitions) {
-            if (partition) partition->set_config(topic->config);
+            if (!partition) continue;
+            if (partition->log() && topic->config->is_tiered) {
+                const auto closed = partition->shut();
+                withdraw_tiered(topic->name(), partition->id());
+            }
+            partition->set_config(topic->config);
         }
     };
     const bool broker_changed = std::any_of(

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "metadata/broker_config.h"
+#include "metadata/tiers.h"
 
 namespace pabal::runtime {
 namespace {
@@ -97,6 +98,7 @@ TopicConfig make_topic_config(const metadata::ConfigView& view, std::string_view
         throttled(view.topic_list(topic, "leader.replication.throttled.replicas"));
     config.throttled_followers =
         throttled(view.topic_list(topic, "follower.replication.throttled.replicas"));
+    config.is_tiered = metadata::is_tiered(view.image(), topic);
     config.link = metadata::TopicLink::of(view.image(), topic);
     log.linked = !config.link.name.empty();
     // A copy follows the start of its source, whose settings it may not know yet.

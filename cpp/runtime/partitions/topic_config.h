@@ -36,6 +36,7 @@ struct TopicConfig {
     record::ValidationRules rules;
     std::int32_t min_in_sync_replicas = 1;
     bool allows_unclean_election = false;
+    bool is_tiered = false;  // Then its logs stay closed.
     ThrottledReplicas throttled_leaders;
     ThrottledReplicas throttled_followers;
     metadata::TopicLink link;

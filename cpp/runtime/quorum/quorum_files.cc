@@ -73,6 +73,11 @@ IoResult<QuorumFiles::StoredState> QuorumFiles::read_state() const {
     return StoredState{std::nullopt, path + " is damaged: " + state.error().message};
 }
 
+bool QuorumFiles::is_from_kafka() const {
+    const auto text = io::read_file(*disk_, state_path(), state_limit_bytes);
+    return text.ok() && text->find(state_checksum_field) == std::string::npos;
+}
+
 IoStatus QuorumFiles::write_state(const raft::QuorumState& state) const {
     std::string text = state.text();
     text.pop_back();

@@ -45,6 +45,8 @@ public:
         std::string damage;
     };
     IoResult<StoredState> read_state() const;
+    // Returns whether Kafka was the last to run on the directory.
+    bool is_from_kafka() const;
     // The new state is durable once the caller has synced the directory.
     IoStatus write_state(const raft::QuorumState& state) const;
     // Creates or removes the marker, durably.

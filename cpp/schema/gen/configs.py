@@ -33,12 +33,23 @@ class ConfigRow:
     high: int | None = None
     also: int | None = None
     allowed: list = field(default_factory=list)
+    is_set_of_words: bool = False
+    fallback: str | None = None
     update: str = "read-only"
     synonyms: list = field(default_factory=list)  # (name, factor)
     sensitive: bool = False
     sim: tuple | None = None
     refused: list = field(default_factory=list)  # (value, reason)
     doc: str = ""
+
+
+@dataclass
+class Ignored:
+    """What is known of a setting without effect."""
+
+    update: str
+    consequence: str = ""
+    harmless_value: str = ""
 
 
 def bounds(word):
@@ -69,8 +80,11 @@ def read_row(words):
             row.sensitive = True
         elif word == "also":
             row.also = int(words.pop(0))
-        elif word == "one-of":
+        elif word in ("one-of", "any-of"):
             row.allowed = words.pop(0).split("|")
+            row.is_set_of_words = word == "any-of"
+        elif word == "fallback":
+            row.fallback = words.pop(0).strip('"')
         elif word == "sim":
             row.sim = tuple(bounds(words.pop(0)))
         elif word == "from":
@@ -83,12 +97,16 @@ def read_row(words):
 
 
 def read(path):
-    """Returns the rows, and the `known` settings as (scope, name, update)."""
+    """Returns the rows, and the `known` settings as (scope, name, Ignored)."""
     found, known = [], []
     for number, line in rows(path):
         words = line.split()
         try:
-            if line.startswith(" "):
+            if line.startswith(" ") and known:  # These rows come last.
+                ignored = known[-1][2]
+                parts = re.fullmatch(r"(?:unless (\S+): )?(.*)", line.strip())
+                ignored.harmless_value, ignored.consequence = parts.groups("")
+            elif line.startswith(" "):
                 row, sentence = found[-1], line.strip()
                 own = re.match(r"(ours|refused) (\S+): (.*)", sentence)
                 if own and own[1] == "ours":
@@ -98,7 +116,8 @@ def read(path):
                 else:
                     row.doc = f"{row.doc} {sentence}".strip()
             elif words[0] == "known" and words[1] in SCOPES:
-                known.append((words[1], words[2], UPDATES[(words[3:] or ["read-only"])[0]]))
+                update = UPDATES[(words[3:] or ["read-only"])[0]]
+                known.append((words[1], words[2], Ignored(update)))
             elif words[0] in SCOPES:
                 found.append(read_row(words))
             else:
@@ -158,6 +177,7 @@ def source(found, known):
                 spans[what] = f"{what}_{index}"
                 arrays.append(array(kind, spans[what], items))
         ours = our_default(row)
+        fallback = (ours or "") if row.fallback is None else row.fallback
         sim = row.sim or (None, None)
         lines.append(
             f'    {{.name = "{row.name}",\n'
@@ -168,17 +188,21 @@ def source(found, known):
             f"     .sensitive = {str(row.sensitive).lower()},\n"
             f"     .default_value = {text_or_null(ours)},\n"
             f"     .kafka_default = {text_or_null(row.default)},\n"
+            f"     .fallback = {cpp_string(fallback)},\n"
             f"     .min = {optional(row.low)},\n     .max = {optional(row.high)},\n"
             f"     .also = {optional(row.also)},\n"
-            f"     .allowed = {spans['allowed']},\n     .synonyms = {spans['synonyms']},\n"
+            f"     .allowed = {spans['allowed']},\n"
+            f"     .is_set_of_words = {str(row.is_set_of_words).lower()},\n"
+            f"     .synonyms = {spans['synonyms']},\n"
             f"     .refused = {spans['refused']},\n"
             f"     .sim_min = {optional(sim[0])},\n     .sim_max = {optional(sim[1])},\n"
             f"     .doc = {cpp_string(row.doc)},\n"
             f"     .reason = {cpp_string(row.reason)}}},"
         )
     unused = "\n".join(
-        f'    {{ConfigScope::{scope}, "{name}", UpdateMode::{update}}},'
-        for scope, name, update in sorted(known)
+        f'    {{ConfigScope::{scope}, "{name}", UpdateMode::{ignored.update}, '
+        f"{cpp_string(ignored.consequence)}, {cpp_string(ignored.harmless_value)}}},"
+        for scope, name, ignored in sorted(known)
     )
     array_text = "\n".join(arrays)
     row_text = "\n".join(lines)

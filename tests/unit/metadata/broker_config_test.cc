@@ -105,12 +105,13 @@ TEST(BrokerConfig, errors_explain_how_to_fix_them) {
 }
 
 TEST(BrokerConfig, warns_of_settings_without_effect) {
-    std::vector<std::string> warnings;
+    IgnoredSettings ignored;
     auto config = BrokerConfig::parse(with({{"num.network.threads", "3"}, {"num.partition", "3"}}),
-                                      &warnings);
+                                      &ignored);
     ASSERT_TRUE(config.ok());
-    ASSERT_EQ(warnings.size(), 2u);
-    EXPECT_NE(warnings[1].find("num.partitions"), std::string::npos) << warnings[1];
+    EXPECT_EQ(ignored.harmless, std::vector<std::string>{"num.network.threads"});
+    ASSERT_EQ(ignored.warnings.size(), 1u);
+    EXPECT_NE(ignored.warnings[0].find("num.partitions"), std::string::npos);
 }
 
 TEST(ConfigView, topic_settings_fall_back_to_broker_settings) {

@@ -13,10 +13,9 @@ from typing import IO, NamedTuple, NoReturn
 
 from pabal import _core
 from pabal._base.programs import native_program
-from pabal._base.properties import list_items, properties_text, read_properties
+from pabal._base.properties import properties_text, read_properties
 from pabal.command.container.defaults import QUORUM_SETTINGS, check_single_broker, with_defaults
 from pabal.command.container.variables import property_name, translate
-from pabal.command.kafka.server_files import identity_of
 from pabal.errors import PabalError
 
 __all__ = ["Setup", "become_server", "setup_from"]
@@ -69,7 +68,7 @@ def setup_from(environment: Mapping[str, str], from_file: Mapping[str, str]) -> 
     elif {"node.id", "broker.id"} & set(properties) and not properties.get("process.roles"):
         warnings.append("KAFKA_PROCESS_ROLES is not set: this broker cannot join others")
     unused += [name for name in environment if name.startswith(("CONFLUENT_", "JMX_"))]
-    warnings += [f"ignoring {variable}{_suggestion(variable)}" for variable in sorted(unused)]
+    warnings += [f"ignoring {name}{_remark(name, environment[name])}" for name in sorted(unused)]
     return Setup(with_defaults(properties), arguments, warnings)
 
 
@@ -88,7 +87,6 @@ def become_server(
     arguments = [word for word in arguments if word.partition("=")[0] not in given]
     for warning in warnings:
         print(f"pabal: warning: {warning}", file=sys.stderr, flush=True)
-    _refuse_zookeeper_data(properties)
     if ready_url_file:
         address = properties[_METRICS] = properties.get(_METRICS) or _free_address()
         local = re.sub(r"^(0\.0\.0\.0)?:", "127.0.0.1:", address).replace("[::]", "[::1]")
@@ -106,27 +104,16 @@ def become_server(
         )
 
 
-def _refuse_zookeeper_data(properties: Mapping[str, str]) -> None:
-    """Compose keeps a service's volumes when its image changes, so this is easy to run into."""
-    for directory in list_items(properties.get("log.dirs") or properties["log.dir"]):
-        try:
-            identity = identity_of(Path(directory)) or {}
-        except (OSError, ValueError):
-            continue  # The server reports a failed disk, and may run without it.
-        if identity.get("version") == "0":
-            raise PabalError(
-                f"log directory {directory} belongs to a cluster whose metadata is in ZooKeeper: "
-                "use an empty volume, and copy the topics that you need with pabal link"
-            )
-
-
 def _is_about_logins(name: str) -> bool:
     return bool(re.search("ssl|tls|sasl|jaas|password|security.protocol(?!.map)", name.lower()))
 
 
-def _suggestion(variable: str) -> str:
-    problem = _core.unknown_setting(property_name(variable)) or ""
-    return "".join(problem.partition("; did you mean")[1:])
+def _remark(variable: str, value: str) -> str:
+    """Returns the name that may have been meant, or the consequence of ignoring the setting."""
+    name = property_name(variable)
+    if problem := _core.unknown_setting(name):
+        return "".join(problem.partition("; did you mean")[1:])
+    return _core.review_file_setting(name, os.fsencode(value))[1].partition(" is ignored")[2]
 
 
 def _free_address() -> str:
