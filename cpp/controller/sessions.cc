@@ -1,8 +1,14 @@
 #include "controller/sessions.h"
 
-#include "metadata/cluster_image.h"
+#include "metadata/broker_config.h"
+#include "metadata/features.h"
 
 namespace pabal::controller {
+
+Sessions::Sessions(const metadata::BrokerConfig& config)
+    : Sessions(Duration::milliseconds(config.integer("broker.session.timeout.ms"))) {
+    if (!config.is_set("broker.session.timeout.ms")) kafka_timeout_ = Duration::seconds(9);
+}
 
 void Sessions::begin(const metadata::ClusterImage& image, Instant now) {
     sessions_.clear();
@@ -71,7 +77,8 @@ std::vector<BrokerId> Sessions::elapsed(const metadata::ClusterImage& image, Ins
     std::vector<BrokerId> ended;
     for (auto session = sessions_.begin(); session != sessions_.end();) {
         const metadata::BrokerImage* broker = image.broker(session->first);
-        if (now - session->second.last_spoke <= timeout_) {
+        const bool may_be_kafka = broker && metadata::may_be_kafka(*broker);
+        if (now - session->second.last_spoke <= (may_be_kafka ? kafka_timeout_ : timeout_)) {
             ++session;
             continue;
         }

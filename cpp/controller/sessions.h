@@ -15,6 +15,7 @@
 #include "base/time.h"
 
 namespace pabal::metadata {
+class BrokerConfig;
 class ClusterImage;
 }
 
@@ -22,7 +23,9 @@ namespace pabal::controller {
 
 class Sessions {
 public:
-    explicit Sessions(Duration timeout) : timeout_(timeout) {}
+    explicit Sessions(Duration timeout) : timeout_(timeout), kafka_timeout_(timeout) {}
+    // Unless the timeout is set, Kafka's brokers get Kafka's default: their heartbeats are rarer.
+    explicit Sessions(const metadata::BrokerConfig& config);
 
     // Starts when this controller becomes active: every unfenced broker of `image` gets a session
     // without a connection.
@@ -61,6 +64,7 @@ private:
         std::optional<Offset> shutdown_offset;
     };
     Duration timeout_;
+    Duration kafka_timeout_;
     std::map<BrokerId, Session> sessions_;
     std::optional<Instant> last_tick_;
 };

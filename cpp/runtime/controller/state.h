@@ -26,7 +26,7 @@ struct Controller::Waiter {
 struct Controller::State {
     State(const metadata::BrokerConfig& config, Prng chance, const ControllerOptions& options)
         : topics(config, chance.fork("topics"), options.ignores_case),
-          sessions(Duration::milliseconds(config.integer("broker.session.timeout.ms"))),
+          sessions(config),
           sick_brokers(&config, options.counts_relapses),
           random(chance.fork("reassignments")),
           tokens(config, chance.fork("tokens")),

@@ -135,6 +135,13 @@ io::Task<IoResult<BrokerId>> Healer::find_source(log::Damage damage) {
 
 IoError Healer::no_copy(Offset first, const Supply& supply) const {
     if (supply.kind == Supply::Kind::unreachable) return {0, "a replica does not answer"};
+    if (supply.kind == Supply::Kind::unknown) {
+        return {0,
+                fmt::format("another replica may have offsets {} to {}, but it runs Kafka or an "
+                            "older pabal, which sends no repairs; stop this broker, so that "
+                            "the other one leads, and move {} out of the log directory",
+                            first.value(), supply.end.value() - 1, partition_->log()->directory())};
+    }
     return {0, fmt::format("no running replica has offsets {} to {}; start one that has them, "
                            "restore the file, or drop them with pabal cluster give-up {} {}",
                            first.value(), supply.end.value() - 1, partition_->topic_name(),
@@ -175,7 +182,7 @@ io::Task<IoStatus> Healer::fill(log::SegmentRewrite* rewrite, BrokerId preferred
         if (supply.kind == Supply::Kind::found && supply.batches.empty()) {
             rewrite->skip_to(supply.end);
         } else if (!rewrite->accepts(supply.batches)) {
-            if (supply.kind == Supply::Kind::unreachable || !partition_->gives_up(first))
+            if (supply.kind > Supply::Kind::lacking || !partition_->gives_up(first))
                 co_return no_copy(first, supply);
             const Offset end = std::min(supply.end, *partition_->gives_up(first));
             partition_->logger().warning("giving up damaged records, as an operator has asked",
@@ -235,7 +242,10 @@ io::Task<Healer::Supply> Healer::ask(BrokerId replica, Offset first, Offset end)
         supply.kind = Supply::Kind::unreachable;
         co_return supply;
     }
-    if (response->responses.empty() || response->responses[0].partitions.empty()) co_return supply;
+    if (response->responses.empty() || response->responses[0].partitions.empty()) {
+        supply.kind = Supply::Kind::unknown;
+        co_return supply;
+    }
     const auto& answer = response->responses[0].partitions[0];
     if (answer.error_code == ErrorCode::none) {
         supply.kind = Supply::Kind::found;

@@ -37,7 +37,8 @@ private:
     };
     // The first batches of a range, or why there are none.
     struct Supply {
-        enum class Kind : std::uint8_t { found, lacking, unreachable };
+        // `unknown`: the replica does not understand the request, and may have the batches.
+        enum class Kind : std::uint8_t { found, lacking, unknown, unreachable };
         Kind kind = Kind::lacking;
         Bytes batches;  // Empty if compaction has removed the range.
         Offset end;     // Of the range, or of the part that is lacking.

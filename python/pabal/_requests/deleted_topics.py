@@ -14,6 +14,7 @@ from pabal import errors
 from pabal._base.ids import id_bytes, id_text
 from pabal._requests import cluster, configs, replicas, topics
 from pabal._requests.client import Client
+from pabal._requests.kafka_nodes import why_mixed
 from pabal._requests.results import Message
 from pabal._requests.sending import Api, attempts, send
 from pabal.descriptions import DeletedTopic
@@ -49,6 +50,8 @@ def undelete(
     copies = replicas.kept_copies(unused)
     deleted = dict(zip(copies, replicas.deleted_topics(unused), strict=True))
     key = _chosen(deleted, name, topic_id)
+    if refusal := why_mixed(client, "an undeletion"):
+        raise errors.UnsupportedVersionError(refusal)
     topic, own = deleted[key], copies[key]
     partitions: list[dict[int, Message]] = [{} for _ in range(topic.partition_count)]
     for note in own:

@@ -11,6 +11,7 @@ from pabal._base.notices import warn
 from pabal._base.real_time import since_1970
 from pabal._requests import Client, configs, group_offsets, transactions
 from pabal._requests.configs import RESTORE_LINK
+from pabal._requests.kafka_nodes import why_mixed
 from pabal._requests.results import Message
 from pabal.backups.manifest import Manifest, Position, SavedGroup, SavedTopic
 from pabal.backups.reports import BackupError, names_of
@@ -48,9 +49,12 @@ class Target:
         # A broker that is down may mistake a deleted topic's log for that of the restored topic.
         if down := [str(broker.id) for broker in self._brokers if broker.is_fenced]:
             raise BackupError(f"broker {names_of(down)} is down: start or unregister it first")
-        first = [str(self._brokers[0].id)]
-        if not configs.values(self._client, "broker", first, [configs.LINK_STATUS]).one():
+        ids = [str(broker.id) for broker in self._brokers]
+        statuses = configs.values(self._client, "broker", ids, [configs.LINK_STATUS]).all()
+        if not any(statuses.values()):
             raise BackupError("only pabal's brokers can restore records with their offsets")
+        if refusal := why_mixed(self._client, "a restore"):
+            raise BackupError(refusal)
         if taken := self._manifest.topics.keys() & existing:
             found = configs.values(self._client, "topic", taken, [_LINK, _STATE]).found
             restoring = {_LINK: RESTORE_LINK, _STATE: "paused"}

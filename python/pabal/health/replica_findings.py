@@ -94,7 +94,7 @@ def _way_to_a_leader(partition: TopicPartition, layout: Layout, logs: Logs) -> s
 def of_replicas(layout: Layout, disks: Disks) -> Iterator[Finding]:
     """Yield what the brokers report about their own replicas."""
     damaged = [
-        _damaged(partition, layout, logs)
+        _damaged(partition, layout, logs, disks.sizes.get(partition, {}).keys() - logs.keys())
         for partition, logs in disks.logs.items()
         if any(log.damage for log in logs.values()) and partition in layout.leaders
     ]
@@ -108,7 +108,8 @@ def of_replicas(layout: Layout, disks: Disks) -> Iterator[Finding]:
         yield from _of_broker(broker, own, layout)
 
 
-def _damaged(partition: TopicPartition, layout: Layout, logs: Logs) -> Finding:
+def _damaged(partition: TopicPartition, layout: Layout, logs: Logs, kafkas: set[int]) -> Finding:
+    """``kafkas`` are the brokers that report the size of their replica, but not its condition."""
     damage = [(broker, span) for broker, log in logs.items() for span in log.damage]
     lost = [(broker, span) for broker, span in damage if not _has_copy(span, logs.values())]
     broker, span = (lost or damage)[0]
@@ -117,6 +118,12 @@ def _damaged(partition: TopicPartition, layout: Layout, logs: Logs) -> Finding:
     command = f"pabal cluster give-up {partition.topic} {partition.partition}"
     if not lost:
         advice = "The broker copies these records from another replica: keep the others running."
+    elif kafkas:
+        advice = (
+            f"Kafka or an older pabal on {_brokers(kafkas)} may have these records, but sends no "
+            f"repairs. Stop broker {broker}; once another broker leads, move the folder "
+            f"{_name(partition)} out of its log directory and start it again."
+        )
     elif absent := _replicas(partition, layout) - logs.keys():
         advice = (
             f"Start {_brokers(absent)} with the old data, which may include these records. If "

@@ -13,6 +13,7 @@ from pabal._base.arguments import GroupName, TopicName, items, text
 from pabal._base.real_time import monotonic
 from pabal._client.client_config import bootstrap_text
 from pabal._client.client_security import broker_settings
+from pabal._requests.kafka_nodes import why_mixed
 from pabal.errors import InvalidRegularExpressionError
 from pabal.links.broker_status import Survey, survey
 from pabal.links.session import Changes, LinkError, Session, listed
@@ -136,6 +137,8 @@ def new_link(session: Session, name: str, settings: Changes) -> Iterator[Survey]
     """
     if not survey(session).is_pabal:
         raise LinkError("only a pabal cluster can be the copy of a link; this one has no links")
+    if refusal := why_mixed(session.admin, "a link"):
+        raise LinkError(refusal)
     if "cluster.id" in (earlier := session.links().get(name, {})):
         raise LinkError(f"the cluster already has a link {name}: choose another name")
     if earlier:  # Of a run that was killed.

@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from pabal import _core, _requests
 from pabal._base.arguments import LOG_END, LOG_START
 from pabal._base.real_time import since_1970
+from pabal._requests.kafka_nodes import why_mixed
 from pabal.descriptions import TopicPartition
 from pabal.errors import UnknownTopicOrPartitionError
 from pabal.links import memos
@@ -160,6 +161,8 @@ class WayBack:
         """Turn the topics, and return the old source's link, which gets the settings ``home``."""
         if not self._is_pabal:
             raise LinkError("the old source is not a pabal cluster, so it cannot become a copy")
+        if refusal := why_mixed(self.old.admin, "a link to the old source"):
+            raise LinkError(refusal)
         self._check_epochs()
         if not may_lose:
             refuse_loss(save(self.lost_records(), None), _LOSS)

@@ -17,6 +17,7 @@ from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address
 from pabal._base.notices import warn
 from pabal._base.real_time import monotonic
+from pabal._requests.kafka_nodes import why_mixed
 from pabal.errors import PabalError
 from pabal.links import switching
 from pabal.links.access import FOLLOWS_ACLS, copy_acls
@@ -413,6 +414,8 @@ class Link(Connected):
                         "the source is not a pabal cluster and cannot be sealed: stop its writers, "
                         "and say so with writers_stopped"
                     )
+                if refusal := why_mixed(source.admin, "sealing the source"):
+                    raise LinkError(f"{refusal}, or stop the writers and pass writers_stopped")
             if dry_run:
                 if stopped:
                     before = await_sync(session, self.name, names)

@@ -14,7 +14,7 @@ from pabal import errors
 from pabal.descriptions import ConfigEntry
 from pabal.internal_topics.clients import Clients
 from pabal.queues import dead_letters
-from pabal.queues.setting_names import COPIES, DEAD_LETTER_TOPIC, DEFAULTS, DELAY
+from pabal.queues.setting_names import COPIES, DEAD_LETTER_TOPIC, DEFAULTS, DELAY, is_pabals
 
 _NOTHING = "nothing"  # Unlike an empty list, it says that a queue has set the group up.
 _NO_DELAY = "retries failed jobs at once, without a delay"
@@ -35,13 +35,24 @@ def listing(values: Mapping[str, str]) -> str:
 
 
 def give(
-    clients: Clients, group: str, topics: Collection[str], chosen: Collection[str]
+    clients: Clients,
+    group: str,
+    topics: Collection[str],
+    chosen: Collection[str],
+    *,
+    is_mixed: bool = False,
 ) -> dict[str, str]:
     """Give a new group the defaults for what is not ``chosen``, and return the changed settings.
 
     A default that the brokers or the user's rights do not allow is left out with a warning.
+    While some nodes run Kafka, the group gets only Kafka's settings.
     """
-    entries = clients.admin.describe_configs("group", group)
+
+    def describe() -> dict[str, ConfigEntry]:
+        found = clients.admin.describe_configs("group", group)
+        return {name: found[name] for name in found if not (is_mixed and is_pabals(name))}
+
+    entries = describe()
     if DEFAULTS in entries and entries[DEFAULTS].value:
         return {}
     lacks = {DELAY: _NO_DELAY, DEAD_LETTER_TOPIC: _NO_LETTERS}
@@ -51,7 +62,7 @@ def give(
     try:
         values = _possible(clients, group, topics, entries, lacks)
         if DEAD_LETTER_TOPIC in values:  # Another worker may have set the group up meanwhile.
-            entries = clients.admin.describe_configs("group", group)
+            entries = describe()
             values = {name: value for name, value in values.items() if _is_free(entries, name)}
         if DEFAULTS in entries and _is_free(entries, DEFAULTS):
             values[DEFAULTS] = listing(values)

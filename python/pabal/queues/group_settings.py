@@ -18,6 +18,8 @@ from pabal._base.arguments import INT32, address_text, text, topic_name, whole
 from pabal._base.duration import Duration
 from pabal._base.real_time import retry
 from pabal._client.client_config import CONSUMER, bootstrap_protocol, checked_value
+from pabal._requests.kafka_nodes import lacking_group_setting
+from pabal.admin import client_of
 from pabal.descriptions import ConfigEntry
 from pabal.internal_topics.clients import Clients
 from pabal.queues import dead_letters, defaults
@@ -34,6 +36,7 @@ from pabal.queues.setting_names import (
     RETRIES,
     START,
     TRIES,
+    is_pabals,
 )
 
 _OFF = ("", "none")  # Values that ask for nothing, and that brokers without the setting fulfil.
@@ -132,6 +135,7 @@ def agree(
     values = {name: entry.value or "" for name, entry in entries.items()}
     _check_tries(group, wishes, entries)
     missing = _missing(group, wishes, entries)
+    kafka = _kafka_node(clients, group, entries, missing, is_new)
     if is_new and START not in wishes and not _is_set(entries[START]):
         missing[START] = Wish("earliest", "a new queue")
     if topic := wishes.get(DEAD_LETTER_TOPIC, Wish("", "")).value:
@@ -148,7 +152,7 @@ def agree(
             _log.warning(
                 "%s sets %s=%s for all workers of %s", wish.argument, name, wish.value, group
             )
-    given = defaults.give(clients, group, topics, wishes) if is_new else {}
+    given = defaults.give(clients, group, topics, wishes, is_mixed=bool(kafka)) if is_new else {}
     values |= given
     if is_new or changes:
         _await_brokers(
@@ -185,6 +189,26 @@ def _is_new(clients: Clients, group: str) -> bool:
             f"group {group} is a {kind} group, but a queue needs a share group: use another name"
         )
     return False
+
+
+def _kafka_node(
+    clients: Clients,
+    group: str,
+    entries: Mapping[str, ConfigEntry],
+    missing: Mapping[str, Wish],
+    is_new: bool,
+) -> str | None:
+    """Names a node that would ignore pabal's own settings, and refuses the arguments for them."""
+    own = [wish for name, wish in missing.items() if is_pabals(name)]
+    if DEFAULTS not in entries or not (own or is_new):
+        return None
+    node = lacking_group_setting(client_of(clients.admin), group, DEFAULTS)
+    if node and own:
+        raise errors.UnsupportedVersionError(
+            f"{own[0].argument} needs all nodes to be pabal, but Apache Kafka runs on {node}: "
+            "leave the argument out, or finish the replacement first"
+        )
+    return node
 
 
 def _is_set(entry: ConfigEntry) -> bool:

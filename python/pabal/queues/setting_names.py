@@ -9,3 +9,8 @@ DEAD_LETTER_TOPIC = "errors.deadletterqueue.topic.name"
 COPIES = "errors.deadletterqueue.copy.record.enable"
 RENEWALS = "share.renew.acknowledge.enable"
 DEFAULTS = "pabal.queue.defaults"
+
+
+def is_pabals(name: str) -> bool:
+    """Return whether Kafka 4.4 lacks this setting."""
+    return name.startswith(("pabal.", BACKOFF))
