@@ -73,9 +73,10 @@ def api_versions(client: Client, broker: int) -> dict[int, tuple[int, int]]:
     return {api["apiKey"]: (api["minVersion"], api["maxVersion"]) for api in apis}
 
 
-def describe_features(client: Client) -> FeatureDescription:
-    """Return the cluster's feature levels, and those that the answering broker supports."""
-    response = send(client, _FEATURES, _software())
+def describe_features(client: Client, broker: int | None = None) -> FeatureDescription:
+    """Return the cluster's feature levels, and those that this broker or any supports."""
+    api, subject = (_FEATURES, "") if broker is None else (_VERSIONS, broker)
+    response = send(client, api, _software(), subject)
     supported = response.get("supportedFeatures", ())
     return FeatureDescription(
         {one["name"]: one["maxVersionLevel"] for one in response.get("finalizedFeatures", ())},

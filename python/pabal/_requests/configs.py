@@ -26,6 +26,7 @@ __all__ = [
     "alter",
     "alter_each",
     "describe",
+    "describe_connected",
     "describe_each",
     "names",
     "values",
@@ -59,11 +60,18 @@ def describe(
     return _entries(_ask(client, kind, [name], keys, synonyms=synonyms).one())
 
 
+def describe_connected(client: Client, node: int) -> dict[str, ConfigEntry]:
+    """Return the settings of the controller that ``client`` is connected to (KIP-919)."""
+    resource = _resource("broker", str(node)) | {"configurationKeys": None}
+    response = send(client, _DESCRIBE, {"resources": [resource], "includeSynonyms": True})
+    return _entries(response["results"][0])
+
+
 def describe_each(
-    client: Client, kind: str, names: Collection[str]
+    client: Client, kind: str, names: Collection[str], *, broker: int | None = None
 ) -> Results[str, dict[str, ConfigEntry]]:
     """Return all settings of many resources, without synonyms."""
-    return _ask(client, kind, names, ()).map(_entries)
+    return _ask(client, kind, names, (), broker=broker).map(_entries)
 
 
 def _entries(resource: Message) -> dict[str, ConfigEntry]:

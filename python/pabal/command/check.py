@@ -5,13 +5,12 @@ from __future__ import annotations
 from argparse import Namespace
 
 from pabal.command.connection import administrator
+from pabal.command.findings import exit_status, print_findings
 from pabal.command.parser import CommandParser
-from pabal.command.terminal import coloured, print_json
-from pabal.display import printable
+from pabal.command.terminal import print_json
 
 __all__ = ["add_check_command"]
 
-_COLOURS = {"problem": "red", "warning": "yellow", "unchecked": "dim", "note": "dim"}
 _LONGEST_WAIT_SECONDS = 5.0  # For one answer; a silent broker is waited for several times.
 
 
@@ -23,20 +22,31 @@ def add_check_command(parser: CommandParser) -> None:
     check.add_argument(
         "--strict", action="store_true", help="also fail for warnings and what cannot be checked"
     )
+    check.add_argument(
+        "--replace",
+        action="store_true",
+        help="instead, check whether pabal can replace the next node of a running Kafka",
+    )
 
 
 def _check(options: Namespace) -> int:
+    wait = min(options.timeout / 2, _LONGEST_WAIT_SECONDS)
+    if options.replace:
+        from pabal.command.check_replacement import check_replacement
+
+        return check_replacement(options, wait)
+    return _check_health(options, wait)
+
+
+def _check_health(options: Namespace, wait: float) -> int:
     from pabal.health.findings import check_cluster
 
     with administrator(options) as admin:
-        findings = check_cluster(admin, min(options.timeout / 2, _LONGEST_WAIT_SECONDS))
-    severities = {finding.severity for finding in findings} - {"note"}
+        findings = check_cluster(admin, wait)
     if options.json:
         print_json([one._asdict() for one in findings])
     else:
-        for one in findings:
-            label = coloured(f"{one.severity:<9}", _COLOURS[one.severity])
-            print(f"{label}  {printable(one.text)}\n{'':<9}  {printable(one.advice)}")
-        if not severities:
+        print_findings(findings)
+        if not exit_status(findings, strict=True):
             print("Nothing needs attention.")
-    return int(bool(severities) if options.strict else "problem" in severities)
+    return exit_status(findings, strict=options.strict)
