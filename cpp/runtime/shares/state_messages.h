@@ -2,6 +2,7 @@
 // responses. They differ only in which fields of the state they carry.
 #pragma once
 
+#include <map>
 #include <span>
 #include <type_traits>
 #include <vector>
@@ -116,15 +117,17 @@ Request request_for(std::span<share::StateCall* const> calls) {
     return request;
 }
 
-// The response has the order of the request.
+// Kafka answers in any order.
 template <class Response>
 void take_response(const Response& response, std::span<share::StateCall* const> calls) {
+    std::multimap<TopicPartition, share::StateCall*> unanswered;
+    for (share::StateCall* call : calls) unanswered.emplace(call->key.partition, call);
     for (const auto& topic : response.results) {
         for (const auto& entry : topic.partitions) {
             const TopicPartition answered{topic.topic_id, entry.partition};
-            if (calls.empty() || calls.front()->key.partition != answered) continue;
-            share::StateCall* call = calls.front();
-            calls = calls.subspan(1);
+            const auto found = unanswered.lower_bound(answered);
+            if (found == unanswered.end() || found->first != answered) continue;
+            share::StateCall* call = unanswered.extract(found).mapped();
             if (entry.error_code != ErrorCode::none) {
                 call->outcome = Error{entry.error_code, entry.error_message.value_or("")};
                 continue;
