@@ -97,9 +97,14 @@ bool begins_number(char c) {
     return (c >= '0' && c <= '9') || c == '-' || c == 'N' || c == 'I';
 }
 
-// The seconds of the years 2001 to 2286, taken for milliseconds, land in January to April 1970.
-bool looks_like_seconds(std::int64_t timestamp) {
-    return timestamp >= 1'000'000'000'000 && timestamp < 10'000'000'000'000;
+// Returns the unit that a number seems to have if milliseconds give this time; null if they fit.
+const char* likelier_unit(std::int64_t timestamp) {
+    // The seconds of the years 2001 to 2286 land in January to April 1970.
+    if (timestamp >= 1'000'000'000'000 && timestamp < 10'000'000'000'000) return "seconds";
+    // The years 1 to 9999, with some days to spare for time zones and the Julian calendar.
+    const bool is_usual = timestamp > -719'166 * microseconds_per_day &&
+                          timestamp < 2'932'898 * microseconds_per_day;
+    return is_usual ? nullptr : "microseconds";
 }
 
 std::optional<double> real_of(const JsonNumber& number) {
@@ -299,9 +304,9 @@ bool JsonReader::read_number(const Node& node) {
     } else {
         const auto value = integer_of(number, node.kind);
         if (!value) return reject_number(node, number);
-        if (node.kind == Kind::timestamp && looks_like_seconds(*value)) {
-            return reject(node, excerpt_of(number.text) +
-                                    ", which looks like seconds: declare the field as a number and "
+        if (const char* unit = node.kind == Kind::timestamp ? likelier_unit(*value) : nullptr) {
+            return reject(node, excerpt_of(number.text) + ", which looks like " + unit +
+                                    ": declare the field as a number and "
                                     "convert it with from_epoch");
         }
         if (node.column) append_integer(*value, node.column);
