@@ -113,13 +113,15 @@ class Change:
 
     def encoded(self, headers: Headers = ()) -> Message:
         """Return this change as a change record, which keeps the other ``headers``."""
+        # ExtractNewRecordState drops the operation, without which UNCHANGED would be ignored.
+        operation = self.operation or ("update" if self.unchanged else None)
         own = {
-            OPERATION: self.operation,
+            OPERATION: operation,
             KEY_COLUMNS: self.has_named_key and self.key_fields() and to_json(list(self.key)),
             UNCHANGED: self.unchanged and to_json(self.unchanged),
             BEFORE: self.before and (self.row is None or self.key is None) and to_json(self.before),
         }
-        if self.operation is None:
+        if operation is None:
             del own[OPERATION]  # A plain row may have a header of this name for another purpose.
         headers = with_types(headers, self.layout, self.types)
         return (

@@ -31,10 +31,26 @@ _COUNTED = {
     "io.debezium.time.MicroTimestamp": ("timestamp", 10**3),
     "io.debezium.time.NanoTimestamp": ("timestamp", 1),
 }
-# The numbers that Debezium sends for PostgreSQL's infinite timestamps.
-_INFINITIES = {9223372036825200000: "infinity", -9223372036832400000: "-infinity"}
-_INFINITE_DATES = {2**31 - 1: "infinity", -(2**31): "-infinity"}
+# With time.precision.mode=isostring. These end in Z, although they have no time zone.
+_ISO = {f"io.debezium.time.Iso{kind}": kind.lower() for kind in ("Date", "Time", "Timestamp")}
+# What Debezium sends for PostgreSQL's infinity and -infinity, by the unit; None for ISO 8601.
+_ENDS = 9223372036825200000, -9223372036832400000
+_INFINITIES: dict[int | None, list[tuple[object, object]]] = {
+    1: [_ENDS, (2**63 - 1, -(2**63))],
+    10**3: [_ENDS],
+    10**6: [_ENDS, (9223372036825200, -9223372036832400)],
+    DAY: [(2**31 - 1, -(2**31)), (-2147472692, -2147472691)],
+    None: [
+        ("-5877611-06-21Z", "-5877611-06-22Z"),
+        ("+294247-01-10T04:00:25.2Z", "-290308-12-21T19:59:27.6Z"),
+    ],
+}
+UNAVAILABLE = "__debezium_unavailable_value"  # Stands for a large value that has not changed.
+UNAVAILABLE_NUMBERS = list(UNAVAILABLE.encode())  # The same for an array of integers or times.
+# The encodings that the core reads; see cpp/columns/envelope_reader.h.
+_SHORTCUTS = (DECIMAL, _VARIABLE_DECIMAL, "date", "time", "timestamp", "iso")
 _BY_NAME = {
+    **_ISO,
     **{name: kind for name, (kind, _) in _COUNTED.items()},
     _VARIABLE_DECIMAL: "decimal",
     "io.debezium.time.ZonedTimestamp": "timestamptz",
@@ -61,6 +77,40 @@ def has_schema(document: object) -> bool:
 def fields_of(schema: Schema) -> dict[str, Schema]:
     """Return the schemas of a struct's fields by their names."""
     return {str(field["field"]): field for field in schema.get("fields", ())}
+
+
+def row_schema(schema: Schema) -> Schema:
+    """Return the schema of the row in Debezium's envelope, and any other as it is."""
+    fields = fields_of(schema)
+    return fields["after"] if fields.keys() >= {"after", "source", "op"} else schema
+
+
+def field_types(schema: Schema) -> dict[str, str]:
+    """Return the `type_of` each field of a struct."""
+    return {name: type_of(field) for name, field in fields_of(schema).items()}
+
+
+def logical_columns(schema: Schema) -> list[tuple[str, int, int]] | None:
+    """Return name, encoding and scale of each field that `plain_value` changes, for the core.
+
+    Returns None if such a value is within a struct or a map.
+    """
+    found = []
+    for column, field in (fields_of(schema) or {"": schema.get("values", {})}).items():
+        item = field
+        while "items" in item:
+            item = item["items"]
+        name = item.get("name", "")
+        encoding, scale = _COUNTED.get(name) or ("iso" if name in _ISO else name, 0)
+        if name == DECIMAL:
+            scale = int(item["parameters"]["scale"])
+        if name in (*_COUNTED, *_ISO, DECIMAL, _VARIABLE_DECIMAL):
+            if not column or abs(scale) > DAY:
+                return None
+            found.append((column, _SHORTCUTS.index(encoding), scale))
+        elif item and logical_columns(item) != []:
+            return None
+    return found
 
 
 def column_of(schema: Schema) -> Type:
@@ -105,16 +155,24 @@ def plain_value(value: Any, schema: Schema) -> Any:
     if name == DECIMAL and isinstance(value, str):  # With decimal.format=NUMERIC it is a number.
         return _decimal(value, int(schema["parameters"]["scale"]))
     if name in _COUNTED and isinstance(value, int):
-        infinities = _INFINITE_DATES if _COUNTED[name][0] == "date" else _INFINITIES
-        return infinities.get(value) or iso_time(value, *_COUNTED[name])
+        return _infinity(value, _COUNTED[name][1]) or iso_time(value, *_COUNTED[name])
+    if name in _ISO and isinstance(value, str):
+        return _infinity(value, None) or value.removesuffix("Z")
     if isinstance(value, dict):
         if name == _VARIABLE_DECIMAL:
             return _decimal(value["value"], value["scale"])
         fields, default = fields_of(schema), schema.get("values", {})
         return {key: plain_value(item, fields.get(key) or default) for key, item in value.items()}
-    if isinstance(value, list):
+    if isinstance(value, list) and value != UNAVAILABLE_NUMBERS:
         return [plain_value(item, schema.get("items", {})) for item in value]
     return value
+
+
+def _infinity(value: object, unit: int | None) -> str | None:
+    for ends in _INFINITIES[unit]:
+        if value in ends:
+            return "infinity" if value == ends[0] else "-infinity"
+    return None
 
 
 def _decimal(encoded: str, scale: int) -> str:

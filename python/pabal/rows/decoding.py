@@ -13,16 +13,31 @@ from typing import Any
 
 from pabal.rows import changes
 from pabal.rows.changes import OPERATIONS, Change, Row
-from pabal.rows.connect_json import Schema, fields_of, has_schema, plain_value, type_of
+from pabal.rows.connect_json import UNAVAILABLE as UNAVAILABLE
+from pabal.rows.connect_json import (
+    UNAVAILABLE_NUMBERS,
+    Schema,
+    field_types,
+    fields_of,
+    has_schema,
+    plain_value,
+    type_of,
+)
 from pabal.rows.json_values import from_json, spelled, to_text
 from pabal.rows.layout import Layout, layout_of
 
-# Debezium sends these for large values that an update did not change: as text, and as bytes.
-UNAVAILABLE = "__debezium_unavailable_value"
 UNAVAILABLE_BYTES = base64.b64encode(UNAVAILABLE.encode()).decode()
-_PLACEHOLDERS = (UNAVAILABLE, UNAVAILABLE_BYTES, [UNAVAILABLE], list(UNAVAILABLE.encode()))
-# Finds the records that may have one. In an array of integers, it is a list of its bytes.
-_PLACEHOLDER = re.compile(rf"{UNAVAILABLE}|{UNAVAILABLE_BYTES}|\[95,".encode())
+_UNAVAILABLE_UUID = "b68a35a7-17ad-35b3-af2a-ae46edb4545a"
+# Debezium sends one of these for a large value that an update did not change, by its type.
+PLACEHOLDERS = (
+    *(UNAVAILABLE, UNAVAILABLE_BYTES, UNAVAILABLE_NUMBERS),
+    *([UNAVAILABLE], [UNAVAILABLE_BYTES], [_UNAVAILABLE_UUID]),
+    *({UNAVAILABLE: UNAVAILABLE}, to_text({UNAVAILABLE: UNAVAILABLE})),  # For hstore.
+)
+# Only a record with one of these may have a placeholder.
+_TRACES = [text.encode() for text in (UNAVAILABLE, UNAVAILABLE_BYTES, _UNAVAILABLE_UUID, "[95,")]
+_PLACEHOLDER = re.compile(b"|".join(map(re.escape, _TRACES)))
+DELETED = "__deleted"  # The field in which ExtractNewRecordState marks a delete.
 _DEBEZIUM_OPERATIONS = {"r": "snapshot", "c": "insert", "u": "update", "d": "delete"}
 
 
@@ -73,6 +88,21 @@ def decode(
     return change
 
 
+def apply_delete_mark(change: Change) -> bool:
+    """Remove the field `DELETED`, and delete the row if it is true. Return whether it was there.
+
+    This is not part of `decode`, because sinks are meant to keep the marked rows.
+    """
+    if not change.row or (mark := to_text(change.row.get(DELETED))) not in ("true", "false"):
+        return False
+    del change.row[DELETED]
+    change.types = {name: kind for name, kind in change.types.items() if name != DELETED}
+    if mark == "true":
+        change.operation, change.before, change.row = "delete", change.row, None
+        change.unchanged = ()
+    return True
+
+
 def _as_row(document: object) -> Row | None:
     if document is None or isinstance(document, dict):
         return document
@@ -119,7 +149,7 @@ def markers(columns: Container[str], is_foreign: bool) -> list[bytes]:
     """
     found = [b'"schema"'] if "payload" in columns else []
     if is_foreign:
-        found += [UNAVAILABLE.encode(), UNAVAILABLE_BYTES.encode(), b"[95,"]
+        found += _TRACES
         found += [b'"before"', b'"after"'] if "op" in columns and "source" in columns else []
     return found
 
@@ -132,6 +162,12 @@ def is_debezium(document: object) -> bool:
         and isinstance(document.get("source"), dict)
         and ("before" in document or "after" in document)
     )
+
+
+def is_envelope(fields: Iterable[str]) -> bool:
+    """Return whether these names include those of JsonConverter's or of Debezium's envelope."""
+    names = set(fields)
+    return names >= {"schema", "payload"} or names >= {"after", "source", "op"}
 
 
 def is_from_source(document: Any, headers: Mapping[str, bytes | None]) -> bool:
@@ -163,12 +199,12 @@ def _foreign_record(document: object) -> Change:
             raise ValueError(f"Debezium's {change.operation} has no row in the field after")
         schema = fields_of(schema).get("after", {})
     if schema:
-        change.types = _field_types(schema)
+        change.types = field_types(schema)
     return change
 
 
 def _drop_placeholders(change: Change, row: Row) -> None:
-    for name in [name for name, value in row.items() if value in _PLACEHOLDERS]:
+    for name in [name for name, value in row.items() if value in PLACEHOLDERS]:
         change.unchanged = [*change.unchanged, name]
         del row[name]
 
@@ -181,7 +217,7 @@ def _add_key(change: Change, key: bytes, layout: Layout) -> None:
         document = key_text(key)
     change.key, schema = unwrapped(document)
     if schema and isinstance(change.key, dict):
-        change.types = {**_field_types(schema), **change.types}
+        change.types = {**field_types(schema), **change.types}
     elif schema:
         change.key_type = type_of(schema)
     if layout.is_table:
@@ -222,7 +258,3 @@ def unwrapped(document: Any) -> tuple[Any, Schema]:
         return document, {}
     schema = document["schema"] or {}
     return plain_value(document["payload"], schema), schema
-
-
-def _field_types(schema: Schema) -> dict[str, str]:
-    return {name: type_of(field) for name, field in fields_of(schema).items()}

@@ -15,7 +15,7 @@ from pabal.internal_topics.clients import Clients
 from pabal.records import Record
 from pabal.rows import announced_columns
 from pabal.rows.column_types import Columns, Type, type_named
-from pabal.rows.connect_json import column_of, fields_of, has_schema
+from pabal.rows.connect_json import column_of, has_schema, row_schema
 from pabal.rows.decoding import is_debezium, is_from_source, table_of
 from pabal.rows.json_values import from_json
 from pabal.rows.layout import layout_of
@@ -174,8 +174,7 @@ def _of_avro(reading: Reading) -> Columns | None:
 
 
 def _of_connect(schema: Mapping[str, Any]) -> Columns | None:
-    fields = fields_of(schema)
-    row = fields["after"] if fields.keys() >= {"after", "source", "op"} else schema
+    row = row_schema(schema)
     return _fields(column_of(row)) if row else None
 
 

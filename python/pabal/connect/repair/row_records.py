@@ -21,12 +21,11 @@ from pabal.connect.transforms import ConnectRecord
 from pabal.records import Record
 from pabal.rows import changes
 from pabal.rows.connect_json import has_schema
-from pabal.rows.decoding import decode, is_debezium
+from pabal.rows.decoding import DELETED, decode, is_debezium
 from pabal.rows.json_values import from_json, to_json
 
 __all__ = ["RowRecords", "digest_of", "name_of", "name_of_plain"]
 
-_REWRITTEN = "__deleted"  # The field in which ExtractNewRecordState marks a delete.
 _Headers = Mapping[str, bytes | None]
 _Marks = tuple[bytes | None, bytes | None, bytes | None]
 _MARKS = (changes.TABLE, changes.COLUMNS, changes.CONNECTOR)
@@ -68,7 +67,7 @@ class RowRecords:
         as_json = self._pipeline.as_json(record)
         change = decode(as_json.key, as_json.value, as_json.headers)
         row = dict(change.logged_row())
-        is_delete = row.pop(_REWRITTEN, None) == "true" or change.row is None
+        is_delete = row.pop(DELETED, None) == "true" or change.row is None
         if change.key is None and not row:
             return None
         digest = digest_of(to_json(row).encode(), to_json(dict(change.types)).encode())
@@ -132,8 +131,8 @@ def _as_delete(value: bytes, now: int) -> bytes | None:
         times = {"ts_ms": now, "ts_us": now * 1000, "ts_ns": now * 1_000_000}
         for part in (payload, payload["source"]):
             part.update({name: time for name, time in times.items() if name in part})
-    elif _REWRITTEN in payload:
-        payload[_REWRITTEN] = "true"
+    elif DELETED in payload:
+        payload[DELETED] = "true"
     else:
         return None
     return to_json(document).encode()
