@@ -50,6 +50,13 @@ py::list RecordSieve::sift(const std::vector<client::FetchedSlice>& slices) {
     return runs;
 }
 
+RecordList RecordSieve::among(const RecordList& records) {
+    const Released released;
+    Run run;
+    for (const client::FetchedSlice& slice : records.slices()) sift(slice, &run);
+    return std::move(run.taken);
+}
+
 void RecordSieve::sift(const client::FetchedSlice& slice, Run* run) {
     const std::string_view records = as_text({slice.batch->records.data(), slice.end});
     std::size_t uncopied = slice.begin;  // From here on, all records were taken.
@@ -106,6 +113,7 @@ void bind_record_sieve(py::module_& module) {
         });
     py::class_<RecordSieve>(module, "RecordSieve")
         .def(py::init<>())
+        .def("among", &RecordSieve::among)
         .def("restrict", &RecordSieve::restrict)
         .def_property_readonly("admitted_count", &RecordSieve::admitted_count);
 }

@@ -31,6 +31,8 @@ public:
     // records read, their first and last timestamp, and a `RecordList` of those that were taken.
     // These are copies, so that they do not hold whole responses in memory.
     pybind11::list sift(const std::vector<client::FetchedSlice>& slices);
+    // Returns copies of those that it takes of records that another sieve has admitted.
+    RecordList among(const RecordList& records);
 
 private:
     struct Run;

@@ -132,7 +132,8 @@ private:
     }
 
     JsonValue field_of_value(const FilterTerm& term) {
-        const auto& content = has_registry_ ? record_->decoded_value : record_->value;
+        const auto& content =
+            has_registry_ || record_->decoded_value ? record_->decoded_value : record_->value;
         if (!content || parse(*content).kind != JsonValue::object) return compute(term);
         const auto found = look_up<JsonValue>(term, members_);
         return typed_part({.type = record_->declared}, term.text, found.value_or(JsonValue()));

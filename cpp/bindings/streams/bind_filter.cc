@@ -11,6 +11,7 @@
 #include "bindings/streams/expression_object.h"
 #include "bindings/streams/locked.h"
 #include "bindings/streams/record_examples.h"
+#include "bindings/streams/record_unwrapper.h"
 #include "bindings/value_error.h"
 #include "columns/avro_json.h"
 #include "columns/record_filter.h"
@@ -84,7 +85,12 @@ private:
             const Locked locked;
             return described(record.object());
         });
-        const Verdict verdict = judge(batch, record.parts, {}, {}, declared);
+        // With the converter json_with_schema, the declared columns are within an envelope.
+        const bool is_wrapped =
+            !declared.type.fields.empty() &&
+            text_of_part(record.parts.value, record.parts.value_size).starts_with(R"({"schema":{)");
+        const Verdict verdict =
+            is_wrapped ? Verdict::encoded : judge(batch, record.parts, {}, {}, declared);
         encoded_count_ += verdict == Verdict::encoded;
         dropped_in_round_ += verdict == Verdict::no;
         return verdict == Verdict::yes || verdict == Verdict::encoded;
@@ -139,6 +145,7 @@ private:
 void bind_filter(py::module_& module) {
     module.attr("LAYOUT_HEADERS") = py::tuple(py::cast(streams::layout_headers));
     bind_record_examples(module);
+    bind_record_unwrapper(module);
     py::class_<FilteringSieve, RecordSieve>(module, "FilteringSieve")
         .def(py::init<py::handle, bool, std::vector<std::string>, py::object>())
         .def_property_readonly("encoded_count", &FilteringSieve::encoded_count)

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <cstring>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -15,6 +16,7 @@
 #include "bindings/streams/key_value.h"
 #include "bindings/streams/locked.h"
 #include "columns/arena.h"
+#include "streams/change_records.h"
 #include "streams/slot_table.h"
 
 namespace py = pybind11;
@@ -27,18 +29,34 @@ KeyRecipe key_recipe_from(py::handle pair) {
     return {std::move(prefix), std::move(fields)};
 }
 
+template <class Visit>
+void for_each_pair(const RecordList& records, const RecordList& changes, Visit visit) {
+    constexpr auto count = &client::FetchedSlice::record_count;
+    if (!std::ranges::equal(records.slices(), changes.slices(), {}, count, count))
+        throw py::value_error("expected a change for each record");
+    auto other = changes.slices().begin();
+    for (const client::FetchedSlice& slice : records.slices()) {
+        for (client::RecordCursor cursor(slice), beside(*other); !cursor.at_end();) {
+            const SlicedRecord record = next_sliced(slice, &cursor);
+            visit(record, slice.batch == other->batch ? record : next_sliced(*other, &beside));
+        }
+        ++other;
+    }
+}
+
 class NewestRecords {
 public:
     // `describe` gets a record and the shape of its key, and returns the fields of an `Identifier`.
     NewestRecords(std::vector<std::string> header_names, py::object describe)
         : identifiers_(std::move(header_names)), describe_(std::move(describe)) {}
 
-    // Takes the records of each partition in order. Returns those that have no key.
-    RecordList add(const RecordList& records) {
+    // Takes the records of each partition in order. Returns those that have no key. `changes` are
+    // the same records unwrapped, which shows the deletes and the updates that leave columns out.
+    RecordList add(const RecordList& records, const RecordList& changes) {
         RecordList keyless;
         columns::Arena identities;
         arrivals_.clear();
-        records.for_each([&](const SlicedRecord& record) {
+        for_each_pair(records, changes, [&](const auto& record, const auto& change) {
             const client::RecordParts& parts = record.parts;
             const std::string_view key = text_of_part(parts.key, parts.key_size);
             const auto& [identify, recipe] = identifier_of(record, reader_.read(key));
@@ -46,9 +64,9 @@ public:
                 identify.is_none() ? identify
                                    : call_python(identify, std::array{record.object().ptr()});
             if (!identity.is_none()) {
-                arrive(identities.copy(identity.cast<std::string_view>()), record);
+                arrive(identities.copy(identity.cast<std::string_view>()), change);
             } else if (parts.key_size >= 0) {
-                arrive(recipe ? identities.copy(reader_.value(*recipe)) : key, record);
+                arrive(recipe ? identities.copy(reader_.value(*recipe)) : key, change);
             } else {
                 keyless.append(record);
             }
@@ -86,7 +104,27 @@ public:
         return {std::move(offsets), tie_count};
     }
 
+    // Returns the partition and the offsets of the `History` of each row that has one.
+    std::vector<std::pair<int, std::vector<std::int64_t>>> histories(const OffsetSet& rows) const {
+        std::vector<std::pair<int, std::vector<std::int64_t>>> found;
+        for (const auto& [row, history] : histories_) {
+            const auto current = rows.by_partition.find(row.first);
+            if (current != rows.by_partition.end() &&
+                std::ranges::binary_search(current->second, history.offsets.back()))
+                found.emplace_back(row.first, history.offsets);
+        }
+        return found;
+    }
+
+    bool has_deletes() const { return has_deletes_; }
+
 private:
+    // The records that hold the values of a row whose last update leaves columns out.
+    struct History {
+        std::vector<std::int64_t> offsets;
+        std::string unchanged;  // The header of the last.
+    };
+
     // A row is identified by the first that exists: the bytes that the function returns for its
     // record, the value of its key, or the bytes of its key.
     struct Identifier {
@@ -106,6 +144,7 @@ private:
         std::string_view key;
         std::uint64_t hashed;
         Version version;
+        std::string_view headers;
     };
 
     static Version version_at(std::string_view versions, std::size_t at) {
@@ -132,20 +171,39 @@ private:
     void arrive(std::string_view key, const SlicedRecord& record) {
         const Version version{record.parts.timestamp, record.parts.offset,
                               record.slice->batch->partition.value(), record.parts.value_size};
-        arrivals_.push_back({key, streams::SlotTable::hash(key), version});
+        arrivals_.push_back({key, streams::SlotTable::hash(key), version, headers_of(record)});
+        has_deletes_ |= version.value_size < 0;
     }
 
     void note(const Arrival& arrival) {
-        const auto& [key, hashed, version] = arrival;
+        const auto& [key, hashed, version, headers] = arrival;
         streams::Slot* slot = keys_.find(key, hashed);
         if (slot == nullptr) slot = keys_.add(key, hashed, sizeof version);
         versions_ = slot->value();
         std::size_t at = 0;
         while (at < versions_.size() && version_at(versions_, at).partition != version.partition)
             at += sizeof version;
+        if (!histories_.empty() || headers.find("unchanged") != headers.npos)
+            note_history(arrival, std::string_view(versions_).substr(at));
         if (at == versions_.size()) versions_.resize(at + sizeof version);
         std::memcpy(&versions_[at], &version, sizeof version);
         keys_.set_value(slot, versions_);
+    }
+
+    // `previous` begins with the version that the arrival replaces, if there is one.
+    void note_history(const Arrival& arrival, std::string_view previous) {
+        const std::pair<int, std::string> row(arrival.version.partition, arrival.key);
+        const std::string_view unchanged = streams::unchanged_header(arrival.headers);
+        if (unchanged.empty() || arrival.version.value_size < 0) {
+            histories_.erase(row);
+            return;
+        }
+        History& history = histories_[row];
+        if (history.offsets.empty() && !previous.empty() && version_at(previous, 0).value_size >= 0)
+            history.offsets.push_back(version_at(previous, 0).offset);
+        if (history.unchanged == unchanged) history.offsets.pop_back();  // It has nothing to add.
+        history.offsets.push_back(arrival.version.offset);
+        history.unchanged = unchanged;
     }
 
     KeyReader reader_;
@@ -154,6 +212,8 @@ private:
     streams::SlotTable keys_;
     std::vector<Arrival> arrivals_;
     std::string versions_;
+    std::map<std::pair<int, std::string>, History> histories_;  // By partition and key.
+    bool has_deletes_ = false;
 };
 
 }  // namespace
@@ -162,6 +222,8 @@ void bind_newest_records(py::module_& module) {
     py::class_<NewestRecords>(module, "NewestRecords")
         .def(py::init<std::vector<std::string>, py::object>())
         .def("add", &NewestRecords::add)
+        .def("histories", &NewestRecords::histories)
+        .def_property_readonly("has_deletes", &NewestRecords::has_deletes)
         .def("result", &NewestRecords::result);
     module.def("key_value", [](std::string_view key, py::handle recipe) {
         KeyReader reader;

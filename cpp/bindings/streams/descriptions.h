@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "bindings/record_list.h"
 #include "client/record_cursor.h"
 
 namespace pabal::bindings {
@@ -17,6 +18,12 @@ namespace pabal::bindings {
 // Returns an empty text for a null.
 inline std::string_view text_of_part(const std::uint8_t* data, std::int32_t size) {
     return as_text({data, static_cast<std::size_t>(std::max(size, 0))});
+}
+
+// Returns the headers in the form of columns/headers.h.
+inline std::string_view headers_of(const SlicedRecord& record) {
+    return as_text({record.parts.value + std::max(record.parts.value_size, 0),
+                    record.slice->batch->records.data() + record.end});
 }
 
 template <class T>

@@ -10,6 +10,7 @@
 #include "base/crc32c.h"
 #include "base/plural.h"
 #include "columns/append.h"
+#include "columns/envelope_reader.h"
 #include "columns/headers.h"
 #include "columns/json_cursor.h"
 #include "columns/json_reader.h"
@@ -183,6 +184,11 @@ private:
         if (source_.format == columns::Format::json &&
             looks_foreign(rows.columns.back()->texts[row]))
             return true;
+        if (source_.is_table && source_.format == columns::Format::json) {
+            // Without schemas, nothing else shows that ExtractNewRecordState has written a record.
+            const std::string_view value = rows.columns.back()->texts[row];
+            if (value == "null" || columns::may_have_debezium_mark(value)) return true;
+        }
         if (!source_.key.empty() && looks_foreign(rows.columns[meta::key]->texts[row])) return true;
         if (source_.translation == Source::Translation::foreign) return false;
         const auto types = columns::last_header(rows.columns[meta::headers]->texts[row], "columns");

@@ -50,8 +50,7 @@ class Translator:
         self._key_deserializer = key_deserializer
 
     def __call__(self, key: bytes | None, value: bytes | None, headers: Headers = ()) -> Message:
-        if value is not None and self.has_schema(value, headers, "value"):
-            value, headers = self._as_json(value, headers, "value")
+        value, headers = self.json_value(value, headers)
         if key is not None and self._key_deserializer:
             key = self._deserialized(key, self._key_deserializer)
         elif key is not None and self.has_schema(key, headers, "key"):
@@ -61,10 +60,15 @@ class Translator:
         # Other keys stay as they are: they need not be text.
         return new_key if key and key[:1] == b"{" else key, value, headers
 
+    def json_value(self, value: bytes | None, headers: Headers) -> tuple[bytes | None, Headers]:
+        """Return a value with a schema of the registry as JSON, and any other as it is."""
+        if value is not None and self.has_schema(value, headers, "value"):
+            return self._as_json(value, headers, "value")
+        return value, headers
+
     def table(self, value: bytes | None, headers: Headers) -> str:
         """Return the table that a record is from; empty if it does not say."""
-        if value is not None and self.has_schema(value, headers, "value"):
-            value, headers = self._as_json(value, headers, "value")
+        value, headers = self.json_value(value, headers)
         return table_of(decode(None, value, headers).envelope, dict(headers))
 
     @cached_property

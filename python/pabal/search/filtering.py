@@ -25,6 +25,8 @@ if TYPE_CHECKING:
 _MOST = 16_384
 _MOST_DECODED = 5000
 
+Rewrite = Callable[[_core.RecordList], _core.RecordList]
+
 
 class Sifted(NamedTuple):
     """The matches among consecutive records of a partition."""
@@ -70,6 +72,9 @@ class Sieve:
         self._failure_count = 0
         self._failure = ""
         self._core = _core.RecordSieve()
+        self._admission: _core.RecordSieve | None = None  # It comes before the rewrites, if any.
+        self._rewrites: list[Rewrite] = []
+        self._returns_stored = False
         if where is None:
             return
         condition = condition_of(where)
@@ -97,21 +102,28 @@ class Sieve:
         except ValueError as error:
             raise FilterError(str(error)) from None
 
+    def rewrite(self, step: Rewrite, *, returns_stored: bool = False) -> None:
+        """Let `poll` judge what a further step makes of the records. Call it before `restrict`."""
+        self._admission = _core.RecordSieve()
+        self._rewrites.append(step)
+        self._returns_stored = returns_stored
+
     def restrict(self, times: range, offsets: _core.OffsetSet | None = None) -> None:
         """Let `poll` judge only the records with these timestamps and offsets."""
-        self._core.restrict(times.start, times.stop - 1, offsets)
+        (self._admission or self._core).restrict(times.start, times.stop - 1, offsets)
 
     @property
     def admitted_count(self) -> int:
         """How many records were within these restrictions."""
-        return self._core.admitted_count
+        return (self._admission or self._core).admitted_count
 
     def poll(self, consumer: Consumer, timeout: float) -> list[Sifted]:
         """Return the next matches. The consumer has no group."""
         most = _MOST if self._decoder is None and self.test is None else _MOST_DECODED
-        runs = poller_of(consumer).core.sift(timeout, most, self._core)
+        runs = poller_of(consumer).core.sift(timeout, most, self._admission or self._core)
         found = []
-        for partition, count, size, first_timestamp, last_timestamp, taken in runs:
+        for partition, count, size, first_timestamp, last_timestamp, stored in runs:
+            taken = self._rewritten(stored) if self._rewrites else stored
             self.read_count += count
             self.read_bytes += size
             self._taken_count += len(taken)
@@ -121,8 +133,15 @@ class Sieve:
                 records = self.confirmed(taken)
             if self.test is not None:
                 records = records.select(list(map(self.test.matches, records)))
+            if self._returns_stored:
+                records = _at_offsets_of(records, stored)
             found.append(Sifted(partition, first_timestamp, last_timestamp, records))
         return found
+
+    def _rewritten(self, records: _core.RecordList) -> _core.RecordList:
+        for step in self._rewrites:
+            records = step(records)
+        return self._core.among(records) if self._filter else records
 
     def confirmed(self, taken: _core.RecordList) -> _core.RecordList:
         """Return those that match, of the records that meet the condition in the core."""
@@ -182,15 +201,26 @@ class Sieve:
         has_dropped = self._is_deserialized and self._taken_count < self.admitted_count
         if self._filter is None or has_dropped:
             return {}
+        from pabal.rows.decoding import is_envelope  # It loads the formats.
+
         notes = {}
         for is_header, name, others in self._filter.findings()[2]:
             sought = name.decode(errors="replace")
             known = {one.decode(errors="replace").lower(): one for one in others}
             near = nearest(sought.lower(), known)
             hint = f"; did you mean {known[near].decode(errors='replace')!r}?" if near else "."
+            if not (near or is_header) and is_envelope(known):
+                hint = "; unwrap=True filters the rows within these envelopes."
             kind = "header" if is_header else "field"
             notes[f"No record that was read has the {kind} {sought!r}{hint}"] = bool(near)
         return notes
+
+
+def _at_offsets_of(matches: _core.RecordList, stored: _core.RecordList) -> _core.RecordList:
+    """Return copies of the stored records of one partition that have become these matches."""
+    if not (offsets := {record.offset for record in matches}):
+        return matches
+    return _core.RecordSieve().among(stored.select([record.offset in offsets for record in stored]))
 
 
 def _or_lacking_fields(condition: Term, parts: Iterable[Part]) -> Term:

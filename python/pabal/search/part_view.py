@@ -9,6 +9,7 @@ from pabal.records import Record
 from pabal.rows.json_values import from_json, to_json
 from pabal.rows.protobuf_types import message_fields
 from pabal.rows.python_data import as_data
+from pabal.rows.unwrapping import SCHEMA_START, with_declared_columns
 from pabal.search.decoding import Part, RecordDecoder
 from pabal.search.field_paths import completed, differs, paths_into
 from pabal.search.terms import Term
@@ -43,6 +44,8 @@ class PartView:
                 raise
             return text  # The data only begins like the id of a schema.
         stored = decoded.json if decoded else data
+        if self._part == "value" and stored and stored.startswith(SCHEMA_START):
+            stored = with_declared_columns(stored, record.headers)
         if text := self._deserialized(data, stored or b""):
             return text
         if decoded and decoded.format == "Protobuf":

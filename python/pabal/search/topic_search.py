@@ -15,6 +15,7 @@ from pabal._base.arguments import (
     INT64,
     TopicName,
     either,
+    flag,
     items,
     named,
     timestamp,
@@ -76,6 +77,9 @@ class Search:
         One partition, or several; by default all.
     key : object, optional
         Only records with this key, as for `pabal.Topic.read`.
+    unwrap : bool
+        Whether the filter sees the rows within the envelopes of Debezium and JsonConverter. The
+        records are returned as they are stored.
     isolation_level : "read_uncommitted" or "read_committed"
         The first also finds the records of aborted and open transactions.
     registry : str or RegistryClient, optional
@@ -124,6 +128,7 @@ class Search:
         partition: int | None = None,
         partitions: Iterable[int] | None = None,
         key: object = None,
+        unwrap: bool = False,
         isolation_level: IsolationLevel = "read_uncommitted",
         registry: str | RegistryClient | None = None,
         max_bytes: int | None = 256 << 20,
@@ -163,6 +168,11 @@ class Search:
             from pabal.search.key_choice import KeySieve  # It loads the formats.
 
             self._sieve = KeySieve(key, condition, registry, self._topic)
+        if flag(unwrap, "unwrap"):
+            from pabal.rows.unwrapping import Unwrapper  # It loads the formats.
+
+            unwrapper = Unwrapper(registry, lambda _, error: self._sieve.note_failure(error))
+            self._sieve.rewrite(unwrapper, returns_stored=True)
         self._sieve.test = where if isinstance(where, RecordTest) else None
         self._sieve.restrict(times_between(self._since, self._until))
         patience = seconds(timeout, "timeout")

@@ -221,6 +221,7 @@ def following_its_table(step: Step, used: frozenset[str], describe: Describe | N
     translation: Translation | None = step.options.get("translator")
     if translation is None or not translation.reads_values:
         return step
+    translation = replace(translation, is_table=step.shape.is_table)
     if translation.known_columns is not None:
         known = replace(translation.known_columns, used=used)
         translation = replace(translation, known_columns=known)

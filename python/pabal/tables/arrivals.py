@@ -226,7 +226,8 @@ class Arrivals:
         self._unjudged.extend(filter(self._is_since, self._consumer.poll(timeout)))
         while self._unjudged:
             record = self._unjudged[0]
-            row = self._decoder.row(record) if self._sieve.matches(record) else None
+            shown = self._decoder.unwrapped(record)
+            row = self._decoder.row(shown) if shown and self._sieve.matches(shown) else None
             if row is not None and self._is_wanted(row):
                 self._matches[TopicPartition(row.topic, row.partition)].append(row)
             else:

@@ -10,7 +10,7 @@ from typing import Any
 
 from pabal._base.notices import warn
 from pabal.rows.arrow_types import field_type, pa, pc
-from pabal.rows.changes import Headers
+from pabal.rows.changes import UNCHANGED, Headers
 from pabal.rows.column_types import NULL, TEXT, Columns, Type, structure_of
 from pabal.rows.inference import MOST_DIGITS, USUAL_DIGITS
 from pabal.rows.layout import COLUMNS, DESCRIBING, PANDAS, TYPES, Header, layout_of
@@ -19,7 +19,7 @@ from pabal.tables.json_columns import json_object, mask_of
 
 Lookalike = tuple[tuple[str, ...], str]  # The path of a field, and "binary" or "duration".
 
-_NAMES = (*DESCRIBING, *SCHEMA_IDS.values())
+_NAMES = (*DESCRIBING, *SCHEMA_IDS.values(), UNCHANGED)
 
 
 def distinct_headers(batch: Any) -> Headers:

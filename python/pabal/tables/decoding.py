@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING, NamedTuple
 
+from pabal._base.arguments import flag
 from pabal._base.notices import warn
 from pabal._base.plurals import counted
 from pabal.records import Record
@@ -18,6 +19,7 @@ from pabal.rows.json_values import from_json
 from pabal.rows.layout import IS_TEXT
 from pabal.rows.protobuf_types import message_fields
 from pabal.rows.registry_formats import PARTS, Decoder, Encoded, Part, framed
+from pabal.rows.unwrapping import Unwrapper
 from pabal.search.filtering import Sieve
 from pabal.search.key_choice import KeySieve
 from pabal.search.terms import Term
@@ -81,6 +83,7 @@ class RowDecoder:
         self.topic = topic
         self.fields = fields
         self._key = options.get("key")
+        self.unwraps = flag(options.get("unwrap", False), "unwrap")
         self.misfits = Misfits(options.get("on_error", "raise"))
         self._chosen: dict[Part, Deserializer | None] = {
             "key": deserializer_of(options.get("key_deserializer"), "key_deserializer"),
@@ -101,6 +104,23 @@ class RowDecoder:
         if self._key is None:
             return Sieve(*given)
         return KeySieve(self._key, *given, ignores_names=ignores_names, needs_registry=True)
+
+    @cached_property
+    def unwrapper(self) -> Unwrapper:
+        """The step for ``unwrap=True``, whose malformed records are misfits."""
+        return Unwrapper(self.registry, self._refuse_envelope)
+
+    def unwrapped(self, record: Record) -> Record | None:
+        """Apply the option ``unwrap`` to a single record; None if it is skipped."""
+        try:
+            return self.unwrapper.record(record) if self.unwraps else record
+        except ValueError as error:
+            self._refuse_envelope(record, error)
+            return None
+
+    def _refuse_envelope(self, record: Record, error: ValueError) -> None:
+        place = record.topic, record.partition, record.offset
+        self.misfits.add(*place, "value", f"cannot be unwrapped: {error}")
 
     def rows(self, records: Iterable[Record]) -> Iterator[Row]:
         """Yield the rows of the records that are not skipped."""

@@ -23,7 +23,7 @@ from pabal.rows.column_types import ANY, NULL, Columns, Type, structure_of
 from pabal.rows.inference import PLAIN, USUAL_DIGITS
 from pabal.search.decoding import Part
 from pabal.search.terms import VALUE, Term, member
-from pabal.tables import ambiguities
+from pabal.tables import ambiguities, change_notices
 from pabal.tables.core_columns import nulls
 from pabal.tables.declarations import distinct_headers, frame_columns, pandas_notes
 from pabal.tables.decoding import RowDecoder
@@ -275,6 +275,8 @@ class FrameReader:
                 fields, of_values = self._values.read(batch, headers)
                 while takes_text and self._take_as_text(batch, of_values):
                     fields, of_values = self._values.read(batch, headers)
+                if scan is self._scan and not (examples or scan.options.get("latest")):
+                    change_notices.log_unchanged(self.topic, headers, self._shown())
                 reasons = of_values | of_keys
                 for row in sorted(reasons):
                     part: Part = "key" if row in of_keys else "value"
@@ -307,6 +309,8 @@ class FrameReader:
             self._fields.declare(frame_columns(self._written))
             self._notes = pandas_notes(self._written)
         known = list(self._values.types)
+        if isinstance(scan, Scan) and "unwrap" not in scan.options:
+            change_notices.log_envelopes(self.topic, known)
         chosen = self._chosen_fields() if known else self._fields.chosen
         for name in chosen:
             if known and name not in known:

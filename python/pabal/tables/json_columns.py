@@ -146,7 +146,8 @@ def json_object(text: bytes) -> dict[str, Any]:
     with suppress(ValueError):
         if isinstance(row := from_json(text), dict):
             return row
-    raise ValueError(f"expected a JSON object, found {text[:40]!r}")
+    way = "; unwrap=True reads that as a delete" if text == b"null" else ""
+    raise ValueError(f"expected a JSON object, found {text[:40]!r}{way}")
 
 
 def mask_of(rows: Collection[int], count: int) -> Any:

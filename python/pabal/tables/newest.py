@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Generator
 from contextlib import closing, suppress
+from itertools import chain
 
 from pabal import _core
 from pabal._base.notices import warn
@@ -18,6 +19,7 @@ from pabal.rows.keys import KeyValues, Recipe, parsed_key, row_identity
 from pabal.rows.layout import DESCRIBING, FRAME, Layout
 from pabal.rows.python_data import as_data
 from pabal.rows.registry_formats import SCHEMA_IDS
+from pabal.rows.unwrapping import Unwrapper
 from pabal.search.declarations import layout_if_valid
 from pabal.serializers import SerializationError
 from pabal.tables.decoding import RowDecoder, text_or_bytes
@@ -33,20 +35,22 @@ _AMBIGUOUS = (
 _NO_KEY = "is null, so latest=True cannot tell which record it replaces"
 
 
-def newest_offsets(read: Read, decoder: RowDecoder) -> tuple[_core.OffsetSet, int]:
-    """Return the offsets of the current rows, and for how many keys the timestamps are tied."""
+def newest_records(read: Read, decoder: RowDecoder) -> _core.NewestRecords:
+    """Return the core's table of the current rows."""
+    unwrap = Unwrapper(decoder.registry, is_requested=decoder.unwraps)
     keys = _Keys(decoder, values := KeyValues())
     while True:
         newest = _core.NewestRecords(_HEADERS, keys.identifier)
         decoder.misfits.clear()
         with closing(read()) as lists:
-            for record in (record for records in lists for record in newest.add(records)):
+            keyless = (newest.add(records, unwrap(records)) for records in lists)
+            for record in chain.from_iterable(keyless):
                 decoder.misfits.add(record.topic, record.partition, record.offset, "key", _NO_KEY)
         if not keys.revise():
             decoder.misfits.report()
             if values.is_ambiguous:
                 warn(_AMBIGUOUS)
-            return newest.result()
+            return newest
 
 
 def _identity(record: Record) -> bytes | None:

@@ -53,8 +53,11 @@ class ReadOptions(TypedDict, total=False):
     key : object
         Only the records with this key, given as it was written or as a row shows it.
     latest : bool
-        Only the newest record of each key within the range, unless it is a tombstone. A filter
-        applies to these newest records.
+        Only the newest record of each key within the range, unless it is a delete. It gets the
+        large values that it leaves out from earlier ones. A filter applies to these records.
+    unwrap : bool
+        Reads the records of Debezium and JsonConverter as the rows of their table, with its types.
+        A delete becomes a tombstone.
     limit : int
         The most records to return.
     isolation_level : "read_committed" or "read_uncommitted"
@@ -86,6 +89,7 @@ class ReadOptions(TypedDict, total=False):
     group: GroupName | None
     key: object
     latest: bool
+    unwrap: bool
     limit: int | None
     isolation_level: Literal["read_committed", "read_uncommitted"]
     registry: str | RegistryClient | None
@@ -151,6 +155,7 @@ class WaitOptions(TypedDict, total=False):
     """
 
     key: object
+    unwrap: bool
     partition: int | None
     since: Position | None
     isolation_level: Literal["read_committed", "read_uncommitted"]

@@ -31,6 +31,7 @@ from pabal.rows.layout import COLUMNS, IS_TEXT
 from pabal.rows.protobuf_types import message_fields, message_type
 from pabal.rows.python_data import as_data
 from pabal.rows.registry_formats import SCHEMA_IDS, Part
+from pabal.rows.unwrapping import SCHEMA_START, with_declared_columns
 from pabal.tables import ambiguities
 from pabal.tables.avro_texts import AvroTexts
 from pabal.tables.core_columns import read_json
@@ -102,6 +103,10 @@ class PartColumns:
         data = batch[self._part]
         if data.null_count == len(data):
             return {}, {}
+        is_json = self._part == "value" and not self._decoder.has_deserializer("value")
+        if is_json and COLUMNS in dict(headers) and pc.starts_with(data, SCHEMA_START).true_count:
+            data = _with_declared_columns(batch)
+            batch = batch.set_column(batch.schema.get_field_index("value"), "value", data)
         if self._form != "deserialized" and self._avro and self._has_schemas(data, headers):
             self._form = "deserialized"
         if self._form == "plain" and self._part == "value" and _has_object(data):
@@ -264,6 +269,15 @@ class PartColumns:
                 )
         self._plain = BYTES
         return data.cast(pa.binary())
+
+
+def _with_declared_columns(batch: Any) -> Any:
+    records = zip(batch["value"].to_pylist(), batch["headers"].to_pylist(), strict=True)
+    values = [
+        with_declared_columns(value, [(header["key"], header["value"]) for header in headers])
+        for value, headers in records
+    ]
+    return pa.array(values, pa.large_binary())
 
 
 def _with(whole: Type, kind: Kind, new: Type) -> Type:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Generator, Iterator, Mapping
 from contextlib import closing, contextmanager
 from copy import copy
 from datetime import datetime
+from functools import partial
 from itertools import chain, islice
 from typing import Any
 
@@ -20,15 +21,18 @@ from pabal._requests import Client
 from pabal.display import progress_line
 from pabal.errors import OffsetOutOfRangeError, PabalError
 from pabal.records import ArrowBatch, Record
+from pabal.rows.unwrapping import Unwrapper
 from pabal.search.filtering import Sieve, fields_in
 from pabal.search.merging import Merge, Room
 from pabal.search.reader import Reader, Window
 from pabal.search.terms import Term
 from pabal.tables.bookmarks import Bookmark, checked_offsets
+from pabal.tables.change_notices import log_limits
 from pabal.tables.decoding import RowDecoder
-from pabal.tables.newest import newest_offsets
+from pabal.tables.newest import newest_records
 from pabal.tables.options import Condition, ReadOptions, check_options
 from pabal.tables.row import Row
+from pabal.tables.unchanged_values import UnchangedValues
 
 _BATCH_RECORDS = 16_384
 _BATCH_BYTES = 16 << 20
@@ -81,6 +85,8 @@ class Scan:
         self._bookmark = bookmark = Bookmark(topic, admin, options)
         self._partitions = _partitions(options)
         self._is_latest = flag(options.get("latest", False), "latest")
+        self._unchanged: UnchangedValues | None = None
+        self._lacks_deletes = False  # Known only with ``latest``.
         self._timeout = seconds(options.get("timeout", 30.0), "timeout")
         limit, since, until = options.get("limit"), options.get("since"), options.get("until")
         self.limit = None if limit is None else whole(limit, "limit")
@@ -156,6 +162,8 @@ class Scan:
         may_skip = self.options.get("on_error", "raise") != "raise"
         if callable(self.where) or may_skip:
             return sum(1 for _ in self.rows())
+        if self._is_latest and self.where is None and self.offsets is None:
+            self.offsets = self._latest_offsets(needs_values=False)
         count = 0
         with closing(self._chosen()) as lists:
             for records in lists:
@@ -177,27 +185,57 @@ class Scan:
         """Return a scan of other offsets, without ``latest`` and the limit."""
         scan = copy(self)
         scan.ranges, scan.offsets, scan.limit, scan._is_latest = ranges, None, None, False
+        scan._unchanged = None
         return scan
 
     def newest(self, count: int) -> list[Record]:
         """Return the last records of the whole topic, whatever the options choose."""
-        whole_topic = Scan(self.topic, self._login, None, {"timeout": self._timeout}, self._admin)
+        options = ReadOptions(timeout=self._timeout)
+        if self.options.get("unwrap"):
+            registry = self.options.get("registry")
+            options |= {"unwrap": True, "registry": registry, "on_error": "skip"}
+        whole_topic = Scan(self.topic, self._login, None, options, self._admin)
         with closing(whole_topic.records(backwards=True)) as records:
             return list(islice(records, count))
 
     def _chosen(
         self, *, is_merged: bool = False, backwards: bool = False
     ) -> Generator[RecordList, None, None]:
-        sieve = self.decoder().sieve(None if callable(self.where) else self.where)
+        decoder = self.decoder()
+        sieve = decoder.sieve(None if callable(self.where) else self.where)
         if self._is_latest and self.offsets is None:
             self.offsets = self._latest_offsets()
-        yield from self._pass(sieve, self.offsets, is_merged=is_merged, backwards=backwards)
+        if self._unchanged:
+            sieve.rewrite(self._unchanged)
+        if decoder.unwraps:
+            sieve.rewrite(partial(self._unwrapped, decoder))
+        try:
+            yield from self._pass(sieve, self.offsets, is_merged=is_merged, backwards=backwards)
+        finally:
+            decoder.misfits.report()
 
-    def _latest_offsets(self) -> OffsetSet:
+    def _unwrapped(self, decoder: RowDecoder, stored: RecordList) -> RecordList:
+        records = decoder.unwrapper(stored)
+        if records and (first := records.first()).value is not None:
+            log_limits(first, lacks_deletes=self._lacks_deletes)
+        return records
+
+    def _latest_offsets(self, *, needs_values: bool = True) -> OffsetSet:
         decoder = self.decoder()
-        offsets, tie_count = newest_offsets(
-            lambda: self._pass(decoder.sieve(None, ignores_names=True), None), decoder
-        )
+
+        def read() -> Generator[RecordList, None, None]:
+            sieve = decoder.sieve(None, ignores_names=True)
+            if decoder.unwraps and self.options.get("key") is not None:
+                sieve.rewrite(Unwrapper(decoder.registry), returns_stored=True)
+            return self._pass(sieve, None)
+
+        newest = newest_records(read, decoder)
+        offsets, tie_count = newest.result()
+        self._lacks_deletes = not newest.has_deletes
+        if needs_values and (histories := newest.histories(offsets)):
+            read_at = partial(self._pass, Sieve())
+            self._unchanged = UnchangedValues(histories, read_at, decoder.registry)
+            self._warn(*self._unchanged.notes())
         if tie_count:
             self._warn(
                 f"for {counted(tie_count, 'key')}, the last records in two partitions have the "

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 # What a search and a scan both take. The limit of a search counts in its own order.
 _SHARED_OPTIONS = {
-    *("since", "until", "partition", "partitions", "key"),
+    *("since", "until", "partition", "partitions", "key", "unwrap"),
     *("isolation_level", "registry", "timeout"),
 }
 

@@ -23,11 +23,12 @@ from pabal.console.pages.frame import Page, topic_page
 from pabal.console.pages.record_form import record_form
 from pabal.console.readings.conventions import Draft, draft_of
 from pabal.console.readings.extents import extent_of
-from pabal.console.readings.searches import records_at
+from pabal.console.readings.searches import records_at, unwrapped
 from pabal.console.source import Source
 from pabal.console.watch import Reading, subject
 from pabal.display import size_text
 from pabal.records import Record
+from pabal.rows.unwrapping import Unwrapper
 from pabal.search.decoding import Part, decoder_for
 
 __all__ = ["record_page", "timestamp_text"]
@@ -45,6 +46,7 @@ class _Place:
     record: Record | None
     parts: Mapping[Part, tuple[View, Element]]
     drafts: Mapping[Part, Draft]
+    row: Element | None  # Of a value in an envelope.
 
 
 @subject(every=2.0)
@@ -62,16 +64,21 @@ def _read(source: Source, topic: str, partition: int, offset: int, wanted: str) 
     earlier = records_at(source, topic, partition, offset - 1, limit=1) if offset else []
     record = later.pop(0) if later and later[0].offset == offset else None
     views: dict[Part, View] = {}
+    row = None
     if record is not None:
         decoder = decoder_for(topic, source.registry)
         views["key"] = view_of(record, "key", "hex" if wanted == "hex" else "", decoder)
         views["value"] = view_of(record, "value", wanted, decoder)
+        change = unwrapped(record, None if wanted else Unwrapper(source.registry), decoder)
+        if change.value not in (None, record.value):
+            row = view_of_bytes(change.value).block()
     return _Place(
         earlier[0].offset if earlier else None,
         later[0].offset if later else None,
         record,
         {part: (view, view.block()) for part, view in views.items()},
         {part: draft_of(source, part, getattr(record, part), view) for part, view in views.items()},
+        row,
     )
 
 
@@ -108,6 +115,7 @@ def record_page(visit: Visit, topic: str, partition: str, offset: str) -> Page:
     return topic_page(
         topic,
         first,
+        found[0].row is not None and visit.panel("Row", lambda: found[0].row, kind="record"),
         visit.panel("", lambda: _part(visit, record, "value", found[0]), kind="record main"),
         visit.panel(
             "",

@@ -195,7 +195,7 @@ def _columns(found: Results, names: list[str]) -> list[Column[Row]]:
 
     def field_cell(name: str, row: Row) -> Child:
         if name not in row.fields.texts:
-            return name == names[0] and row.record.value is None and row.value
+            return name == names[0] and row.is_delete and row.value
         text = row.fields.texts[name]
         data = None if text is None else text.encode(errors="backslashreplace")
         return View(data).line(max(40, 120 // len(names)))
@@ -219,6 +219,8 @@ def _foot(visit: Visit, found: Results) -> Child:
     query, report = found.query, found.report
     where = [repr(query.condition)] if query.condition else []
     options = query._replace(rest="").options()
+    if where and any(row.is_unwrapped for row in found.rows):
+        options["unwrap"] = True
     arguments = [*where, *(f"{name}={value!r}" for name, value in options.items())]
     call = f"search({', '.join([*arguments, f'limit={PAGE_COUNT}'])})"
     if visit.source.cluster is None:

@@ -16,6 +16,10 @@ __all__ = ["ORDERS", "Query"]
 
 ORDERS = {"": "Newest first", "oldest": "Oldest first", "live": "Follow live"}
 
+_OF_ENVELOPE = re.compile(
+    r"(schema|payload|before|after)(\..+)?|(source|transaction)\..+|op|ts_[mun]s|__deleted"
+)
+
 
 class Query(NamedTuple):
     """The fields of the form. ``run`` tells a new search from an earlier one."""
@@ -43,6 +47,12 @@ class Query(NamedTuple):
         chosen = [name for one in self.columns.split(",") if (name := one.strip())]
         paths = paths_in(parse(self.condition)) if self.condition else []
         return chosen or list(map(".".join, paths))
+
+    @property
+    def unwraps(self) -> bool:
+        """Whether it shows the rows of change records: unless it names a part of their envelope."""
+        named = [*self.fields(), *self._replace(columns="").fields()]
+        return not (self.format or any(map(_OF_ENVELOPE.fullmatch, named)))
 
     def options(self) -> dict[str, Any]:
         """Return the arguments of `Search` that differ from its defaults."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 from collections import deque
 from collections.abc import Generator
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
@@ -20,11 +20,13 @@ from pabal.console.source import TIMEOUT, Source
 from pabal.console.watch import Reading, progressive
 from pabal.errors import PabalError
 from pabal.records import Record
+from pabal.registry_client import RegistryError
+from pabal.rows.unwrapping import Unwrapper
 from pabal.search import Report, Search
 from pabal.search.decoding import RecordDecoder, decoder_for
 from pabal.search.merging import size_of
 
-__all__ = ["Results", "Row", "Searches", "records_at", "results"]
+__all__ = ["Results", "Row", "Searches", "records_at", "results", "unwrapped"]
 
 PAGE_COUNT = 50
 
@@ -41,6 +43,8 @@ class Row(NamedTuple):
     value: Element
     fields: Fields
     problem: str
+    is_unwrapped: bool
+    is_delete: bool
 
 
 @dataclass(frozen=True)
@@ -150,6 +154,7 @@ def _search(
     running = Search(
         topic=query.topic,
         where=query.condition,
+        unwrap=query.unwraps and bool(query._replace(columns="").fields()),
         limit=None if is_live else PAGE_COUNT,
         max_bytes=None if is_live else _PAGE_BYTES,
         registry=source.registry,
@@ -159,11 +164,12 @@ def _search(
     )
     search_id = int(real_time.since_1970() * 1e6)
     decoder, wanted = decoder_for(query.topic, source.registry), query.fields()
+    unwrapper = Unwrapper(source.registry) if query.unwraps else None
     fresh: deque[Record] = deque(maxlen=PAGE_COUNT)
     rows: deque[Row] = deque()
 
     def so_far() -> Results:
-        rows.extend(_row(record, query, decoder, wanted) for record in fresh)
+        rows.extend(_row(record, query, decoder, unwrapper, wanted) for record in fresh)
         fresh.clear()
         size = sum(size_of(row.record) for row in rows)
         while is_live and len(rows) > 1 and (len(rows) > PAGE_COUNT or size > _PAGE_BYTES):
@@ -196,9 +202,31 @@ def _search(
     yield last
 
 
-def _row(record: Record, query: Query, decoder: RecordDecoder | None, wanted: list[str]) -> Row:
-    key = view_of(record, "key", "hex" if query.format == "hex" else "", decoder)
-    value = view_of(record, "value", query.format, decoder)
+def unwrapped(record: Record, unwrapper: Unwrapper | None, decoder: RecordDecoder | None) -> Record:
+    """Return the change record for an envelope, and otherwise the record itself."""
+    if record.value == b"null":  # It may be a text.
+        return record
+    with suppress(ValueError, OSError, RegistryError):  # The view of the record tells the problem.
+        if unwrapper and decoder:
+            decoder.decode(record, "value")  # It asks a registry that is down only once.
+        return unwrapper.record(record) if unwrapper else record
+    return record
+
+
+def _row(
+    record: Record,
+    query: Query,
+    decoder: RecordDecoder | None,
+    unwrapper: Unwrapper | None,
+    wanted: list[str],
+) -> Row:
+    shown = unwrapped(record, unwrapper, decoder)
+    null = "tombstone" if record.value is None else "deleted"
+    key = view_of(shown, "key", "hex" if query.format == "hex" else "", decoder)
+    value = view_of(shown, "value", query.format, decoder)
     with_others = not query.columns and query.format not in ("text", "json", "hex")
     fields = fields_of(value, wanted, with_others=with_others)
-    return Row(record, key.line(120), value.line(240, null="tombstone"), fields, value.problem)
+    lines = key.line(120), value.line(240, null=null)
+    return Row(
+        record, *lines, fields, value.problem, shown.value != record.value, value.data is None
+    )

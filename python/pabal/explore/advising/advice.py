@@ -88,7 +88,7 @@ def advise(
         The name of the topic to create.
     **options
         `pabal.tables.FileOptions` for a file. For a topic: ``since``, ``until``, ``registry``,
-        ``value_deserializer``, ``on_error``, ``isolation_level`` and ``timeout``.
+        ``unwrap``, ``value_deserializer``, ``on_error``, ``isolation_level`` and ``timeout``.
 
     Raises
     ------

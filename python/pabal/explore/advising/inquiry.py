@@ -34,6 +34,7 @@ _QUEUED_RECORDS = 50  # The default wait allows for so many, or chance would dec
 _TOPIC_OPTIONS = (
     "since",
     "until",
+    "unwrap",
     "registry",
     "value_deserializer",
     "on_error",

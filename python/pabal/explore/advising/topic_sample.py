@@ -90,7 +90,9 @@ def _affordable(whole: Scan, count: int) -> tuple[Scan, Any]:
     """Return a scan of the newest records that fit, and a table of them without their values."""
     scan = whole.within(newest_share(whole.ranges, count))
     batches, size_bytes = [], 0
-    with closing(scan.lists()) as lists:
+    stored = scan.within(scan.ranges)  # Producers hash and send the envelopes.
+    stored.options = stored.options | {"unwrap": False}
+    with closing(stored.lists()) as lists:
         for records in filter(None, lists):
             size_bytes += records.size_bytes
             batches.append(_outline(pa.record_batch(records.to_arrow())))

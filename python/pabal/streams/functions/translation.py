@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property, partial
 from typing import TYPE_CHECKING
 
 from pabal import _core
+from pabal._base.notices import log_once
 from pabal.rows import changes
 from pabal.rows.column_types import Field, Type
+from pabal.rows.decoding import DELETED, apply_delete_mark, decode
 from pabal.rows.row_types import row_type, untyped
 from pabal.rows.translation import Translator
 from pabal.serializers import Deserializer
@@ -40,6 +42,7 @@ class Translation:
     source_table: SourceTable | None = None  # Only in a plan for a cluster.
     is_key_given: bool = False  # By the argument `key`.
     key_order: KeyOrder | None = None  # Only for a table in several partitions of a cluster.
+    is_table: bool = field(default=False, repr=False)  # Only in a plan.
 
     columns = (Field("value", Type("bytes")),)
     record_columns = RECORD_COLUMNS
@@ -79,6 +82,8 @@ class Translation:
     def _change(self, value: bytes | None, context: Context) -> changes.Message | None:
         table = partial(self._translator.table, value, context.headers)
         key, value, headers = self._translator(context.key, value, context.headers)
+        if self.is_table and value and DELETED.encode() in value:
+            value = self._unless_marked_deleted(value, headers)
         known, given = self.known_columns, dict(context.headers).get(changes.COLUMNS)
         # The engine reads records by itself while their header comes back as it was.
         if given and (known is None or known.is_own_format):
@@ -89,3 +94,16 @@ class Translation:
         if message is None or known is None:
             return message
         return known.followed(message, context.partition or 0, context.offset or 0)
+
+    def _unless_marked_deleted(self, value: bytes, headers: changes.Headers) -> bytes | None:
+        """A table whose class lacks the mark could not tell a deleted row from the others."""
+        change = decode(None, value, headers)
+        if change.operation is None and apply_delete_mark(change) and change.row is None:
+            if self.class_fields is None:
+                log_once(
+                    f"the table of {self.topic} keeps the rows that are marked in {DELETED}: "
+                    "filter by that column, or pass a class without it"
+                )
+            elif DELETED not in self.class_fields:
+                return None
+        return value

@@ -1,0 +1,205 @@
+"""Rewrites fetched records of Debezium and JsonConverter as change records, for ``unwrap=True``.
+
+`Unwrapper.message` defines the result, by the decoder of programs and sinks. The core has a
+shortcut for usual records, and follows a plan that this module makes for each schema.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from enum import IntEnum
+from typing import NamedTuple
+
+from pabal import _core
+from pabal.records import Record
+from pabal.registry_client import RegistryClient, RegistryError
+from pabal.rows import changes
+from pabal.rows.changes import Change, Headers, Message
+from pabal.rows.connect_json import Schema, field_types, has_schema, logical_columns, row_schema
+from pabal.rows.decoding import (
+    DELETED,
+    PLACEHOLDERS,
+    apply_delete_mark,
+    decode,
+    is_debezium,
+    unwrapped,
+)
+from pabal.rows.json_values import from_json, to_json, to_text
+from pabal.rows.layout import COLUMNS, TYPES, layout_of
+from pabal.rows.registry_formats import SCHEMA_IDS, Part, framed
+from pabal.rows.translation import Translator
+
+SCHEMA_START = b'{"schema":{'  # Of the values that the converter json_with_schema writes.
+_HEADERS = [COLUMNS, TYPES, changes.OPERATION, changes.UNCHANGED, SCHEMA_IDS["value"]]
+_MALFORMED = (ValueError, LookupError, TypeError, AttributeError, ArithmeticError, RecursionError)
+
+
+class _Action(IntEnum):
+    KEEP = 0
+    DECLINE = 1  # Python unwraps such records.
+    READ_ROW = 2
+    READ_CHANGE = 3
+
+
+class _Plan(NamedTuple):
+    action: _Action
+    logical: Sequence[tuple[str, int, int]] = ()
+    columns_header: bytes = b""
+    avro: _core.AvroJson | None = None
+    id_bytes: int = 0
+
+
+class Unwrapper:
+    """Unwraps the records of one reader. Those without an envelope or a mark stay as they are.
+
+    ``refuse`` is called for each malformed record, which is then left out. Without it, such
+    records stay too. Unless it ``is_requested`` by the user, keys stay, and so does a JSON null
+    that may be a text.
+    """
+
+    def __init__(
+        self,
+        registry: str | RegistryClient | None,
+        refuse: Callable[[Record, ValueError], None] | None = None,
+        *,
+        is_requested: bool = True,
+    ) -> None:
+        self._translator = Translator(registry)
+        self._refuse = refuse
+        # A bound method would form a cycle through the core, which is never collected.
+        planner = _Planner(self._translator, is_strict=refuse is not None)
+        placeholders = list(map(to_json, PLACEHOLDERS))
+        self._core = _core.RecordUnwrapper(
+            _HEADERS, placeholders, planner.plan, is_requested, registry is not None
+        )
+
+    def __call__(self, records: _core.RecordList) -> _core.RecordList:
+        records, declined = self._core.unwrap(records)
+        if not declined:
+            return records
+        listed, messages, is_kept = list(records), {}, [True] * len(records)
+        for index in declined:
+            try:
+                messages[index] = self.message(listed[index])
+            except ValueError as error:
+                if self._refuse:
+                    self._refuse(listed[index], error)
+                    is_kept[index] = False
+        records = replaced(records, messages)
+        return records if all(is_kept) else records.select(is_kept)
+
+    def record(self, record: Record) -> Record:
+        """Return a single record unwrapped, or raise a `ValueError`."""
+        key, value, headers = self.message(record)
+        place = {name: getattr(record, name) for name in ("partition", "offset", "timestamp")}
+        return Record(record.topic, value, key=key, headers=headers, **place)
+
+    def message(self, record: Record) -> Message:
+        """Return the key, value and headers of a change record, or raise a `ValueError`."""
+        key = record.key
+        with suppress(*_MALFORMED):
+            if has_schema(document := from_json(key or b"")):
+                payload, _ = unwrapped(document)
+                key = None if payload is None else to_text(payload).encode()
+        if (change := self._foreign_change(record)) is None:
+            return key, record.value, record.headers
+        change.key = key  # Without one, the old row has to identify a change.
+        _, value, headers = change.encoded(record.headers)
+        return key, value, changes.with_headers(headers, {SCHEMA_IDS["value"]: None})
+
+    def _foreign_change(self, record: Record) -> Change | None:
+        value, headers = self._translator.json_value(record.value, record.headers)
+        try:
+            document = from_json(value or b"")
+        except ValueError:
+            return None
+        if not isinstance(document, dict):
+            return Change(None, operation="delete") if value == b"null" else None
+        change = decode(None, value, headers)
+        if change.operation is None and (apply_delete_mark(change) or change.unchanged):
+            return change
+        return change if change.envelope or change.had_schema else None
+
+
+class _Planner:
+    """Unless ``is_strict``, it leaves the errors of the registry to whatever decodes the values."""
+
+    def __init__(self, translator: Translator, *, is_strict: bool) -> None:
+        self._translator = translator
+        self._ignored = () if is_strict else (OSError, RegistryError, ImportError)
+
+    def plan(self, record: Record, part: Part, prefix: bytes) -> _Plan:
+        """Return what to do with all records that have this schema and these `_HEADERS`."""
+        try:
+            if prefix:
+                if not has_schema(document := from_json(prefix + b"null}")):
+                    return _Plan(_Action.KEEP)
+                schema = document["schema"]
+                return _plan_for(schema, part, record.headers) if schema else _Plan(_Action.DECLINE)
+            if part == "key" or _is_own(record.headers):
+                return _Plan(_Action.KEEP)
+            if framed(record, part):
+                return self._registry_plan(record)
+            return _plan_for({}, part, record.headers)
+        except self._ignored:
+            return _Plan(_Action.KEEP)
+        except _MALFORMED:
+            return _Plan(_Action.DECLINE)
+
+    def _registry_plan(self, record: Record) -> _Plan:
+        translator, value, frame = self._translator, record.value or b"", framed(record, "value")
+        if not (frame and translator.has_schema(value, record.headers, "value")):
+            return _Plan(_Action.KEEP)
+        if read := translator.unless_avro(value, record.headers, "value"):
+            return _Plan(_Action.DECLINE if is_debezium(read[0]) else _Action.KEEP)
+        from pabal.rows.avro_plan import AvroPlan
+
+        schema_id, _, id_bytes = frame
+        reading = translator.avro.reading_of(schema_id)
+        if reading.connect_schema is None:
+            return _Plan(_Action.DECLINE if DELETED in reading.names else _Action.KEEP)
+        plan = _plan_for(reading.connect_schema, "value", record.headers)
+        return plan._replace(avro=AvroPlan(reading.payload_schema).json, id_bytes=id_bytes)
+
+
+def _plan_for(schema: Schema, part: Part, headers: Headers) -> _Plan:
+    row = row_schema(schema)
+    if (logical := logical_columns(row)) is None:
+        return _Plan(_Action.DECLINE)
+    if part == "key":
+        return _Plan(_Action.READ_ROW, logical)
+    types, named = field_types(row), dict(headers)
+    if named.keys().isdisjoint(_HEADERS):
+        if row is schema:
+            types.pop(DELETED, None)
+        return _Plan(_Action.READ_CHANGE, logical, changes.encode_columns(types) if types else b"")
+    declared = layout_of(headers).listed
+    is_exact = declared.keys() == types.keys() and "variant" not in declared.values()
+    is_row = _is_own(headers) and is_exact and changes.UNCHANGED not in named
+    return _Plan(_Action.READ_ROW, logical) if is_row else _Plan(_Action.DECLINE)
+
+
+def _is_own(headers: Headers) -> bool:
+    return dict(headers).get(changes.OPERATION) in changes.OPERATIONS
+
+
+def replaced(records: _core.RecordList, messages: Mapping[int, Message]) -> _core.RecordList:
+    """Return records of which those at some indexes have another key, value and headers."""
+    contents = {
+        index: (key, value, _core.encode_headers(headers))
+        for index, (key, value, headers) in messages.items()
+    }
+    return _core.replace_records(records, contents)
+
+
+def with_declared_columns(value: bytes | None, headers: Headers) -> bytes | None:
+    """Return JsonConverter's envelope with the columns that a header declares beside its fields."""
+    if not (value and value.startswith(SCHEMA_START)):
+        return value
+    with suppress(ValueError):  # The reader reports a malformed value.
+        declared = layout_of(headers).listed
+        if declared.keys() - {"schema", "payload"} and has_schema(document := from_json(value)):
+            row = decode(None, value, headers).row or {}
+            return to_json(document | {name: row.get(name) for name in declared}).encode()
+    return value

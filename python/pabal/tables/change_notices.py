@@ -1,0 +1,49 @@
+"""Says what a reader of change records cannot know, and which option shows more."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterable
+from contextlib import suppress
+
+from pabal._base.notices import log_once
+from pabal.records import Record
+from pabal.rows.changes import COLUMNS, OPERATION, UNCHANGED, Headers, names_in
+from pabal.rows.decoding import is_envelope
+from pabal.rows.registry_formats import framed
+
+
+def log_envelopes(topic: str, columns: Iterable[str]) -> None:
+    """For a frame that was read without the option ``unwrap``."""
+    if is_envelope(columns):
+        log_once(
+            f"the records of {topic} are in envelopes of Debezium or JsonConverter: unwrap=True "
+            "gives the table's rows with their types, for SQL as scan_polars(unwrap=True); "
+            "unwrap=False keeps the envelopes"
+        )
+
+
+def log_limits(record: Record, *, lacks_deletes: bool) -> None:
+    """For an unwrapped record that has a row."""
+    headers = dict(record.headers)
+    if COLUMNS not in headers and not framed(record, "value"):
+        log_once(
+            f"the records of {record.topic} have no schemas, so their types are unknown: Debezium "
+            "may have sent dates and times as numbers, and decimals as base64"
+        )
+    if lacks_deletes and OPERATION not in headers:
+        log_once(
+            f"latest=True found no delete in {record.topic}: if ExtractNewRecordState drops "
+            "deletes, the result still has the deleted rows"
+        )
+
+
+def log_unchanged(topic: str, headers: Headers, columns: Container[str]) -> None:
+    """For the distinct headers of records that become a frame without ``latest``."""
+    for header, value in headers:
+        with suppress(ValueError):  # Other producers have headers of this name too.
+            for name in names_in({header: value}, UNCHANGED):
+                if name in columns:
+                    log_once(
+                        f"column {name!r} of {topic} is null where an update has left its large "
+                        "value unchanged: latest=True gives the current values"
+                    )

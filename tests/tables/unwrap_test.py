@@ -1,0 +1,144 @@
+"""Unusual change records. tests/connect/change_readers has those of real databases."""
+
+import base64
+import json
+import random
+from datetime import date, datetime
+
+import pytest
+
+from pabal.rows.unwrapping import Unwrapper
+from pabal.serializers import SerializationError
+from support.seed import SEED
+
+pytestmark = pytest.mark.filterwarnings("error::RuntimeWarning")
+
+UNAVAILABLE = "__debezium_unavailable_value"
+DECIMAL = {"type": "bytes", "name": "org.apache.kafka.connect.data.Decimal"}
+
+
+def logical(name):
+    return {"type": "int64", "name": f"io.debezium.time.{name}"}
+
+
+def with_schema(schema, value):
+    row = {"type": "struct", "fields": [schema | {"field": "v"}]}
+    return {"schema": row, "payload": {"v": value}}
+
+
+def change(operation, **row):
+    return {"before": None, "after": row or None, "source": {}, "op": operation}
+
+
+@pytest.fixture
+def filled(cluster):
+    def fill(*values, keys=None):
+        topic = cluster.create_topic("changes", partitions=1, replace=True)
+        with cluster.producer() as producer:
+            for key, value in zip(keys or ["1"] * len(values), values, strict=True):
+                producer.send(topic, value, key=key)
+        return topic
+
+    return fill
+
+
+def test_infinite_times_as_debezium_sends_them(filled):
+    ends = {
+        "Date": (-2147472692, -2147472691),
+        "Timestamp": (9223372036825200, -9223372036832400),
+        "MicroTimestamp": (9223372036825200000, -9223372036832400000),
+        "NanoTimestamp": (2**63 - 1, -(2**63)),
+        "IsoDate": ("-5877611-06-21Z", "-5877611-06-22Z"),
+        "IsoTimestamp": ("+294247-01-10T04:00:25.2Z", "-290308-12-21T19:59:27.6Z"),
+    }
+    topic = filled(*(with_schema(logical(name), end) for name in ends for end in ends[name]))
+    assert [row["v"] for row in topic.read(unwrap=True)] == ["infinity", "-infinity"] * len(ends)
+
+
+@pytest.mark.parametrize(
+    "placeholder",
+    [
+        ["b68a35a7-17ad-35b3-af2a-ae46edb4545a"],
+        [base64.b64encode(UNAVAILABLE.encode()).decode()],
+        f'{{"{UNAVAILABLE}":"{UNAVAILABLE}"}}',
+        {UNAVAILABLE: UNAVAILABLE},
+        list(UNAVAILABLE.encode()),
+    ],
+)
+def test_each_placeholder_stands_for_the_earlier_value(filled, placeholder):
+    days = {"type": "array", "items": logical("Date")}
+    topic = filled(with_schema(days, [0]), json.dumps(with_schema(days, placeholder)))
+    assert topic.read(latest=True, unwrap=True).values == [{"v": ["1970-01-01"]}]
+
+
+def test_a_value_that_cannot_be_known_is_named(filled, caplog):
+    topic = filled(change("c", n=1, big="old"), change("d"), change("c", n=2, big=UNAVAILABLE))
+    with pytest.warns(RuntimeWarning, match="'big' is unknown in 1 row"):
+        assert topic.read(latest=True, unwrap=True).values == [{"n": 2}]
+    assert topic.to_polars(unwrap=True)["big"].to_list() == ["old", None, None]
+    assert "'big' of changes is null where" in caplog.text
+    assert topic.count(latest=True) == 1
+
+
+def test_a_record_that_is_no_change_is_refused_or_counted(filled):
+    topic = filled(change("t"), change("c", n=1))
+    with pytest.raises(SerializationError, match="operation 't' is not a change"):
+        topic.read(unwrap=True)
+    with pytest.warns(RuntimeWarning, match="skipped 1 record"):
+        assert topic.read(unwrap=True, on_error="skip").values == [{"n": 1}]
+    assert topic.read(unwrap=True, since=1).values == [{"n": 1}]
+
+
+def test_other_records_stay_as_they_are(filled):
+    values = [
+        *("__deleted", b"\0\0\0\0\1", [95, 95, 1], {"__deleted": "later"}),
+        *({"schema": "v1", "payload": None}, {"before": 1, "after": None, "op": "d", "source": 1}),
+        {"schema": {"type": "struct"}, "payload": None, "id": 1},
+    ]
+    topic = filled(*values[:2], *map(json.dumps, values[2:]), keys="abcdefg")
+    assert topic.read(latest=True, unwrap=True).values == topic.read(latest=True).values == values
+
+
+def test_the_text_null_is_no_delete_without_a_sign_of_debezium(filled):
+    topic = filled("null", "null", keys=["1", '{"id":2}'])
+    assert topic.read(latest=True).keys == ["1"]
+    assert topic.count(latest=True, unwrap=True) == 0
+
+
+def test_a_key_is_found_by_its_typed_value(filled):
+    topic = filled(change("c", n=1), keys=[json.dumps(with_schema(logical("Date"), 1))])
+    assert topic.read(key=date(1970, 1, 2), latest=True, unwrap=True).keys == ['{"v":"1970-01-02"}']
+
+
+@pytest.mark.parametrize("count", [1772359200123456, -1230768000000000])
+def test_microseconds_are_not_taken_for_milliseconds(filled, count):
+    with pytest.raises(SerializationError, match="looks like microseconds"):
+        filled(change("c", at=count)).to_polars(unwrap=True, schema={"at": datetime})
+
+
+def test_the_core_and_the_decoder_agree_on_random_and_damaged_values(filled):
+    chance = random.Random(SEED)
+
+    def sample():
+        schema = logical(chance.choice(["Date", "Time", "MicroTime", "Timestamp", "NanoTimestamp"]))
+        value = chance.choice([1, -1, 1000]) * chance.getrandbits(chance.randrange(64))
+        if chance.random() < 0.4:
+            schema = DECIMAL | {"parameters": {"scale": str(chance.randrange(-2, 41))}}
+            value = base64.b64encode(chance.randbytes(chance.randrange(18))).decode()
+        if chance.random() < 0.2:
+            schema, value = {"type": "array", "items": schema}, [value, None, value]
+        if chance.random() < 0.1:
+            schema, value = with_schema(schema, value).values()
+        text = json.dumps(with_schema(schema, value), sort_keys=chance.random() < 0.1)
+        cut = chance.randrange(4 * len(text))
+        return text[:cut] + text[cut + 1 :]
+
+    topic, unwrapper, expected = filled(*(sample() for _ in range(3000))), Unwrapper(None), {}
+    for record in topic.search(limit=None):
+        try:
+            expected[record.offset] = unwrapper.message(record)[1].replace(b" ", b"")
+        except ValueError:
+            continue
+    with pytest.warns(RuntimeWarning, match="skipped"):
+        rows = topic.read(unwrap=True, on_error="skip", value_deserializer="bytes")
+    assert {row.offset: row.value.replace(b" ", b"") for row in rows} == expected
