@@ -31,6 +31,7 @@ TABLES_WITH_OPTIONS = {
     "failing_jobs": "failing_jobs",
     "search": "search",
     "tables": "tables",
+    "change_frames": "change_frames",
     "reading": "reading",
     "advice": "advice",
     "csv_files": "csv_files",
