@@ -109,16 +109,18 @@ Result<std::pair<std::string, std::string>> issue_certificate(const CertificateR
     X509* const made = owned.get();
     X509* const signer = issuer ? issuer.get() : made;
     ERR_clear_error();
+    const Owned<X509_NAME, X509_NAME_free> subject(X509_NAME_new());
     bool ok = true;
     for (const auto& [type, value] : request.subject)
         ok = ok &&
-             X509_NAME_add_entry_by_txt(X509_get_subject_name(made), type.c_str(), MBSTRING_UTF8,
+             X509_NAME_add_entry_by_txt(subject.get(), type.c_str(), MBSTRING_UTF8,
                                         octets(value), static_cast<int>(value.size()), -1, 0);
     const auto serial = load_big_endian<std::uint64_t>(octets(secret_random(8)));
     ok = ok && X509_set_version(made, X509_VERSION_3) && X509_set_pubkey(made, key.get()) &&
          ASN1_INTEGER_set_uint64(X509_get_serialNumber(made), serial) &&
          ASN1_TIME_set(X509_getm_notBefore(made), request.not_before) &&
          ASN1_TIME_set(X509_getm_notAfter(made), request.not_after) &&
+         X509_set_subject_name(made, subject.get()) &&
          X509_set_issuer_name(made, X509_get_subject_name(signer)) &&
          add_extensions(made, signer, request.hosts) &&
          X509_sign(made, issuer ? issuer_key.get() : key.get(), EVP_sha256());

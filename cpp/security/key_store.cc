@@ -103,8 +103,8 @@ Result<std::string> jks_key(std::string_view der, const std::string& password) {
     const Owned<X509_SIG, X509_SIG_free> wrapper(from_der(d2i_X509_SIG, der));
     const ASN1_OCTET_STRING* content = nullptr;
     if (wrapper) X509_SIG_get0(wrapper.get(), nullptr, &content);
-    if (!content || content->length < int{2 * sha1_bytes}) return invalid_setting(malformed_key);
-    const std::string sealed(content->data, content->data + content->length);
+    const std::string sealed = content ? text_of(content) : "";
+    if (sealed.size() < 2 * sha1_bytes) return invalid_setting(malformed_key);
     const std::string secret = utf16_of(password);
     std::string key = sealed.substr(sha1_bytes, sealed.size() - 2 * sha1_bytes);
     std::string mask = sealed.substr(0, sha1_bytes);

@@ -28,6 +28,11 @@ inline unsigned char* octets(std::string* text) {
     return reinterpret_cast<unsigned char*>(text->data());
 }
 
+inline std::string text_of(const ASN1_STRING* value) {
+    const unsigned char* first = ASN1_STRING_get0_data(value);
+    return {first, first + ASN1_STRING_length(value)};
+}
+
 // Calls one of the functions d2i_*. Returns null for malformed input.
 template <class T>
 T* from_der(T* (*decode)(T**, const unsigned char**, long), std::string_view der) {

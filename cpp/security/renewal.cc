@@ -16,10 +16,6 @@ Error refusal(const TlsContext& renewed, const std::string& why) {
     return invalid_setting("the renewed certificate " + renewed.subject + " " + why);
 }
 
-std::string text_of(const ASN1_STRING* value) {
-    return {value->data, value->data + value->length};
-}
-
 // Returns the names and addresses for which clients accept the certificate.
 std::vector<std::string> hosts_of(const X509* certificate) {
     const Owned<GENERAL_NAMES, GENERAL_NAMES_free> names(static_cast<GENERAL_NAMES*>(
