@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterable
-from inspect import signature
 from typing import Any, get_args, overload
 
 from pabal import _core
 from pabal._base.arguments import TopicName, text, whole
+from pabal._base.deferred_annotations import signature_of
 from pabal._base.frame_values import column_items
 from pabal.serializers import Format, Serializer, serialized, serializer_of
 from pabal.settings import Partitioner, PartitionerName
@@ -66,7 +66,7 @@ def check_partitioner(function: Partitioner) -> None:
     >>> check_partitioner(lambda topic, key, value, partitions: 0)
     """
     try:
-        parameters = signature(function, follow_wrapped=False)
+        parameters = signature_of(function, follow_wrapped=False)
     except (TypeError, ValueError):  # Some native functions have no signature.
         return
     try:

@@ -5,12 +5,12 @@ from __future__ import annotations
 import contextlib
 import copy
 import dataclasses
-import inspect
 import typing
 from collections.abc import Callable
 from functools import partial
 from typing import Any, NamedTuple
 
+from pabal._base.deferred_annotations import annotations_of, signature_of
 from pabal.rows.rules import is_pydantic, pydantic_fields
 
 __all__ = ["ClassField", "ClassFields", "class_fields", "restored"]
@@ -52,7 +52,7 @@ def class_fields(cls: object) -> ClassFields | None:
 
 def _annotation(cls: type, name: str) -> tuple[object, type]:
     for base in cls.__mro__:
-        if name in (annotations := inspect.get_annotations(base)):
+        if name in (annotations := annotations_of(base)):
             return annotations[name], base
     return Any, cls
 
@@ -67,7 +67,7 @@ def _of_dataclass(cls: Any) -> ClassFields:
         fields.append(ClassField(each.name, each.name, *_annotation(cls, each.name), make_default))
     if later := [each.name for each in dataclasses.fields(cls) if not each.init]:
         return ClassFields(fields, partial(_build_and_set, cls, later), by_keyword=True)
-    parameters = inspect.signature(cls).parameters.values()
+    parameters = signature_of(cls).parameters.values()
     positional = [each.name for each in parameters if each.kind is each.POSITIONAL_OR_KEYWORD]
     return ClassFields(fields, cls, by_keyword=positional != [each.column for each in fields])
 
@@ -88,7 +88,7 @@ def _build_and_set(cls: type, later: list[str], /, **values: object) -> object:
 
 def _of_typed_dict(cls: Any) -> ClassFields:
     fields = []
-    for name, annotation in cls.__annotations__.items():
+    for name, annotation in annotations_of(cls).items():
         # In an annotation that is a string, Python does not see NotRequired.
         may_be_absent = name in cls.__optional_keys__ or "NotRequired[" in str(annotation)
         fields.append(ClassField(name, name, annotation, cls, may_be_absent=may_be_absent))

@@ -7,6 +7,7 @@ from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from typing import Any, get_origin
 
+from pabal._base.deferred_annotations import annotations_of
 from pabal.rows import row_types
 from pabal.rows.column_types import Field, Type, type_named
 
@@ -40,7 +41,7 @@ def column_type(dtype: object) -> Type:
     cls = dtype if isinstance(dtype, type) else type(dtype)
     if cls.__module__.startswith("polars."):
         return _polars_type(cls.__name__, dtype)
-    if get_origin(dtype) is list or (cls is dtype and getattr(cls, "__annotations__", None)):
+    if get_origin(dtype) is list or (cls is dtype and any(map(annotations_of, cls.__mro__))):
         return row_types.column_type(dtype)
     if cls is not dtype or cls not in SCALAR_TYPES:
         raise TypeError(

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
+from pabal._base.deferred_annotations import signature_of
 from pabal.rows.class_fields import class_fields
 from pabal.rows.row_types import RowType, row_type, typed
 from pabal.rows.type_hints import name_of, resolve, shown, without_none
@@ -34,7 +35,7 @@ class Signature:
         self.function = function
         self.label = f"{step}({name or name_of(function)})"
         try:
-            self._signature: inspect.Signature | None = inspect.signature(function)
+            self._signature: inspect.Signature | None = signature_of(function)
         except ValueError:  # Many built-in functions have none.
             self._signature = None
         self._parameters = list(self._signature.parameters.values()) if self._signature else []

@@ -1,0 +1,39 @@
+"""Reads annotations that may name something which is imported only for type checkers.
+
+Since Python 3.14, such a name needs no quotes, and raises `NameError` when it is read (PEP 649).
+All annotations of that function or class are then returned as strings, as if they were quoted.
+"""
+
+from __future__ import annotations
+
+import inspect
+import sys
+from collections.abc import Callable
+from typing import Any
+
+if sys.version_info >= (3, 14):
+    from annotationlib import Format
+
+__all__ = ["annotations_of", "signature_of"]
+
+
+def annotations_of(cls: type) -> dict[str, Any]:
+    """Return the annotations of a class, without those of its bases."""
+    try:
+        return inspect.get_annotations(cls)
+    except NameError:
+        if sys.version_info >= (3, 14):
+            return inspect.get_annotations(cls, format=Format.STRING)
+        raise
+
+
+def signature_of(function: Callable[..., Any], *, follow_wrapped: bool = True) -> inspect.Signature:
+    """Return what `inspect.signature` does."""
+    try:
+        return inspect.signature(function, follow_wrapped=follow_wrapped)
+    except NameError:
+        if sys.version_info >= (3, 14):
+            return inspect.signature(
+                function, follow_wrapped=follow_wrapped, annotation_format=Format.STRING
+            )
+        raise
