@@ -9,7 +9,6 @@ from __future__ import annotations
 import argparse
 import json
 import os
-import re
 import shutil
 import subprocess
 import sys
@@ -20,13 +19,13 @@ import pytest
 
 from changes import changes_since, has_commit
 from edits import Edits, text_of
+from excuses import MAY_FAIL, excuse_example, read_excuses
 
-LAST_RELEASE = "988426f"
-MAY_FAIL = "tests/upgrade/may_fail.txt"
-REASONS = ("wrong result", "refusal", "wording", "internal")
+LAST_RELEASE = "577fb92"
 # These folders check the tree and the build, except for the files that run examples.
 NOT_PUBLIC = ("repo", "unit")
 EXAMPLE_RUNNERS = ("docs", "examples", "manual", "notebooks", "tutorial")
+DOCSTRINGS = "tests/repo/docs_test.py"
 
 
 def main() -> int:
@@ -39,7 +38,7 @@ def main() -> int:
         raise SystemExit(
             f"this clone lacks the release {options.release}; run `git fetch --unshallow`"
         )
-    excuses = read_excuses(root / MAY_FAIL)
+    excuses = read_excuses(root)
     with tempfile.TemporaryDirectory(prefix="pabal-released-") as folder:
         old = Path(folder)
         archive = subprocess.check_output(["git", "archive", options.release])
@@ -50,11 +49,14 @@ def main() -> int:
         )
         if not (tests := edited_tests(old, edits)):
             print(f"No test has been edited since {options.release}.")
-            return 0
+            return report_unmatched(set(excuses))
+        inputs, docstrings = list(map(str, edits.inputs)), edits.docstrings()
+        matched = {name for name in excuses if excuse_example(old, name, inputs)}
+        matched |= {f"{DOCSTRINGS}::{name}" for module in docstrings.values() for name in module}
         plan = {
             "tests": tests,
-            "inputs": list(map(str, edits.inputs)),
-            "docstrings": edits.docstrings(),
+            "inputs": inputs,
+            "docstrings": docstrings,
             "readme": text_of(root / "README.md"),
             "excuses": excuses,
         }
@@ -62,8 +64,10 @@ def main() -> int:
         shutil.copy(Path(__file__).with_name("released_conftest.py"), old / "conftest.py")
         variables = {"PABAL_BUILD": str(root / "build" / "release"), **os.environ}
         done = subprocess.run([*options.pytest, *tests], cwd=old, env=variables, check=False)
+        matched.update(text_of(old / "matched.txt").splitlines())
+    status = report_unmatched(excuses.keys() - matched)
     if done.returncode in (pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED):
-        return 0
+        return status
     print(f"These tests passed at {options.release}. Undo the break, or see {MAY_FAIL}.")
     return 1
 
@@ -80,18 +84,11 @@ def edited_tests(old: Path, edits: Edits) -> dict[str, list[str]]:
     return found
 
 
-def read_excuses(path: Path) -> dict[str, str]:
-    """Returns the reason for each pattern of test ids."""
-    excuses = {}
-    for number, line in enumerate(text_of(path).splitlines(), 1):
-        if excuse := re.fullmatch(rf"(tests/.+?) +((?:{'|'.join(REASONS)}): .+)", line):
-            excuses[excuse[1]] = excuse[2]
-        elif line.strip() and not line.startswith("#"):
-            raise SystemExit(
-                f"{MAY_FAIL}:{number}: expected `TEST  KIND: reason`, where KIND is one of: "
-                + ", ".join(REASONS)
-            )
-    return excuses
+def report_unmatched(excuses: set[str]) -> int:
+    """Prints the excuses that have matched nothing, and returns the exit status."""
+    for name in sorted(excuses):
+        print(f"{MAY_FAIL}: {name} is not one edited test or example of the release")
+    return 1 if excuses else 0
 
 
 if __name__ == "__main__":

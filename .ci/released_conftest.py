@@ -11,7 +11,11 @@ from types import ModuleType
 
 import pytest
 
-PLAN = json.loads(Path(__file__).with_name("plan.json").read_text(encoding="utf-8"))
+ROOT = Path(__file__).parent
+DOCUMENTS = {
+    str(path.relative_to(ROOT)) for path in (*ROOT.glob("docs/**/*.md"), *ROOT.glob("notebooks/*"))
+}
+PLAN = json.loads((ROOT / "plan.json").read_text(encoding="utf-8"))
 DOCSTRING_TEST = "test_docstring_examples_run"
 
 
@@ -22,7 +26,7 @@ def pytest_collection_modifyitems(
     config.hook.pytest_deselected(items=[item for item in items if not is_edited(item)])
     items[:] = filter(is_edited, items)
     for item in items:
-        if reason := excuse_of(item.nodeid):
+        if reason := excuse_of(item):
             item.add_marker(pytest.mark.xfail(reason=reason, run=False))
     return (yield)
 
@@ -30,15 +34,18 @@ def pytest_collection_modifyitems(
 def pytest_pycollect_makemodule(
     module_path: Path, parent: pytest.Collector
 ) -> pytest.Module | None:
-    is_excused = excuse_of(str(module_path.relative_to(parent.config.rootpath)))
+    is_excused = str(module_path.relative_to(parent.config.rootpath)) in PLAN["excuses"]
     return ExcusedModule.from_parent(parent, path=module_path) if is_excused else None
 
 
 class ExcusedModule(pytest.Module):
     """A file that may fail as a whole, because it imports an internal name that is gone."""
 
-    def collect(self) -> list[pytest.Item]:
-        pytest.skip(str(excuse_of(self.nodeid)))
+    def collect(self) -> list[pytest.Item | pytest.Collector]:
+        try:
+            return list(super().collect())
+        except self.CollectError:
+            pytest.skip(str(use_excuse(self.nodeid)))
 
 
 @pytest.fixture(autouse=True)
@@ -49,7 +56,7 @@ def released_docstrings(request: pytest.FixtureRequest) -> None:
         return [
             doctest.DocTestParser().get_doctest(text, vars(module), name, None, None)
             for name, text in PLAN["docstrings"].get(module.__name__, {}).items()
-            if not excuse_of(f"tests/repo/docs_test.py::{name}")
+            if f"tests/repo/docs_test.py::{name}" not in PLAN["excuses"]
         ]
 
     if request.node.name.startswith(DOCSTRING_TEST):
@@ -65,13 +72,27 @@ def is_edited(item: pytest.Item) -> bool:
             return any(module.split(".")[:2] == subject.split(".") for module in PLAN["docstrings"])
         if "\n" in subject:
             return subject not in PLAN["readme"]
-        if {f"docs/{subject}.md", f"notebooks/{Path(subject).stem}.ipynb"} & {*PLAN["inputs"]}:
+        if documents_of(subject) & {*PLAN["inputs"]}:
             return True
     return name in PLAN["tests"].get(file, ())
 
 
-def excuse_of(test_id: str) -> str | None:
-    for pattern, reason in PLAN["excuses"].items():
-        if re.fullmatch(re.escape(pattern).replace(r"\*", ".*") + r"(\[.*\])?", test_id):
-            return reason
-    return None
+def documents_of(subject: str) -> set[str]:
+    return {f"docs/{subject}.md", f"notebooks/{Path(subject).stem}.ipynb"}
+
+
+def excuse_of(item: pytest.Item) -> str | None:
+    if not (item.nodeid.startswith("tests/repo/") and hasattr(item, "callspec")):
+        return use_excuse(item.nodeid) or use_excuse(item.nodeid.partition("[")[0])
+    subject = str(next(iter(item.callspec.params.values())))
+    if item.name.startswith(DOCSTRING_TEST) or documents_of(subject) & DOCUMENTS:
+        return None  # It runs many examples, each of which needs its own excuse.
+    return use_excuse(item.nodeid)
+
+
+def use_excuse(name: str) -> str | None:
+    """Returns the reason for a test, and notes for released.py that its line has matched."""
+    if reason := PLAN["excuses"].get(name):
+        with (ROOT / "matched.txt").open("a", encoding="utf-8") as matched:
+            matched.write(f"{name}\n")
+    return reason

@@ -1,5 +1,6 @@
 """`make test-released` finds a break, however the test that showed it was edited."""
 
+import json
 import os
 import subprocess
 import sys
@@ -7,6 +8,7 @@ import sys
 import pytest
 
 from changes import git
+from excuses import excuse_example
 from repo.lint_test import ROOT, commit
 
 RELEASE = {
@@ -99,10 +101,60 @@ def test_comments_prose_and_new_tests_run_nothing_twice(root):
     assert gate(root).returncode == 0
 
 
-@pytest.mark.parametrize("test", [PRICES, f"{PRICES}::test_b*"])
-@pytest.mark.parametrize(("kind", "status"), [("wrong result", 0), ("inconvenient", 1)])
-def test_a_failure_needs_one_of_the_known_reasons(root, test, kind, status):
-    edit(root, PRICES, "== 2", "== 3")
+def excuse(root, line):
     (root / "tests/upgrade").mkdir()
-    (root / "tests/upgrade/may_fail.txt").write_text(f"{test}  {kind}: the tax was missing\n")
+    (root / "tests/upgrade/may_fail.txt").write_text(f"{line}: the tax was missing\n")
+
+
+@pytest.mark.parametrize(("kind", "status"), [("race", 0), ("inconvenient", 1)])
+def test_a_failure_needs_one_of_the_known_reasons(root, kind, status):
+    edit(root, PRICES, "== 2", "== 3")
+    excuse(root, f"{PRICES}::test_body  {kind}")
     assert gate(root).returncode == status
+
+
+@pytest.mark.parametrize(
+    "name", [PRICES, f"{PRICES}::*", "tests/repo/manual_test.py::test_page[guides/shop]"]
+)
+def test_a_whole_file_or_guide_is_not_excused(root, name):
+    edit(root, PRICES, "== 2", "== 3")
+    edit(root, "docs/guides/shop.md", "2", "3")
+    excuse(root, f"{name}  wording")
+    printed = gate(root).stdout
+    assert " 2 failed" in printed
+    assert f"{name} is not one edited test" in printed
+
+
+def test_an_excuse_that_matches_nothing_fails(root):
+    excuse(root, f"{PRICES}::test_gone  wording")
+    assert gate(root).returncode == 1
+
+
+def test_a_file_that_cannot_be_imported_is_excused_whole(root):
+    edit(root, PRICES, "import shop", "from shop import GONE")
+    commit(root)
+    edit(root, PRICES, "== 2", "== 3")
+    excuse(root, f"{PRICES}  internal")
+    assert gate(root).returncode == 0
+
+
+def test_an_example_is_excused_by_its_line(root):
+    edit(root, "docs/guides/shop.md", "2", "3")
+    excuse(root, "docs/guides/shop.md:3  wrong result")
+    assert gate(root).returncode == 0
+
+
+@pytest.mark.parametrize(("line", "left"), [(1, "3"), (5, "13"), (9, "12"), (2, "123")])
+def test_the_other_examples_of_a_page_stay(tmp_path, line, left):
+    page = tmp_path / "page.md"
+    page.write_text("```python\n1\n```\n\n```text\n2\n```\n\n```python\n3\n```\n")
+    assert excuse_example(tmp_path, f"page.md:{line}", ["page.md"]) == (left != "123")
+    assert "".join(filter(str.isdigit, page.read_text())) == left
+
+
+def test_a_cell_is_excused_by_its_id(tmp_path):
+    path = tmp_path / "shop.ipynb"
+    path.write_text(json.dumps({"cells": [{"id": name, "metadata": {}} for name in "ab"]}))
+    assert excuse_example(tmp_path, "shop.ipynb:b", ["shop.ipynb"])
+    cells = json.loads(path.read_text())["cells"]
+    assert [cell["metadata"] for cell in cells] == [{}, {"tags": ["varies"]}]
