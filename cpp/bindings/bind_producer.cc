@@ -139,6 +139,7 @@ public:
 
     // Notes that the failures so far are being raised to the work that is running.
     void excuse_failures() {
+        thread_sends().cast<Sends*>()->excuse(records_.get());
         if (transactional_) return;
         if (Sends* sends = current_sends()) sends->excuse(records_.get());
     }

@@ -38,6 +38,7 @@ Future* as_future(PyObject* object) {
 struct Callback {
     py::object future;
     py::object action;
+    bool is_users = false;
 };
 
 // The callbacks of all producers, by delivery. Only Python threads use them, which can run in
@@ -56,6 +57,7 @@ Callbacks& callbacks() {
 void call(const Callback& callback) {
     PyObject* result = unless_interpreter_ends(
         [&] { return PyObject_CallOneArg(callback.action.ptr(), callback.future.ptr()); });
+    if (callback.is_users) --as_future(callback.future.ptr())->delivery->open_callback_count;
     if (result == nullptr) {
         PyErr_WriteUnraisable(callback.action.ptr());
     } else {
@@ -170,7 +172,7 @@ PyObject* future_hurry(PyObject* self, PyObject*) {
     Py_RETURN_NONE;
 }
 
-PyObject* watch_future(PyObject* self, PyObject* action) {
+PyObject* watch_future(PyObject* self, PyObject* action, bool is_users) {
     return guarded([&]() -> PyObject* {
         if (!PyCallable_Check(action)) {
             PyErr_Format(PyExc_TypeError, "a callback must be callable, not %.100s",
@@ -178,8 +180,9 @@ PyObject* watch_future(PyObject* self, PyObject* action) {
             return nullptr;
         }
         Callback callback{py::reinterpret_borrow<py::object>(self),
-                          py::reinterpret_borrow<py::object>(action)};
+                          py::reinterpret_borrow<py::object>(action), is_users};
         Delivery* delivery = as_future(self)->delivery.get();
+        if (is_users) ++delivery->open_callback_count;
         RecordAccumulator& accumulator = *delivery->accumulator;
         py::object hook;
         bool ended = false;
@@ -204,9 +207,7 @@ PyObject* watch_future(PyObject* self, PyObject* action) {
 }
 
 PyObject* future_add_done_callback(PyObject* self, PyObject* action) {
-    // Noted now, because a commit may come between the failure and its callback.
-    if (PyCallable_Check(action)) note_handled(*as_future(self));
-    return watch_future(self, action);
+    return watch_future(self, action, true);
 }
 
 Future& checked_future(py::handle object) {
@@ -218,9 +219,13 @@ Future& checked_future(py::handle object) {
 void bind_observers(py::module_& module) {
     module.def("watch_delivery", [](py::handle future, py::handle action) {
         checked_future(future);
-        if (!py::reinterpret_steal<py::object>(watch_future(future.ptr(), action.ptr()))) {
+        if (!py::reinterpret_steal<py::object>(watch_future(future.ptr(), action.ptr(), false))) {
             throw py::error_already_set();
         }
+    });
+    // For callbacks that an event loop runs.
+    module.def("count_open_callbacks", [](py::handle future, int change) {
+        checked_future(future).delivery->open_callback_count += change;
     });
     module.def("delivery_error", [](py::handle object) {
         Future& future = checked_future(object);

@@ -22,19 +22,41 @@ PyObject* sends_variable = nullptr;
 PyObject* last_sends_object = nullptr;
 Sends* last_sends = nullptr;
 
+// The end of a callback wakes no thread, so a wait for it polls.
+constexpr Duration callback_pause = Duration::milliseconds(1);
+
+// Returns true if it is known which errors of the delivery have reached the program's callbacks.
+bool is_settled(const client::Delivery& delivery) {
+    return delivery.done.load(std::memory_order_acquire) &&
+           (delivery.open_callback_count == 0 || !delivery.has_failures());
+}
+
+bool wait_until_settled(const client::Delivery& delivery, Instant deadline) {
+    if (!in_time(embedded::wait_for(delivery, deadline, block_until_change))) return false;
+    client::RecordAccumulator& records = *delivery.accumulator;
+    while (!is_settled(delivery)) {
+        if (embedded::Producer::now() >= deadline) return false;
+        const std::uint64_t seen = records.changes(records.lock());
+        if (!block_until_change(records, seen, callback_pause)) throw py::error_already_set();
+    }
+    return true;
+}
+
 }  // namespace
 
-bool Sends::wait(Instant deadline, std::size_t count) const {
+bool Sends::wait(Instant deadline, std::size_t count) {
     // A copy, because other threads may add records during the wait.
     std::vector<std::shared_ptr<client::Delivery>> pending;
     for (const auto& run : records_.runs()) {
-        if (run.position >= count || run.delivery->done.load(std::memory_order_acquire)) continue;
+        if (run.position >= count || is_settled(*run.delivery)) continue;
         embedded::hurry(*run.delivery);
         pending.push_back(run.delivery);
     }
-    return std::ranges::all_of(pending, [&](const auto& delivery) {
-        return in_time(embedded::wait_for(*delivery, deadline, block_until_change));
-    });
+    for (const auto& delivery : pending) {
+        if (!wait_until_settled(*delivery, deadline)) return false;
+    }
+    awaited_count_ = std::max(awaited_count_, count);
+    return true;
 }
 
 std::optional<Error> Sends::take_error() {
@@ -59,6 +81,7 @@ void Sends::sweep(std::size_t kept_count) {
         const client::Delivery& delivery = *run.delivery;
         if (!delivery.done.load(std::memory_order_acquire)) return false;
         if (!delivery.has_failures()) return true;
+        if (run.position >= awaited_count_ && !is_settled(delivery)) return false;
         if (kept_count > 0) {
             --kept_count;
             return false;
@@ -100,7 +123,7 @@ void bind_sends(py::module_& module) {
         .def_property_readonly("excuse_count", &Sends::excuse_count)
         .def(
             "wait",
-            [](const Sends& self, double timeout, std::optional<std::size_t> mark) {
+            [](Sends& self, double timeout, std::optional<std::size_t> mark) {
                 return self.wait(embedded::Producer::now() + duration(timeout),
                                  mark.value_or(self.size()));
             },

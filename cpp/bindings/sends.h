@@ -27,8 +27,9 @@ public:
     }
     // Returns how many records were ever added.
     std::size_t size() const { return records_.size(); }
-    // Waits until the first `count` records have ended. Returns false if the deadline passed first.
-    bool wait(Instant deadline, std::size_t count) const;
+    // Waits until the first `count` records have ended, and the callbacks of failed ones have run.
+    // Returns false if the deadline passed first.
+    bool wait(Instant deadline, std::size_t count);
     // Returns one error for the records that have failed since the last call. A failure that has
     // reached the program through its future, or that was excused, is left out.
     std::optional<Error> take_error();
@@ -42,11 +43,12 @@ private:
     static constexpr std::size_t most_failed_runs = 4096;
 
     // Forgets the runs that have ended, except for `kept_count` failed ones, whose `result()` may
-    // still be called. The other failures are counted.
+    // still be called. The other failures are counted, once their callbacks have run.
     void sweep(std::size_t kept_count);
 
     embedded::BulkDelivery records_;
     std::size_t next_sweep_ = first_sweep;  // A number of runs.
+    std::size_t awaited_count_ = 0;         // The records whose end `wait` has reported.
     std::size_t failed_count_ = 0;
     Error first_error_;
     // The producer of the counted failures; null if they have several. It is only compared.

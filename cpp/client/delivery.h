@@ -67,6 +67,8 @@ struct Delivery {
         if (raised.size() < first + count) raised.resize(first + count);
         std::fill_n(raised.begin() + first, count, true);
     }
+    // The program's callbacks that have not returned, and may still get an error. Guarded likewise.
+    int open_callback_count = 0;
 };
 
 }  // namespace pabal::client

@@ -3,19 +3,22 @@
 import asyncio
 import subprocess
 import sys
+import threading
 from contextlib import suppress
+from operator import methodcaller
 
 import pytest
 
 from pabal._base import ending
 from pabal.errors import MessageTooLargeError
-from support.clients_world import PATIENCE, fresh
+from support.clients_world import PATIENCE, eventually, fresh
 
 LARGE = bytes(2000)
+ASK = methodcaller("exception")
 WAYS = {
     "result": lambda producer, topic: producer.send(topic, LARGE).result(),
     "exception": lambda producer, topic: producer.send(topic, LARGE).exception(),
-    "callback": lambda producer, topic: producer.send(topic, LARGE).add_done_callback(repr),
+    "callback": lambda producer, topic: producer.send(topic, LARGE).add_done_callback(ASK),
     "flush": lambda producer, topic: (producer.send(topic, LARGE), producer.flush()),
     "close": lambda producer, topic: (producer.send_many(topic, [LARGE]), producer.close()),
     "write": lambda _, topic: topic.write([LARGE], compression="none"),
@@ -85,7 +88,7 @@ async def test_the_work_of_a_task_goes_on(cluster, orders, bills, way):
                 case "wait_for":
                     await asyncio.wait_for(sent, PATIENCE)
                 case "callback":
-                    sent.add_done_callback(repr)
+                    sent.add_done_callback(ASK)
                 case "flush" | "close":
                     await getattr(producer, way)()
                 case None:
@@ -94,6 +97,41 @@ async def test_the_work_of_a_task_goes_on(cluster, orders, bills, way):
     with suppress(MessageTooLargeError):
         await producer.close()
     assert committed(cluster, orders) == (1 if way else 0)
+
+
+def test_a_callback_that_never_asks_handles_nothing(cluster, orders, bills, producer):
+    def bill(order):
+        producer.send(bills, LARGE if order.offset == 1 else b"").add_done_callback(id)
+
+    with cluster.consumer(orders, group=orders) as consumer:
+        consumer.run(bill, dead_letters=True, until_empty=True)
+    assert (len(bills), len(cluster.topic(f"dlq.{orders}"))) == (2, 1)
+
+
+async def test_a_callback_of_a_task_that_never_asks_handles_nothing(cluster, orders, bills):
+    with pytest.raises(MessageTooLargeError):
+        async with (
+            cluster.aio.producer() as producer,
+            cluster.aio.consumer(orders, group=orders, since="earliest") as consumer,
+        ):
+            await consumer.poll(PATIENCE)
+            (await producer.send(bills, LARGE)).add_done_callback(id)
+    assert committed(cluster, orders) == 0
+
+
+@pytest.mark.parametrize("action", [ASK, id], ids=["asks", "never asks"])
+def test_a_commit_waits_for_the_callback_of_a_failed_send(cluster, orders, bills, action):
+    may_go_on, producer = threading.Event(), cluster.producer(linger_ms=3_600_000)
+    with cluster.consumer(orders, group=orders, auto_commit_interval_ms=0) as consumer:
+        next(consumer.read())
+        sent = producer.send(bills, LARGE)
+        sent.add_done_callback(lambda done: may_go_on.wait(PATIENCE) and action(done))
+        eventually(lambda: not consumer.poll() and sent.done())
+        assert (consumer.poll(0.05), committed(cluster, orders)) == ([], 0)
+        may_go_on.set()
+    assert committed(cluster, orders) == (3 if action is ASK else 0)
+    with pytest.raises(MessageTooLargeError):
+        producer.close()
 
 
 def test_an_error_that_ends_the_work_is_not_handled(cluster, orders, bills):

@@ -50,11 +50,13 @@ class AwaitedDelivery(asyncio.Future[RecordMetadata]):
         self, callback: Callable[[Any], object], /, *, context: Context | None = None
     ) -> None:
         """Call ``callback(future)`` when the delivery has ended."""
+        super().add_done_callback(callback, context=copy_context() if context is None else context)
         # Tasks pass a context. Their waits, and those of asyncio's functions, may be cancelled.
         function = getattr(callback, "func", callback)  # Of a partial.
         if context is None and getattr(function, "__module__", None) != "asyncio.tasks":
-            self.sent.add_done_callback(DeliveryFuture.exception)
-        super().add_done_callback(callback, context=copy_context() if context is None else context)
+            # A commit has to wait until the callback has had its chance to get the error.
+            _core.count_open_callbacks(self.sent, 1)
+            super().add_done_callback(lambda done: _core.count_open_callbacks(done.sent, -1))
 
 
 class _Line:
