@@ -41,7 +41,7 @@ from pabal._base.arguments import Connected, GroupName, TopicName, either, named
 from pabal._base.blocking import WouldBlock, without_blocking
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
-from pabal._base.local_clusters import Address, ClusterHandle
+from pabal._base.local_clusters import Address
 from pabal._base.real_time import is_true_by, monotonic, time_until
 from pabal._client import consumer_calls as calls
 from pabal._client.holders import POLLS, Holder
@@ -515,7 +515,7 @@ class Consumer(_Client[blocking_consumer.Consumer]):
 
     def __init__(
         self,
-        *topics: TopicName | ClusterHandle,
+        *topics: TopicName | Address,
         bootstrap_servers: Address = "localhost:9092",
         **config: Unpack[ConsumerArguments],
     ) -> None:

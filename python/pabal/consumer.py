@@ -100,7 +100,7 @@ class Consumer(Connected):
 
     def __init__(
         self,
-        *topics: TopicName | ClusterHandle,
+        *topics: TopicName | Address,
         bootstrap_servers: Address = "localhost:9092",
         since: Position | None = None,
         key_deserializer: Deserializer | Format | None = None,
@@ -647,7 +647,8 @@ class Consumer(Connected):
             The seconds after which a call has failed. A task is cancelled; a thread cannot be
             ended, but no longer counts.
         tries : int
-            How often a record is tried. Its key waits meanwhile.
+            How often a record is tried. Its key waits meanwhile. A batch is first tried so often as
+            a whole, and then split.
         retry_delay : str, timedelta or float, optional
             The seconds between two tries. By default the delay doubles from 1 to 60.
         max_retry_delay : str, timedelta or float, optional
@@ -716,6 +717,7 @@ class Consumer(Connected):
     def _close_at_exit(self, error: BaseException | None) -> None:
         # Python does not tell the status of a sys.exit(), so the work may have failed.
         caller = ThreadWorker.current() if ending.has_returned() else None
+        self._poller.holders.is_unclosed = True
         self._call(closing_steps(self, ending.time_left(), caller, error))
 
     def __enter__(self) -> Self:
@@ -744,7 +746,8 @@ class Consumer(Connected):
 
 def address_and_topics(given: tuple[Any, ...], keyword: Address) -> tuple[Address, tuple[Any, ...]]:
     """Split a consumer's positional arguments. No topic has a name that ends in ``:PORT``."""
-    if keyword == "localhost:9092" and given and is_address(given[0]):
+    first = given[0] if given and isinstance(given[0], list | tuple) else given[:1]
+    if keyword == "localhost:9092" and any(map(is_address, first)):
         return given[0], given[1:]
     if any(isinstance(one, ClusterHandle) for one in given):
         raise TypeError('give the address once, and first: pabal.Consumer(cluster, "orders")')

@@ -85,7 +85,12 @@ def test_the_end_of_a_script(cluster, topic, way):
     said = subprocess.run(command, capture_output=True, text=True, timeout=90, check=False).stderr
     if way in NORMAL:
         assert cluster.group(topic).lag == 0
-        assert "finishes the whole last batch" in said if "sys.exit" in NORMAL[way] else not said
+        if way in ("to_thread", "flag"):
+            assert not said
+        else:
+            (line,) = said.splitlines()
+            assert ("whole last batch" if "sys.exit" in NORMAL[way] else "never closed") in line
+            assert f"({topic}-0 from offset {9 if way == 'break' else 0})" in line
     else:
         assert cluster.group(topic).lag == 10
         assert f"will read {topic}-0 from offset 0 again" in said
@@ -132,6 +137,23 @@ def test_ctrl_c_before_the_last_poll_is_forgotten(cluster, topic, ctrl_c):
         consumer.poll(PATIENCE)
         assert signal.getsignal(signal.SIGINT) is signal.default_int_handler
     assert cluster.group(topic).lag == 0
+
+
+@pytest.mark.usefixtures("ctrl_c")
+@pytest.mark.parametrize("confirms", [False, True])
+def test_a_commit_after_a_new_handler_names_all_its_offsets(cluster, caplog, confirms):
+    topic = cluster.create_topic(fresh(), partitions=5)
+    for index in range(5):
+        topic.write(["tea"], partition=index)
+    with member(cluster, topic.name) as consumer:
+        names = {f"{topic.name}-{record.partition}" for record in consumer.poll(PATIENCE)}
+        signal.signal(signal.SIGINT, signal.default_int_handler)
+        if confirms:
+            consumer.commit()
+    lines = [line for line in caplog.messages if "Ctrl-C" in line]
+    assert len(lines) == (0 if confirms else 1)
+    assert all(f"{name} from offset 0" in line for name in names for line in lines)
+    assert cluster.group(topic.name).lag == 5 - len(names)
 
 
 def test_a_native_handler_in_front_of_the_counter_is_called_once(cluster, topic):

@@ -14,6 +14,7 @@ from typing import NamedTuple, Protocol
 
 from pabal import _core
 from pabal._client.interruptions import SignalMark
+from pabal._client.offset_lookups import Partition
 from pabal._client.polled_records import PolledRecords
 from pabal._client.read_positions import finished, handed_out
 
@@ -82,6 +83,7 @@ class Holders:
         self._has_batch = False  # The last records came from a poll, not one by one.
         self._is_repeat_expected = False
         self.has_exception = False  # An exception is propagating while the consumer closes.
+        self.is_unclosed = False  # The interpreter's exit closes the consumer.
         self.signals: SignalMark | None = None  # When the last records were handed out.
 
     def watched(self, records: list[_core.Record]) -> list[_core.Record]:
@@ -150,29 +152,45 @@ class Holders:
         reader = self._polled.thread if self._polled else None
         return isinstance(poller, ThreadWorker) and reader is threading.current_thread()
 
-    def _report(self, before: str) -> None:
+    def _report(self, before: dict[Partition, int]) -> None:
         """Say what has become of the last records, wherever the program may expect otherwise."""
         if repeated := self._unfinished():
+            names = _names(repeated)
             _log.warning(
                 "the last records are not committed, because their work may be unfinished, so the "
                 "group will read %s again; if they are finished, call commit() before the end",
-                repeated,
+                ", ".join(names[:3]) + (" and more" if len(names) > 3 else ""),
             )
-        elif before and self.has_exception:  # The exit may have come from a loop over a copy.
-            _log.warning(
-                "sys.exit(0) finishes the whole last batch (%s); call commit() first to confirm "
-                "this, or exit with another status to read the batch again",
-                before,
-            )
+        if (passed := dict(before.items() - repeated.items())) and (guess := self._guess()):
+            _log.warning(guess, ", ".join(_names(passed)))
 
-    def _unfinished(self) -> str:
+    def _guess(self) -> str | None:
+        """Return the warning for an end that only seems to be normal."""
+        if self.has_exception:  # The exit may have come from a loop over a copy.
+            return (
+                "sys.exit(0) finishes the whole last batch (%s); call commit() first to confirm "
+                "this, or exit with another status to read the batch again"
+            )
+        if self.is_unclosed:
+            return (
+                "the consumer was never closed, so the exit commits its last records (%s); if "
+                "their work has failed, reset the group to these offsets. Use a with block or run()"
+            )
+        if self.signals and self.signals.has_lost_count():
+            return (
+                "the consumer commits its last records (%s), but cannot tell whether Ctrl-C has "
+                "interrupted them, because a signal handler was set, as by asyncio.run; if so, "
+                "reset the group to these offsets. Call commit() to confirm finished work"
+            )
+        return None
+
+    def _unfinished(self) -> dict[Partition, int]:
         positions = {row.partition: row.offset for row in handed_out(self._core)}
-        names = [
-            f"{row.topic}-{row.partition_index} from offset {row.offset}"
+        return {
+            row.partition: row.offset
             for row in finished(self._core)
             if row.offset < positions.get(row.partition, row.offset)
-        ]
-        return ", ".join(names[:3]) + (" and more" if len(names) > 3 else "")
+        }
 
     def _unseen(self) -> dict[tuple[str, int], int]:
         """Return the first offsets of unseen records, unless a commit or a seek has passed them."""
@@ -183,3 +201,7 @@ class Holders:
             if record.offset >= passed.get(partition, 0):
                 firsts[partition] = min(record.offset, firsts.get(partition, record.offset))
         return firsts
+
+
+def _names(offsets: dict[Partition, int]) -> list[str]:
+    return [f"{topic}-{index} from offset {at}" for (topic, index), at in sorted(offsets.items())]

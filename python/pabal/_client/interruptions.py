@@ -37,6 +37,11 @@ class SignalMark:
         arrived = (number for number, _ in counts.items() - self._counts.items())
         return _is_main_thread() and signal.default_int_handler in map(self.handlers.get, arrived)
 
+    def has_lost_count(self) -> bool:
+        """Whether `was_interrupted` may be wrong, because setting a handler stops the count."""
+        is_counted = _is_main_thread() and signal.default_int_handler in self.handlers.values()
+        return is_counted and _core.count_signals()[0] != self._generation
+
 
 def is_in_handler(earlier: SignalMark | None) -> bool:
     """Whether the caller runs within a signal's handler, and so in the middle of other code.
