@@ -346,12 +346,14 @@ public:
         records_->seek(lock, partition, offset, reset_to);
     }
     // Goes back to a record that was polled, unless the partition was revoked or reset since.
-    void rewind(const Place& place, std::int64_t offset) {
+    // With its leader epoch, the next fetch notices if the log has lost it.
+    void rewind(const Place& place, std::int64_t offset, std::int32_t leader_epoch) {
         live();
         const auto lock = records_->lock();
         Assigned* partition = records_->find(lock, named(place));
         if (partition != nullptr && offset < partition->position) {
             records_->seek(lock, partition, offset, reset_to_);
+            partition->leader_epoch = leader_epoch;
         }
     }
     // Drops the fetched records of a deleted topic. Its partitions continue at the start of the
@@ -508,6 +510,9 @@ public:
     }
     PendingCall committed(const std::vector<Place>& places, double timeout) {
         return pending(live().committed(named(places), duration(timeout)));
+    }
+    PendingCall renew(const std::vector<Place>& places, bool restores, double timeout) {
+        return pending(live().renew(named(places), restores, duration(timeout)));
     }
     std::pair<std::string, int> member() {
         auto& consumer = live();
@@ -734,7 +739,8 @@ void bind_consumer(py::module_& module) {
         .def("use_classic_protocol", &Consumer::use_classic_protocol)
         .def("leave", &Consumer::leave)
         .def("seek", &Consumer::seek, py::arg("partition"), py::arg("offset"), py::arg("reset_to"))
-        .def("rewind", &Consumer::rewind, py::arg("partition"), py::arg("offset"))
+        .def("rewind", &Consumer::rewind, py::arg("partition"), py::arg("offset"),
+             py::arg("leader_epoch") = -1)
         .def("forget_topic", &Consumer::forget_topic, py::arg("topic"), py::arg("id"))
         .def("pause", &Consumer::pause, py::arg("partitions"), py::arg("paused"),
              py::arg("skips_lost") = false)
@@ -752,6 +758,7 @@ void bind_consumer(py::module_& module) {
              py::arg("includes_open") = false)
         .def("commit", &Consumer::commit, py::arg("positions"), py::arg("timeout"))
         .def("committed", &Consumer::committed, py::arg("partitions"), py::arg("timeout"))
+        .def("renew", &Consumer::renew)
         .def_property_readonly("outages", &Consumer::outages)
         .def("member", &Consumer::member)
         .def("stop", &Consumer::stop, py::arg("patience") = 5.0);

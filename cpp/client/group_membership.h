@@ -61,6 +61,10 @@ public:
     // only that broker, and fails if it is not the coordinator.
     io::Task<Result<std::vector<CommittedPosition>>> committed(
         std::vector<NamedPartition> partitions, Duration timeout, BrokerId from = no_broker);
+    // Commits the stored offsets of these partitions again, so that their retention begins anew.
+    // Leaves out those that a transaction or another client is changing. With `restores`, an offset
+    // that is gone counts as expired, and returns if the consumer still stands there.
+    io::Task<Status> renew(std::vector<NamedPartition> partitions, bool restores, Duration timeout);
 
     // Lets a consumer that is not subscribed commit for a member that its owner keeps in the group.
     void commit_as(std::string member_id, std::int32_t generation) {
@@ -104,6 +108,9 @@ private:
         bool should_retry = false;
     };
 
+    // A renewal's requests are sent once, because what it has read may soon be out of date.
+    enum class Use { ordinary, renewal };
+
     Instant poll_deadline() override;
     io::Task<void> advance() override;
     void note_idleness() override;
@@ -120,10 +127,19 @@ private:
     // unavailable or `judge` asks for it. With `only`, no other broker gets it.
     template <class Response, class Make, class Judge>
     io::Task<Result<Response>> call_coordinator(std::set<std::string> topics, Make make,
-                                                Judge judge, Instant deadline,
+                                                Judge judge, Instant deadline, Use use,
                                                 BrokerId only = no_broker);
     io::Task<Status> send_commit(std::vector<CommittedPosition> positions, std::uint64_t loss_count,
-                                 Instant deadline);
+                                 Instant deadline, Use use);
+    io::Task<Result<std::vector<CommittedPosition>>> fetch_offsets(
+        std::vector<NamedPartition> partitions, Instant deadline, Use use, BrokerId from);
+    // Runs a commit or a renewal when all earlier ones have ended.
+    io::Task<Status> in_turn(io::Task<Status> task, Instant deadline);
+    io::Task<Status> send_renewal(std::vector<NamedPartition> partitions, bool restores,
+                                  Instant deadline);
+    std::vector<CommittedPosition> renewable(const std::vector<CommittedPosition>& stored,
+                                             bool is_member, bool restores);
+    void remember(const std::vector<CommittedPosition>& stored);
     Error removed_from_group() const;
 
     std::uint64_t loss_count_ = 0;  // How often the member has lost its place in the group.
@@ -131,6 +147,8 @@ private:
     std::uint64_t last_commit_ = 0;
     std::set<std::uint64_t> commits_;  // The numbers of commits that have not ended.
     io::Condition commit_ended_;
+    // The group's offsets as this consumer has last committed or fetched them.
+    std::map<NamedPartition, CommittedPosition> last_stored_;
     Owned leaving_;   // Partitions that the poller has to give up.
     Owned arriving_;  // New partitions that were reported to the poller.
 };

@@ -12,6 +12,8 @@ namespace {
 
 // How often a commit is sent while the coordinator does not know its partition: for about a second.
 constexpr int most_unknown = 7;
+// Enough to find a coordinator that has moved, and to learn a new member epoch.
+constexpr int most_renewal_attempts = 3;
 
 bool is_unknown_topic(ErrorCode code) {
     return code == ErrorCode::unknown_topic_id || code == ErrorCode::unknown_topic_or_partition;
@@ -22,7 +24,8 @@ bool is_unknown_topic(ErrorCode code) {
 template <class Response, class Make, class Judge>
 io::Task<Result<Response>> GroupMembership::call_coordinator(std::set<std::string> topics,
                                                              Make make, Judge judge,
-                                                             Instant deadline, BrokerId only) {
+                                                             Instant deadline, Use use,
+                                                             BrokerId only) {
     Error last{ErrorCode::request_timed_out, "group " + options_.group_id + " has no coordinator"};
     // Offsets are committed and fetched by topic id.
     bool needs_metadata = std::any_of(topics.begin(), topics.end(), [&](const std::string& name) {
@@ -30,6 +33,7 @@ io::Task<Result<Response>> GroupMembership::call_coordinator(std::set<std::strin
     });
     for (int attempt = 0; !stopping_; ++attempt) {
         if (attempt > 0) {
+            if (use == Use::renewal) break;
             const bool may_retry = co_await brokers_.wait_to_retry(attempt, deadline);
             if (!may_retry) break;
         }
@@ -89,7 +93,69 @@ io::Task<Status> GroupMembership::commit(std::vector<CommittedPosition> position
     // Invariant: removed-member-commits-nothing.
     if (is_removed_) co_return removed_from_group();
     const Instant deadline = clock_.now() + timeout;
+    io::Task<Status> task = send_commit(std::move(positions), loss_count_, deadline, Use::ordinary);
+    io::Task<Status> queued = in_turn(std::move(task), deadline);
+    co_return co_await queued;
+}
+
+io::Task<Status> GroupMembership::renew(std::vector<NamedPartition> partitions, bool restores,
+                                        Duration timeout) {
+    const Instant deadline = clock_.now() + timeout;
+    return in_turn(send_renewal(std::move(partitions), restores, deadline), deadline);
+}
+
+io::Task<Status> GroupMembership::send_renewal(std::vector<NamedPartition> partitions,
+                                               bool restores, Instant deadline) {
     const std::uint64_t loss_count = loss_count_;
+    const bool is_member = subscribed_;
+    Status status;
+    for (int attempt = 0; attempt < most_renewal_attempts && clock_.now() < deadline; ++attempt) {
+        if (is_removed_) co_return removed_from_group();
+        std::vector<NamedPartition> requested = partitions;
+        auto stored =
+            co_await fetch_offsets(std::move(requested), deadline, Use::renewal, no_broker);
+        if (stored.ok()) {
+            std::vector<CommittedPosition> due = renewable(*stored, is_member, restores);
+            auto sent = co_await send_commit(std::move(due), loss_count, deadline, Use::renewal);
+            status = std::move(sent);
+        } else {
+            status = stored.error();
+        }
+        const ErrorCode code = status.ok() ? ErrorCode::none : status.error().code;
+        if (coordinator_is_unavailable(code) || code == ErrorCode::stale_member_epoch) continue;
+        if (stored.ok()) remember(*stored);
+        break;
+    }
+    co_return status;
+}
+
+// Kafka has no conditional commit. A member's partitions are its own, but any client may commit
+// for a group without members, so an offset that has just changed there is left to its writer.
+std::vector<CommittedPosition> GroupMembership::renewable(
+    const std::vector<CommittedPosition>& stored, bool is_member, bool restores) {
+    std::vector<CommittedPosition> due;
+    const FetchedRecords::Lock lock = records_.lock();
+    for (const CommittedPosition& current : stored) {
+        const Assigned* assigned = records_.find(lock, current.partition);
+        if (is_member && (assigned == nullptr || !subscribed_)) continue;
+        const std::int64_t position = assigned == nullptr ? -1 : assigned->position;
+        const CommittedPosition& last = last_stored_[current.partition];
+        if (current.offset < 0) {
+            if (restores && position >= 0 && position == last.offset) due.push_back(last);
+        } else if (is_member || current.offset == last.offset || current.offset == position) {
+            due.push_back(current);
+        }
+    }
+    return due;
+}
+
+void GroupMembership::remember(const std::vector<CommittedPosition>& stored) {
+    for (const CommittedPosition& position : stored) {
+        if (position.offset >= 0) last_stored_[position.partition] = position;
+    }
+}
+
+io::Task<Status> GroupMembership::in_turn(io::Task<Status> task, Instant deadline) {
     // A retry of an earlier commit must not overwrite this one.
     const std::uint64_t number = ++last_commit_;
     commits_.insert(number);
@@ -98,7 +164,7 @@ io::Task<Status> GroupMembership::commit(std::vector<CommittedPosition> position
     }
     Status status;
     if (*commits_.begin() == number) {
-        auto sent = co_await send_commit(std::move(positions), loss_count, deadline);
+        auto sent = co_await task;
         status = std::move(sent);
     } else {
         status = refusal(ErrorCode::request_timed_out,
@@ -110,7 +176,7 @@ io::Task<Status> GroupMembership::commit(std::vector<CommittedPosition> position
 }
 
 io::Task<Status> GroupMembership::send_commit(std::vector<CommittedPosition> positions,
-                                              std::uint64_t loss_count, Instant deadline) {
+                                              std::uint64_t loss_count, Instant deadline, Use use) {
     if (positions.empty()) co_return Status();
     std::set<std::string> topics;
     for (const auto& position : positions) topics.insert(position.partition.topic);
@@ -167,22 +233,31 @@ io::Task<Status> GroupMembership::send_commit(std::vector<CommittedPosition> pos
         return Verdict();
     };
     auto response = co_await call_coordinator<wire::OffsetCommitResponse>(std::move(topics), make,
-                                                                          judge, deadline);
+                                                                          judge, deadline, use);
     if (!response.ok()) co_return response.error();
+    remember(positions);
     co_return Status();
 }
 
 io::Task<Result<std::vector<CommittedPosition>>> GroupMembership::committed(
     std::vector<NamedPartition> partitions, Duration timeout, BrokerId from) {
+    const Instant deadline = clock_.now() + timeout;
+    auto stored = co_await fetch_offsets(std::move(partitions), deadline, Use::ordinary, from);
+    if (stored.ok()) remember(*stored);
+    co_return stored;
+}
+
+// For a renewal, a partition with an error is left out, such as one of an open transaction.
+io::Task<Result<std::vector<CommittedPosition>>> GroupMembership::fetch_offsets(
+    std::vector<NamedPartition> partitions, Instant deadline, Use use, BrokerId from) {
     std::sort(partitions.begin(), partitions.end());
     std::set<std::string> topics;
     for (const auto& partition : partitions) topics.insert(partition.topic);
-    const Instant deadline = clock_.now() + timeout;
     std::map<TopicId, std::string> names;
     const auto make = [&]() -> Result<OffsetFetch> {
         OffsetFetch request;
         request.group = options_.group_id;
-        request.require_stable = options_.require_stable;
+        request.require_stable = options_.require_stable || use == Use::renewal;
         auto& requested_topics = request.requested_topics.emplace();
         for (const auto& partition : partitions) {
             if (brokers_.is_gone(partition.topic, TopicId())) continue;
@@ -202,6 +277,7 @@ io::Task<Result<std::vector<CommittedPosition>>> GroupMembership::committed(
         Verdict verdict;
         verdict.code = response.error_code;
         const auto take = [&](const std::string& name, TopicId id, const auto& partition) {
+            if (partition.error_code != ErrorCode::none && use == Use::renewal) return;
             if (partition.error_code != ErrorCode::none) verdict.code = partition.error_code;
             const NamedPartition key{name, partition.partition_index};
             found[key] = {key, partition.committed_offset.value(),
@@ -232,12 +308,13 @@ io::Task<Result<std::vector<CommittedPosition>>> GroupMembership::committed(
                                verdict.code == ErrorCode::stale_member_epoch;
         return verdict;
     };
-    auto response = co_await call_coordinator<wire::OffsetFetchResponse>(std::move(topics), make,
-                                                                         judge, deadline, from);
+    auto response = co_await call_coordinator<wire::OffsetFetchResponse>(
+        std::move(topics), make, judge, deadline, use, from);
     if (!response.ok()) co_return response.error();
     std::vector<CommittedPosition> positions;
     for (const auto& partition : partitions) {
         const auto at = found.find(partition);
+        if (at == found.end() && use == Use::renewal) continue;
         positions.push_back(at == found.end() ? CommittedPosition{partition} : at->second);
     }
     co_return positions;

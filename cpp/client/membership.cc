@@ -164,7 +164,8 @@ void Membership::take_failure(const Result<Reply>& reply, BrokerId broker) {
         coordinator_.reset();
         ++failures_;
         next_heartbeat_ = clock_.now() + (failures_ > 1 ? backoff() : Duration());
-    } else if (code == ErrorCode::unknown_member_id || code == ErrorCode::fenced_member_epoch) {
+    } else if (code == ErrorCode::unknown_member_id || code == ErrorCode::fenced_member_epoch ||
+               (code == ErrorCode::group_id_not_found && epoch_ > 0)) {  // The group has expired.
         removed(code);
         next_heartbeat_ = clock_.now();
     } else {

@@ -110,6 +110,14 @@ std::future<Result<std::vector<client::CommittedPosition>>> Consumer::committed(
         });
 }
 
+std::future<Status> Consumer::renew(std::vector<client::NamedPartition> partitions, bool restores,
+                                    Duration timeout) {
+    return call<Status>(
+        [parts = parts_.get(), partitions = std::move(partitions), restores, timeout]() mutable {
+            return parts->consumer->group().renew(std::move(partitions), restores, timeout);
+        });
+}
+
 void Consumer::subscribe(std::vector<std::string> topics, std::string pattern) {
     records_->polled(records_->lock(), os::Shard::steady_now());
     parts_->ports.shard().run([&] {

@@ -35,6 +35,8 @@ public:
     std::future<Status> commit(std::vector<client::CommittedPosition> positions, Duration timeout);
     std::future<Result<std::vector<client::CommittedPosition>>> committed(
         std::vector<client::NamedPartition> partitions, Duration timeout);
+    std::future<Status> renew(std::vector<client::NamedPartition> partitions, bool restores,
+                              Duration timeout);
     void subscribe(std::vector<std::string> topics, std::string pattern);
     void use_classic_protocol();
     // The future is ready once the group knows.

@@ -18,6 +18,8 @@ using client::NamedPartition;
 using Kind = Finding::Kind;
 
 const char* const has_members_here = "it has members here";
+// The copy of a group has no members, so each of its offsets expires by the time of its commit.
+constexpr Duration renewal_interval = Duration::seconds(120);
 
 // Returns whether the offset at the source is to be committed here.
 bool is_news(const GroupOffsets& here, const NamedPartition& name, const GroupOffset& there) {
@@ -74,6 +76,9 @@ public:
         const Status read = co_await read_home();
         if (!read.ok()) co_return read;
         const Status described = co_await read_source_settings();
+        const Instant now = copy_.ports->clock.policy_now();
+        renews_ = now >= copy_.memory->next_renewal;
+        if (renews_) copy_.memory->next_renewal = now + renewal_interval;
 
         for (const auto& entry : there_.groups) {
             const std::string* id = &entry.first;
@@ -220,11 +225,24 @@ private:
         }
         if (!ahead.empty())
             add(*id, {Kind::note, "it is ahead here, and offsets never go backwards: " + ahead});
+        if (renews_ && !here->has_members) offsets.merge(renewable(*there, *here));
         if (offsets.empty()) co_return;
         std::string group = *id;
         const Status stored =
             co_await commit(copy_.home, &home_, std::move(group), std::move(offsets));
         note_failure(*id, stored);
+    }
+
+    // Returns the offsets here that the source still has, unless they are ahead of it.
+    GroupOffsets renewable(const SeenGroup& there, const SeenGroup& here) const {
+        GroupOffsets offsets;
+        for (const auto& [name, own] : here.offsets) {
+            const auto source = there.offsets.find(name);
+            const std::optional<Offset> end = known_end(name);
+            if (source == there.offsets.end() || !end || own.offset < Offset(0)) continue;
+            if (own.offset <= std::min(source->second.offset, *end)) offsets[name] = own;
+        }
+        return offsets;
     }
 
     // Returns the high watermark of a copy that agrees with its source.
@@ -277,6 +295,7 @@ private:
     SeenGroups there_;
     SeenGroups here_;
     std::map<NamedPartition, Result<Offset>> ends_;
+    bool renews_ = false;
 };
 
 }  // namespace

@@ -18,6 +18,7 @@ namespace pabal::links {
 struct GroupMemory {
     std::map<std::string, Result<SeenSettings>> settings;
     Status may_read_states;
+    Instant next_renewal;  // In policy time: when the unchanged offsets are committed again.
 };
 
 struct GroupCopy {

@@ -355,7 +355,7 @@ io::Task<Status> Watch::copy_offsets(const SeenCluster* source, bool thorough) {
             broker_->ports, std::vector<io::Address>{{own->host, own->port}},
             "pabal-link-" + name_ + "-offsets", broker_->credentials);
     }
-    if (thorough) group_memory_ = {};
+    if (thorough) group_memory_ = {.next_renewal = group_memory_.next_renewal};
     const metadata::ConfigView view(*broker_->config, *image);
     GroupCopy copy{broker_->ports, source_.get(),     source,        home_.get(), &view,
                    &*pattern,      std::move(topics), &group_memory_};

@@ -164,6 +164,7 @@ class Producer(Connected):
         self._bootstrap = bootstrap_text(servers)
         self._spans = spans_of(tracing, self._bootstrap, options["client_id"])
         self._closed = False
+        self._on_commit: list[Callable[[], None]] = []  # Of the open transaction.
         self._max_block: float = options["max_block_ms"] / 1000
         self._is_overdue = False  # The last flush ran out of time.
         self._security = ClientSecurity(servers, given)
@@ -437,6 +438,7 @@ class Producer(Connected):
         if self._transaction == "none":
             self._core.init_transactions(limit)
         self._transaction, self._has_lost_records = "open", False
+        self._on_commit.clear()
 
     def _undo_begin(self) -> None:
         self._transaction = "ready"  # The brokers hear of a transaction with its first record.
@@ -495,8 +497,11 @@ class Producer(Connected):
             raise
         if not positions:
             return
+        renewals = poller_of(consumer).renewals
+        self._on_commit.append(lambda: renewals.note_commit(row.partition for row in positions))
         try:
-            self._core.send_positions(group, member, generation, positions, limit)
+            with renewals.suspended(limit):
+                self._core.send_positions(group, member, generation, positions, limit)
         except BaseException:
             self._transaction = "broken"
             raise
@@ -535,6 +540,8 @@ class Producer(Connected):
                 "call commit_transaction() again"
             ) from error
         self._transaction = "ready"
+        while self._on_commit:
+            self._on_commit.pop()()
         self._turns.end()
 
     def abort_transaction(self, timeout: Duration = 60.0) -> None:

@@ -81,6 +81,13 @@ class OpenQueue(Protocol):
     def settle(self, timeout: float, renews: bool = False) -> bool: ...
 
 
+class ClockAdvances:
+    """How far this process has moved the clocks of its clusters, in all."""
+
+    seconds = 0.0
+
+
+clock_advances = ClockAdvances()
 open_queues: weakref.WeakSet[OpenQueue] = weakref.WeakSet()
 open_clusters: weakref.WeakSet[LocalCluster] = weakref.WeakSet()
 connected_clusters: weakref.WeakSet[OpenCluster] = weakref.WeakSet()

@@ -46,6 +46,8 @@ def subscribe(
 def assign(poller: Poller, partitions: Iterable[Partition]) -> Steps[None]:
     """Replace the partitions."""
     wanted = topic_partitions(partitions)
+    dropped = set(poller.core.assignment()).difference(wanted)
+    yield from poller.renewals.renew_last(dropped, poller.call_seconds)
     with poller.reassigning():
         yield from poller.subscription.assign(wanted)
         poller.subscription.give_way()
@@ -55,6 +57,7 @@ def seek(poller: Poller, partition: Partition, offset: Position) -> Steps[None]:
     """Move one partition."""
     wanted = topic_partition(partition)
     target = bound(offset, "offset") if isinstance(offset, str | date | timedelta) else None
+    yield from poller.rejoin([wanted])
     if target is None or isinstance(target, int):
         poller.seek(wanted, whole(offset, "an offset"))
     else:
@@ -73,6 +76,7 @@ def seek_to_end(poller: Poller, *partitions: Partition) -> Steps[None]:
 
 
 def _reset(poller: Poller, partitions: Sequence[Partition], to: int) -> Steps[None]:
+    yield from poller.rejoin(partitions)
     wanted = poller.seek_targets(partitions)
     offsets = yield from list_offsets(poller.core, wanted, to, poller.call_seconds)
     for partition, offset in offsets.items():
@@ -82,6 +86,7 @@ def _reset(poller: Poller, partitions: Sequence[Partition], to: int) -> Steps[No
 def seek_to_time(poller: Poller, moment: Position, *partitions: Partition) -> Steps[None]:
     """Move partitions to a time."""
     since = timestamp_of(moment)
+    yield from poller.rejoin(partitions)
     wanted = poller.seek_targets(partitions)
     # The ends come first, so that a record that arrives in between is not skipped.
     ends = yield from end_offsets(poller, *wanted)
@@ -123,6 +128,8 @@ def position(poller: Poller, partition: Partition, timeout: Duration) -> Steps[i
     topic, index = wanted = topic_partition(partition)
     poller.follow()
     limit = seconds(timeout, "timeout")
+    if poller.commits.are_automatic and poller.has_lost_partitions():
+        yield from poller.rejoin([wanted])  # A failed run has committed its position.
     deadline = monotonic() + limit
     while (offset := poller.core.state(wanted)[0]) < 0:
         if not (left := time_until(deadline)):

@@ -13,6 +13,7 @@ from pabal._base.real_time import monotonic, time_until
 from pabal._client.finished_ahead import PREFIX, FinishedAhead
 from pabal._client.offset_lookups import Partition
 from pabal._client.read_positions import CommittedRevision, ReadPosition, finished, handed_out
+from pabal._client.renewals import Renewals
 from pabal._client.start_offsets import StartOffsets
 from pabal._client.steps import LONGEST_WAIT, Steps, answer
 from pabal._client.work_sends import Marks, WorkSends
@@ -44,14 +45,22 @@ class OffsetCommits:
     """
 
     def __init__(
-        self, core: _core.Consumer, interval: float | None, timeout: float, start: StartOffsets
+        self,
+        core: _core.Consumer,
+        interval: float | None,
+        timeout: float,
+        start: StartOffsets,
+        renewals: Renewals,
     ) -> None:
         self._core = core
         self._start = start
+        self._renewals = renewals
         self._interval = interval  # In seconds; None without automatic commits.
         self._timeout = timeout
         self._next = monotonic() + (interval or 0.0)
         self.ahead = FinishedAhead(core)
+        # The leader epochs of a run's first unfinished records, by partition and offset.
+        self.unfinished_epochs: dict[tuple[Partition, int], int] = {}
         self._users_revision = CommittedRevision(core)
         self._automatic_revision = CommittedRevision(core)
         self._committed: dict[Partition, tuple[int, str]] = {}  # With the metadata of a run.
@@ -183,9 +192,7 @@ class OffsetCommits:
         else:
             yield from self.commit_last(partitions, limit)
 
-    def commit_finished(
-        self, limit: float, only: set[Partition] | None = None
-    ) -> Steps[None]:
+    def commit_finished(self, limit: float, only: set[Partition] | None = None) -> Steps[None]:
         """Wait for the sends of the work, and commit the finished records."""
         deadline = monotonic() + limit
         self._collect()
@@ -209,7 +216,12 @@ class OffsetCommits:
         described = []
         for row in positions:
             metadata = self.ahead.metadata(row.partition, row.offset)
-            described.append(row if metadata == row.metadata else row._replace(metadata=metadata))
+            # Without an epoch, the next reader could not notice that the log was truncated.
+            epoch = self.unfinished_epochs.get((row.partition, row.offset), row.leader_epoch)
+            if metadata == row.metadata and epoch == row.leader_epoch:
+                described.append(row)
+            else:
+                described.append(row._replace(metadata=metadata, leader_epoch=epoch))
         return described
 
     def forget(self, partitions: Iterable[Partition]) -> None:
@@ -257,6 +269,7 @@ class OffsetCommits:
         self._remember(positions)
 
     def _remember(self, positions: list[ReadPosition]) -> None:
+        self._renewals.note_commit(row.partition for row in positions)
         for topic, index, at, _, metadata in positions:
             self._committed[topic, index] = at, metadata if metadata.startswith(PREFIX) else ""
 

@@ -26,8 +26,9 @@ from pabal._client.holders import POLLS, Holder, Holders, Worker
 from pabal._client.offset_commits import OffsetCommits, positions_of
 from pabal._client.offset_lookups import Partition
 from pabal._client.read_positions import PartitionState, ReadPosition, finished, handed_out
+from pabal._client.renewals import Renewals
 from pabal._client.start_offsets import StartOffsets
-from pabal._client.steps import LONGEST_WAIT, Listen, Steps, Uninterrupted, run_steps
+from pabal._client.steps import LONGEST_WAIT, Listen, Steps, Uninterrupted, answer, run_steps
 from pabal._client.subscription import Subscription
 from pabal._core import ArrowBatch, Record
 from pabal.descriptions import OffsetAndMetadata, TopicPartition
@@ -100,7 +101,8 @@ class Poller:
         commits_itself = options["enable_auto_commit"] and self.group is not None
         interval = options["auto_commit_interval_ms"] / 1000 if commits_itself else None
         self.start = StartOffsets(core, self.group, is_given=is_reset_given)
-        self.commits = OffsetCommits(core, interval, self.call_seconds, self.start)
+        self.renewals = Renewals(core, self.call_seconds, has_group=self.group is not None)
+        self.commits = OffsetCommits(core, interval, self.call_seconds, self.start, self.renewals)
         self.holders = Holders(
             core, has_group=self.group is not None, repeats_failed_work=commits_itself
         )
@@ -115,7 +117,7 @@ class Poller:
         self.rebalance_count = 0
         self.on_truncation: Callable[[str], None] = lambda _: None
         self.taker: Taker | None = None
-        self._is_about_to_leave = False
+        self._failed_at: dict[Partition, int] = {}  # The positions at the end of a failed run.
         self._listeners = listeners
         self._listener_call: object = None
         self._is_rebalancing = False
@@ -217,7 +219,8 @@ class Poller:
         start = self.start
         if self.follower.pending or start.unplaced or start.checks or self._rebalance_error:
             return 0.0
-        return min(self.commits.due_at(), self.subscription.match_due_at()) - monotonic()
+        commit_at = min(self.commits.due_at(), self.renewals.due_at())
+        return min(commit_at, self.subscription.match_due_at()) - monotonic()
 
     def ask_for_more(self, holder: Holder, caller: Worker) -> None:
         """Note that the caller has finished its records."""
@@ -269,6 +272,8 @@ class Poller:
             yield from self.commits.ahead.load(LONGEST_END)
         if self.commits.are_automatic and not self.is_closed:
             self.commits.keep_up()
+        if not self.is_closed:
+            self.renewals.keep_up()
         if monotonic() >= self.subscription.match_due_at():
             yield from self.subscription.match_again()
         self._raise_rebalance_error()
@@ -360,14 +365,41 @@ class Poller:
         self.core.finish_before(partition, at)
         self.start.discard([partition])
         self.commits.ahead.clear(partition)
-        if self._is_about_to_leave:
-            self._is_about_to_leave = False
-            self.core.expect_poll(math.inf)
 
     def leave_unless_used(self) -> None:
-        """Leave the group until the next poll, unless the program polls or seeks soon."""
-        self._is_about_to_leave = True
+        """Leave the group until the next poll or seek, unless that comes soon."""
+        if self.subscription.joins_group:
+            self._failed_at = {
+                partition: PartitionState(*state).position
+                for partition, state in self.core.states().items()
+            }
         self.core.expect_poll(ending.LONGEST)
+
+    def rejoin(self, partitions: Sequence[Partition]) -> Steps[None]:
+        """Get back these partitions, or any, if the consumer has left after a failed run."""
+        failed_at, deadline = self._failed_at, monotonic() + self.call_seconds
+        if not failed_at or self.in_listener or self.taker is not None:
+            return
+        self.core.expect_poll(math.inf)
+        if self.core.assignment():
+            return
+        wanted = failed_at.keys() & topic_partitions(partitions)
+        while not (assigned := self.core.assignment()) or not wanted.issubset(assigned):
+            if not (left := time_until(deadline)):
+                topic, index = min(wanted.difference(assigned) or failed_at)
+                missing = (
+                    f"{topic}-{index} is not assigned to this consumer, which left group "
+                    f"{self.group} after its failed run; if another member has it, stop that one"
+                )
+                raise ValueError(self.core.outages.explain(missing))
+            self.core.expect_poll(math.inf)
+            if not (yield from self.rebalance()):
+                yield min(left, LONGEST_WAIT)
+        # Without a commit, these would start at their ends.
+        unplaced = sorted(self.start.unplaced.intersection(assigned))
+        for stored in (yield from answer(self.core.committed(unplaced, self.call_seconds))):
+            if stored.offset < 0 <= failed_at.get(stored.partition, -1):
+                self.seek(stored.partition, failed_at[stored.partition])
 
     def finish_before(self, positions: list[ReadPosition]) -> None:
         """Note that the user has declared the records before these positions finished."""
@@ -496,6 +528,7 @@ class Poller:
             _log.getChild("client").info("group %s: %s %s", self.group, kind, names)
             if kind == "assigned":
                 self._note_new(partitions)
+                self.renewals.note_assignment()
                 new = yield from self.follower.start_new(partitions, self.call_seconds)
                 self.start.discard(new)
             elif self.taker is not None:
@@ -503,6 +536,8 @@ class Poller:
             if kind == "revoked":
                 yield from self.commits.commit_last(partitions, LONGEST_END)
             yield from self._notify(kind, partitions)
+            if kind == "revoked" and not self.is_closed:
+                yield from self.renewals.renew_last(partitions, LONGEST_END)
         except Exception as error:
             self._rebalance_error = error
         finally:
@@ -510,6 +545,8 @@ class Poller:
             self.rebalance_count += 1
             self.held.difference_update(partitions)
             self.commits.forget(partitions)
+            if kind != "lost":
+                self._failed_at = {}
             if kind != "assigned":
                 self.commits.ahead.forget(partitions)
             self.core.rebalance_done()
@@ -578,6 +615,7 @@ class Poller:
         """Commit the finished records, and report the partitions as revoked."""
         if self.group is None:
             return
+        deadline, self._failed_at = monotonic() + limit, {}
         self.holders.end(caller)
         self.core.take_back(None)  # The listener may commit the positions.
         partitions = self.core.assignment()
@@ -585,3 +623,5 @@ class Poller:
         yield from self.commits.commit_at_end(partitions, limit, is_normal=is_normal)
         if self.subscription.joins_group and partitions:
             yield from self._notify("revoked", partitions)
+        if not self._has_ended:  # The listener may have closed the consumer.
+            yield from self.renewals.renew_last(partitions, time_until(deadline))

@@ -9,7 +9,7 @@ from pabal import _core
 from pabal._base.arguments import Connected
 from pabal._base.duration import Duration
 from pabal._base.duration import seconds as seconds_of
-from pabal._base.local_clusters import open_queues
+from pabal._base.local_clusters import clock_advances, open_queues
 from pabal._base.real_time import since_1970
 from pabal.cluster.broker import Broker
 
@@ -113,6 +113,7 @@ class Clock(Connected):
             self._before_advance()
             self._settle_queues()
             self._move(by)
+            clock_advances.seconds += by  # Consumers renew their offsets by this time.
 
     def _settle_queues(self) -> None:
         """Delays begin, and the locks of running jobs are renewed, before the clock moves."""

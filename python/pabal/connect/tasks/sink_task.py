@@ -16,7 +16,7 @@ from pabal.connect.tasks.calls import Caller
 from pabal.connect.tasks.sink_writer import Writer
 from pabal.connect.tasks.start_offsets import Offsets, Starts
 from pabal.connect.tasks.task import Task
-from pabal.consumer import Consumer, watch_truncations
+from pabal.consumer import Consumer, poller_of, watch_truncations
 from pabal.errors import OffsetOutOfRangeError, UnknownTopicOrPartitionError
 from pabal.records import TopicPartition
 
@@ -24,8 +24,6 @@ _POLL_SECONDS = 0.05
 # How often a task looks for new topics and partitions; sooner while it waits for a topic.
 _DISCOVERY_SECONDS = 3.0
 _WAITING_SECONDS = 0.25
-# Brokers expire the offsets of a group without members, counting from their last commit.
-_RECOMMIT_SECONDS = 600.0
 _NAMED_TOPICS = 5
 
 
@@ -117,7 +115,8 @@ class _Feeder:
         self._ends: Offsets = {}  # Of all own partitions, as of the last discovery.
         self._request = task.status.caught_up
         self._goal: Offsets | None = None  # The ends at that request.
-        self._next_discovery = self._next_commit = 0.0
+        self._next_discovery = 0.0
+        self._renewals = poller_of(consumer).renewals
         watch_truncations(consumer, self._truncated)
 
     def run(self) -> None:
@@ -138,6 +137,7 @@ class _Feeder:
             self._discover()
             if self._goal == {}:
                 self._goal = self._ends
+        self._renewals.keep_up()  # A task that is paused or blocked does not poll.
         if not task.should_run:
             self._flush()
             task.rest(self._call, self._sink)
@@ -187,8 +187,9 @@ class _Feeder:
             self._written = {partition: positions[partition] for partition in partitions}
             for partition, offset in self._written.items():
                 self._consumer.seek(partition, offset)
-            self._commit()
+            self._starts.commit(self._written)
         self._aside = {at: self._aside.get(at, 0) for at in resting}
+        self._renewals.unassigned = resting
         self._ends = self._starts.listed(share, "latest")
         self._check_not_ahead(self._ends)
         self._update_lag()
@@ -214,8 +215,8 @@ class _Feeder:
         positions = self._positions()
         has_written = self._write(positions)
         before, self._written = self._written, positions
-        if self._written != before or monotonic() >= self._next_commit:
-            self._commit()
+        if self._written != before:
+            self._starts.commit(self._written)
         self._update_lag()
         if self._task.should_run and (has_written or self._aside or self._task.status.lag == 0):
             self._task.mark_progress()
@@ -258,10 +259,6 @@ class _Feeder:
                 raise OffsetOutOfRangeError(
                     f"{at.topic}-{at.partition} went back from offset {offset} to {ends[at]}"
                 )
-
-    def _commit(self) -> None:
-        self._starts.commit(self._written)
-        self._next_commit = monotonic() + _RECOMMIT_SECONDS
 
     def _update_lag(self) -> None:
         self._task.status.lag = sum(
