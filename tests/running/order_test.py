@@ -163,3 +163,25 @@ def test_a_retry_holds_up_only_the_records_that_follow_it_in_order(order, size):
         history.drain()
         for window in history.schedule.windows.values():
             assert (window.size_bytes, window.record_count, window.last_of_key) == (0, 0, {}), seed
+
+
+class HistoryWithOutages(History):
+    """Its batches also wait for further tries as a whole."""
+
+    def fail(self):
+        if self.running and self.random.random() < 0.6:
+            call = self.pick(self.running)
+            call.delay(0)
+            self.end(call, call.outcome, "delayed")
+        else:
+            super().fail()
+
+
+@pytest.mark.parametrize("order", ["key", "partition", None])
+def test_a_batch_that_waits_for_a_retry_keeps_the_order(order):
+    for seed in range(30):
+        history = HistoryWithOutages(seed, order, 4)
+        history.play()
+        history.retry()
+        history.drain()
+        assert {record.state for record in history.records} == {"finished"}, seed

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
@@ -97,9 +97,10 @@ class Feed:
         self._is_woken = True
         self._core.wake()
 
-    def finish(self, unfinished: Mapping[Partition, int]) -> None:
-        """Finish all records that were taken, except those from these offsets on."""
-        self._core.finish(self._holder.number, dict(unfinished))
+    def finish(self, unfinished: dict[tuple[Partition, int], int]) -> None:
+        """Finish all taken records, except from these offsets on, which map to leader epochs."""
+        self._poller.commits.unfinished_epochs = unfinished
+        self._core.finish(self._holder.number, dict(unfinished.keys()))
 
     def take_back(
         self, partitions: Collection[Partition]
@@ -110,7 +111,8 @@ class Feed:
             partition, offset = row.partition, row.offset
             if partition in partitions:
                 self._ahead.keep(partition)
-                self._core.rewind(partition, offset)
+                epoch = self._poller.commits.unfinished_epochs.get((partition, offset), -1)
+                self._core.rewind(partition, offset, epoch)
                 metadata = self._ahead.metadata(partition, offset)
                 listed[partition] = FinishedRanges.parse(offset, metadata)
         return listed
@@ -154,6 +156,7 @@ class Feed:
         self._poller.taker = self._ahead.of_run = None
         self._poller.start.is_bounded = False
         self._poller.commits.reset_revisions()  # The run has changed the commits' metadata.
+        self._poller.commits.unfinished_epochs = {}
         self._core.take_back(self._holder.number)
         if has_failed:
             self._poller.leave_unless_used()

@@ -100,7 +100,8 @@ class Calls:
             if call.began_at > now or call in in_line:
                 call.began_at = call.warned_at = now
             elif now - call.began_at > plan.job_timeout and self._open.pop(call, False):
-                call.outcome, call.item.has_timed_out = "delayed", True
+                call.item.has_timed_out = True
+                call.delay(0.0)
                 self.give_up(call, "it has exceeded job_timeout")
             elif now - call.warned_at > plan.poll_interval:
                 call.warned_at = now
@@ -134,20 +135,19 @@ class Calls:
     def _fail(self, call: Call, error: BaseException) -> None:
         item, retries, reason = call.item, self._plan.retries, reason_of(error)
         self._count_failure()
-        if item.count > 1 and (self._survives_failures or call.is_unreadable):
-            _log.warning("%s failed, so it is split: %s", str(item), reason)
-            call.outcome = "split"
-            return
         if call.is_unreadable and isinstance(error, RegistryUnavailableError):
             self._feed.report(f"run() waits for the schema registry: {error}")
-            call.outcome, call.retry_at = "delayed", monotonic() + _REGISTRY_SECONDS
+            call.delay(monotonic() + _REGISTRY_SECONDS)
             return
         item.tries += 1
         is_hopeless = call.is_unreadable and isinstance(error, SerializationError)
         if item.tries < retries.tries and not is_hopeless:
             message = "%s failed on try %d of %d: %s"
             _log.warning(message, str(item), item.tries, retries.tries, reason, exc_info=error)
-            call.outcome, call.retry_at = "delayed", monotonic() + retries.delay_after(item.tries)
+            call.delay(monotonic() + retries.delay_after(item.tries))
+        elif item.count > 1 and (self._survives_failures or call.is_unreadable):
+            _log.warning("%s failed, so it is split: %s", str(item), reason)
+            call.outcome = "split"
         elif self._plan.letters is None:
             self._stop_at(item, error)
         else:

@@ -3,8 +3,9 @@
 It has no thread and no clock. The oldest record that may begin goes first, which keeps the finished
 records close together.
 
-The batches of a partition take turns, so that no key needs a look. A failed batch is split into
-single records. While some of those wait for a retry, later records of their keys line up singly.
+The batches of a partition take turns, so that no key needs a look. A failed batch keeps its turn
+until it has used up its tries, and is then split into single records. While some of those wait for
+a retry, later records of their keys line up singly.
 """
 
 from __future__ import annotations
@@ -35,7 +36,12 @@ class Call:
 
     def __init__(self, item: Item) -> None:
         self.item = item
-        self.outcome: Literal["failed", "delayed", "split", "done"] = "failed"
+        self.outcome: Literal["failed", "delayed", "batch delayed", "split", "done"] = "failed"
+
+    def delay(self, until: float) -> None:
+        """Have the item tried again."""
+        is_batch = isinstance(self.item, Batch) and not self.item.is_singled_out
+        self.outcome, self.retry_at = "batch delayed" if is_batch else "delayed", until
 
 
 class OrderedSchedule:
@@ -79,9 +85,7 @@ class OrderedSchedule:
     def offer_batches(self, window: Window, taken_by: float) -> None:
         """Line up the batches whose turn it is, if they are full or were begun by this time."""
         batches = window.batches
-        while (
-            batches and (self._order is None or not window.active_count) and window.may_run_ahead()
-        ):
+        while batches and self._takes_batch(window) and window.may_run_ahead():
             is_growing = len(batches) == 1 and batches[0].count < self._batch_size
             if is_growing and batches[0].taken_at > taken_by:
                 return
@@ -115,6 +119,7 @@ class OrderedSchedule:
         item = call.item
         window = item.window
         window.active_count -= 1
+        window.delayed_batches.discard(item)
         if call.outcome == "done":
             item.release()
             if item.next is None:
@@ -124,7 +129,9 @@ class OrderedSchedule:
                 item.next = None
         elif call.outcome == "split" and isinstance(item, Batch):
             self._split_failed(item)
-        elif call.outcome == "delayed" and window.limit == math.inf:
+        elif call.outcome in ("delayed", "batch delayed") and window.limit == math.inf:
+            if call.outcome == "batch delayed":
+                window.delayed_batches.add(item)
             heappush(self._delayed, (call.retry_at, item.number, item))
         else:
             self.cut(item)
@@ -182,6 +189,11 @@ class OrderedSchedule:
             if self._is_wound_down:
                 window.limit = 0
         return window
+
+    def _takes_batch(self, window: Window) -> bool:
+        if self._order is None:  # One failed batch may have a bad record; two suggest an outage.
+            return len(window.delayed_batches) <= 1
+        return not (window.active_count or window.delayed_batches)
 
     def _add_to_batches(self, window: Window, records: list[Record], each: int, now: float) -> None:
         size, added = self._batch_size, 0

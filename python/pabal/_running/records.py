@@ -163,7 +163,10 @@ class RecordWork:
         with self._run.lock:
             self.schedule.retry(monotonic())
             firsts = self.schedule.advance()
-        self._feed.finish({item.window.partition: item.offset for item in firsts})
+            lowest = [item.window.lowest_unfinished() for item in firsts]
+        self._feed.finish(
+            {(item.window.partition, item.offset): item.leader_epoch for item in lowest}
+        )
         self._progress.note(
             min((item.taken_at for item in firsts), default=math.inf),
             sum(item.window.size_bytes for item in firsts),

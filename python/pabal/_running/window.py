@@ -16,6 +16,7 @@ class Item:
     """What one call gets: a record, or a `Batch` that begins with it."""
 
     tries = 0
+    is_singled_out = False  # It is one record of a batch that was split.
     has_timed_out = False  # Its last call has, and that has not counted as a try yet.
 
     def __init__(
@@ -24,6 +25,7 @@ class Item:
         self.window = window
         self.record = record
         self.offset = record.offset
+        self.leader_epoch = record.leader_epoch
         self.count = 1
         self.number = number  # In the order of arrival, which a seek does not change.
         self.size_bytes = size_bytes  # Zero once it is handled.
@@ -76,6 +78,7 @@ class Window:
         self.record_count = 0
         self.size_bytes = 0  # Of the records that are not handled.
         self.active_count = 0  # The items that run, or wait only for a worker.
+        self.delayed_batches: set[Item] = set()  # Until their next try has ended.
         self.begun_end = 0  # No record has begun from this number on.
         self.limit = math.inf  # None begins from this number on.
         self.has_failed = False  # One of its records has stopped the run.
@@ -101,6 +104,7 @@ class Window:
         items, number = [], batch.number
         for records in parts:
             items.append(Batch(self, records, number, each, batch.taken_at))
+            items[-1].is_singled_out = len(records) == 1
             number += len(records)
         others, index = list(self.items), self.items.index(batch)
         self.items = deque([*others[:index], *items, *others[index + 1 :]])
@@ -112,6 +116,15 @@ class Window:
         while items and items[0].is_finished:
             self.record_count -= items.popleft().count
         return items[0] if items else None
+
+    def lowest_unfinished(self) -> Item:
+        """Return the item that no commit may pass, after `advance` has returned one."""
+        first = self.items[0]
+        if first.number >= self.rises_from:
+            return first
+        # After a truncation or a seek, later items have lower offsets.
+        later = (item for item in self.items if not item.is_finished)
+        return min([first, *later], key=lambda item: item.offset)
 
     def may_run_ahead(self) -> bool:
         """Return whether a commit could list any outcome, also with a poll's records more."""
