@@ -7,6 +7,7 @@ from datetime import date, datetime
 
 import pytest
 
+from pabal.registry_client import RegistryClient
 from pabal.rows.unwrapping import Unwrapper
 from pabal.serializers import SerializationError
 from support.seed import SEED
@@ -142,3 +143,17 @@ def test_the_core_and_the_decoder_agree_on_random_and_damaged_values(filled):
     with pytest.warns(RuntimeWarning, match="skipped"):
         rows = topic.read(unwrap=True, on_error="skip", value_deserializer="bytes")
     assert {row.offset: row.value.replace(b" ", b"") for row in rows} == expected
+
+
+def test_binary_values_cost_the_registry_few_requests(filled, cluster, monkeypatch):
+    asked, look_up = [], RegistryClient.schema
+
+    def counting(client, schema_id):
+        asked.append(schema_id)
+        return look_up(client, schema_id)
+
+    monkeypatch.setattr(RegistryClient, "schema", counting)
+    topic = filled(*(number.to_bytes(5, "big") for number in range(1000, 1200)))
+    with cluster.registry() as registry:
+        assert topic.count(latest=True, value_deserializer="bytes", registry=registry.url) == 1
+    assert len(asked) <= 10

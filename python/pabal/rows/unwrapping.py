@@ -32,6 +32,7 @@ from pabal.rows.translation import Translator
 
 SCHEMA_START = b'{"schema":{'  # Of the values that the converter json_with_schema writes.
 _HEADERS = [COLUMNS, TYPES, changes.OPERATION, changes.UNCHANGED, SCHEMA_IDS["value"]]
+_MOST_FAILURES = 10  # Binary data may start like an id, and each new one costs a request.
 _MALFORMED = (ValueError, LookupError, TypeError, AttributeError, ArithmeticError, RecursionError)
 
 
@@ -128,6 +129,7 @@ class _Planner:
     def __init__(self, translator: Translator, *, is_strict: bool) -> None:
         self._translator = translator
         self._ignored = () if is_strict else (OSError, RegistryError, ImportError)
+        self._failure_count = 0
 
     def plan(self, record: Record, part: Part, prefix: bytes) -> _Plan:
         """Return what to do with all records that have this schema and these `_HEADERS`."""
@@ -143,6 +145,7 @@ class _Planner:
                 return self._registry_plan(record)
             return _plan_for({}, part, record.headers)
         except self._ignored:
+            self._failure_count += 1
             return _Plan(_Action.KEEP)
         except _MALFORMED:
             return _Plan(_Action.DECLINE)
@@ -150,6 +153,8 @@ class _Planner:
     def _registry_plan(self, record: Record) -> _Plan:
         translator, value, frame = self._translator, record.value or b"", framed(record, "value")
         if not (frame and translator.has_schema(value, record.headers, "value")):
+            return _Plan(_Action.KEEP)
+        if self._failure_count >= _MOST_FAILURES:
             return _Plan(_Action.KEEP)
         if read := translator.unless_avro(value, record.headers, "value"):
             return _Plan(_Action.DECLINE if is_debezium(read[0]) else _Action.KEEP)
