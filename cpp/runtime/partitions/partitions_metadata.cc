@@ -144,8 +144,9 @@ void Partitions::place(Update* update) {
 // Invariant: unknown-data-is-kept.
 void Partitions::withdraw_tiered(const std::string& topic, TopicPartition id) {
     storage_.log->error(
-        "a topic uses tiered storage, which pabal lacks, so this replica stays offline. Move it to "
-        "a broker that runs Kafka, or run Kafka here again",
+        "a topic uses tiered storage, which pabal lacks, so this replica stays offline, and so "
+        "does the partition while this broker is its leader. Move the replica to a broker that "
+        "runs Kafka, or run Kafka here again",
         {{"topic", topic}, {"partition", id.partition}});
     assign_directory(id, lost_directory());
 }
