@@ -44,16 +44,18 @@ bool commits_without(BrokerId broker, const PartitionImage& partition, std::int6
            std::min<std::int64_t>(min_in_sync, std::ssize(partition.replicas));
 }
 
-// Returns the partitions of `broker` that cannot commit without it.
+// Returns the partitions of `broker` that cannot commit without it, if min.insync.replicas is taken
+// to be at least `least_in_sync`.
 std::vector<const PartitionImage*> depending_on(BrokerId broker, const ClusterImage& image,
-                                                const metadata::BrokerConfig& config) {
+                                                const metadata::BrokerConfig& config,
+                                                std::int64_t least_in_sync = 1) {
     const metadata::ConfigView settings(config, image);
     std::vector<const PartitionImage*> found;
     for (const auto& topic : image.topics()) {
         const auto min_in_sync = settings.topic_integer(topic->name, "min.insync.replicas");
         for (const PartitionImage& partition : topic->partitions) {
             if (contains(partition.replicas, broker) &&
-                !commits_without(broker, partition, min_in_sync))
+                !commits_without(broker, partition, std::max(min_in_sync, least_in_sync)))
                 found.push_back(&partition);
         }
     }
@@ -172,7 +174,7 @@ bool is_relied_on(const ClusterImage& image, const metadata::BrokerConfig& confi
 
 bool is_missed(const ClusterImage& image, const metadata::BrokerConfig& config, BrokerId broker) {
     return std::ranges::any_of(
-        depending_on(broker, image, config),
+        depending_on(broker, image, config, 2),
         [broker](const PartitionImage* partition) { return !contains(partition->isr, broker); });
 }
 

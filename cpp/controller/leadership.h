@@ -40,7 +40,8 @@ void broker_steps_back(const metadata::ClusterImage& image, const metadata::Brok
 // is fenced.
 bool is_relied_on(const metadata::ClusterImage& image, const metadata::BrokerConfig& config,
                   BrokerId broker);
-// Returns whether a partition has too few in-sync replicas, and `broker` could become one.
+// Returns whether a partition has too few in-sync replicas to commit or to survive the loss of its
+// leader, and `broker` could become one.
 bool is_missed(const metadata::ClusterImage& image, const metadata::BrokerConfig& config,
                BrokerId broker);
 

@@ -101,9 +101,11 @@ void SickBrokers::review_suspension(BrokerId id, const ClusterImage& image, Inst
     Broker& broker = brokers_.at(id);
     if (explains(symptoms(id, image, now), id, still_sick_factor)) broker.sick_at = now;
     const Duration well = now - broker.sick_at;
-    if (well >= broker.probation || !can_spare(id, image) ||
-        (well >= patience_ && is_missed(image, *config_, id)))
-        broker.suspended_for.clear();
+    if (well >= broker.probation || !can_spare(id, image)) return broker.suspended_for.clear();
+    if (well < patience_ || !is_missed(image, *config_, id) || SABOTAGED("probation-is-served-out"))
+        return;
+    REACHED("probation-is-cut-short");
+    broker.suspended_for.clear();
 }
 
 // Ends the probation of the brokers that have no trouble except with `sick`.
@@ -168,6 +170,13 @@ std::optional<SickBrokers::Symptom> SickBrokers::diagnose(BrokerId id, const Clu
                                                           Instant now) const {
     const std::vector<Symptom> all = symptoms(id, image, now);
     if (!explains(all, id, sick_factor)) return std::nullopt;
+    const bool delays_commits = std::ranges::any_of(all, [id](const Symptom& symptom) {
+        return symptom.involves(id) && symptom.wait->is_stalled && !symptom.wait->is_only_trial;
+    });
+    if (!delays_commits && !SABOTAGED("slow-trial-suspends")) {
+        REACHED("slow-trial-is-tolerated");
+        return std::nullopt;
+    }
     // A broker that is silent, or of an older version, is not known to be better off.
     for (const auto& [other, registered] : image.brokers()) {
         if (!is_active(image, other)) continue;

@@ -12,7 +12,6 @@ namespace {
 
 // Shorter waits cannot matter beside a stall.
 constexpr Duration shortest_reported_wait = Duration::milliseconds(20);
-constexpr Duration hung_anyway = Duration::seconds(30);
 
 }  // namespace
 
@@ -89,8 +88,9 @@ void BrokerHealth::fill(wire::BrokerHeartbeatRequest* heartbeat) const {
     for (const CommitWaits::Part* part : waits_.parts()) {
         const Duration longest = part->stall.longest_wait();
         if (longest < shortest_reported_wait) continue;
-        heartbeat->waits.push_back(
-            {part->name, part->broker, longest.to_milliseconds(), part->stall.is_stalled()});
+        heartbeat->waits.push_back({part->name, part->broker, longest.to_milliseconds(),
+                                    part->stall.is_stalled(),
+                                    part->is_only_trial && !link_->is_committing()});
     }
 }
 
@@ -143,7 +143,7 @@ std::vector<BrokerId> BrokerHealth::find_successors() const {
 
 const CommitWaits::Part* BrokerHealth::hung_part() const {
     // Brokers that are all slow alike stay in service.
-    const Duration limit = suspended_for_.empty() ? hung_anyway : waits_.patience();
+    const Duration limit = suspended_for_.empty() ? CommitWaits::hung_anyway : waits_.patience();
     for (const CommitWaits::Part* part : waits_.parts() | std::views::reverse) {
         if (part->broker == no_broker && part->is_being_tried && part->stall.is_stalled() &&
             part->trial_wait >= limit)

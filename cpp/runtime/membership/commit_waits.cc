@@ -82,17 +82,19 @@ void CommitWaits::check_shard(std::size_t shard, Duration delay) {
 }
 
 void CommitWaits::check_directory(const std::string& path, bool is_on_probation) {
-    Part* part = &directories_[path];
+    Directory* part = &directories_[path];
     part->name = "log directory " + path;
     Duration of_records;
     for (Survey& survey : surveys_) of_records = std::max(of_records, survey.directories[path]);
     const Duration of_trial = trial_wait(part);
+    const bool delays_records = of_records + of_records > interval_;
     // Most topics commit without a sync, so a slow trial alone is no reason to hand over.
+    part->without_trials.checked(of_records, delays_records, intervals_);
+    part->is_only_trial = !part->without_trials.is_stalled() && of_trial < hung_anyway;
     // To return, it has to be fast enough for records, which wait for several syncs.
     const Duration tolerated =
         is_on_probation ? Duration::nanoseconds(interval_.to_nanoseconds() / 4) : patience_;
-    note(part, wait_per_step(of_records, of_trial),
-         of_records + of_records > interval_ || of_trial >= tolerated);
+    note(part, wait_per_step(of_records, of_trial), delays_records || of_trial >= tolerated);
     if (!part->is_being_tried) io::detach(run_trial(part, try_directory(path)));
 }
 

@@ -26,12 +26,17 @@ class Peers;
 
 class CommitWaits {
 public:
+    // A part that does not answer a trial for this long is not slow, but hung.
+    static constexpr Duration hung_anyway = Duration::seconds(30);
+
     struct Part {
         std::string name;             // Such as "shard 1", "log directory /data" or "broker 2".
         BrokerId broker = no_broker;  // If it is another broker.
         replication::Stall stall;
         bool is_dead = false;      // The broker has closed its connection and refuses new ones.
         bool says_fenced = false;  // The broker's metadata has this one as fenced.
+        // The directory is stalled only by its slow trials, which begins no suspension.
+        bool is_only_trial = false;
 
         bool is_being_tried = false;
         std::optional<Instant> awaited_since;  // The first trial that has not succeeded.
@@ -59,6 +64,9 @@ private:
         std::map<std::string, Duration> directories;
         std::map<BrokerId, Duration> followers;
     };
+    struct Directory : Part {
+        replication::Stall without_trials;
+    };
     struct OtherBroker : Part {
         bool was_fenced = false;
     };
@@ -84,7 +92,7 @@ private:
     // Parts are never removed, because their trials point to them.
     Part metadata_log_{.name = "metadata log"};
     std::vector<Part> shards_;
-    std::map<std::string, Part> directories_;
+    std::map<std::string, Directory> directories_;
     std::map<BrokerId, OtherBroker> brokers_;
     std::vector<Survey> surveys_;  // The latest of each shard.
     std::vector<const Part*> checked_;

@@ -138,6 +138,10 @@ public:
     bool knows_controller() const { return controller_->active() || controller_address(); }
     std::size_t voter_count() const { return quorum_->voters().size(); }
     Offset high_watermark() const { return quorum_->high_watermark(); }
+    // Whether this node is the active controller, and has records that are not committed yet.
+    bool is_committing() const {
+        return controller_->active() && quorum_->log_end_offset() > high_watermark();
+    }
     bool others_can_elect() const { return quorum_->others_can_elect(); }
     // True if so many controllers are dead that none can be elected.
     io::Task<bool> resign_if_deserted();

@@ -38,6 +38,8 @@ const std::vector<Sabotage>& sabotages() {
         {"relapses-are-forgotten", "returns each time that its flapping link is up", "sickness"},
         {"slowness-is-not-compared", "hands over to brokers that are as slow", "slow_everywhere",
          3},
+        {"probation-is-served-out", "stays away while a partition has one copy left", "relapses"},
+        {"slow-trial-suspends", "hands over for syncs that no record waits for", "slow_syncs"},
         {"last-leader-is-trusted", "elects the last leader, whatever its disk has lost", "damage",
          9},
         {"lost-end-is-believed", "lets a replica lead that has lost its folder or its end",

@@ -306,6 +306,7 @@ Result<Scenario> parse_scenario(std::string_view content, const std::string& nam
         const bool is_of_several = fault.kind == "come-and-go" ||
                                    fault.kind == "kill-behind-split" ||
                                    fault.kind == "sickness" || fault.kind == "slow-everywhere" ||
+                                   fault.kind == "slow-syncs" || fault.kind == "relapses" ||
                                    fault.kind == "disk-damage" || fault.kind == "rot-everywhere";
         if (is_of_several && scenario.brokers == 1)
             section.fail("kind", "is '" + fault.kind + "', which needs more than one broker");

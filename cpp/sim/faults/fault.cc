@@ -334,6 +334,8 @@ std::unique_ptr<Fault> make_fault(const std::string& kind) {
     if (kind == "kill-behind-split") return std::make_unique<KillBehindSplit>();
     if (kind == "sickness") return make_sickness();
     if (kind == "slow-everywhere") return make_slow_everywhere();
+    if (kind == "slow-syncs") return make_slow_syncs();
+    if (kind == "relapses") return make_relapses();
     if (kind == "advance") return std::make_unique<Advance>();
     return nullptr;
 }

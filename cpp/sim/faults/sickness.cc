@@ -16,6 +16,11 @@ constexpr Duration time_to_recover = Duration::seconds(15);
 constexpr Duration time_to_outlast_flapping = Duration::seconds(90);
 constexpr Duration hung = Duration::seconds(3600);
 
+std::uint64_t suspension_count() {
+    const auto found = probe::counts().find("broker-is-suspended");
+    return found == probe::counts().end() ? 0 : found->second;
+}
+
 class Sickness final : public Fault {
 public:
     io::Task<bool> strike(Stage* stage, Duration duration) override {
@@ -140,11 +145,49 @@ public:
         stage->fail("a broker was suspended although the others were no better off");
         co_return false;
     }
+};
 
-private:
-    static std::uint64_t suspension_count() {
-        const auto found = probe::counts().find("broker-is-suspended");
-        return found == probe::counts().end() ? 0 : found->second;
+class SlowSyncs final : public Fault {
+public:
+    io::Task<bool> strike(Stage* stage, Duration duration) override {
+        const bool is_settled = co_await stage->settle();
+        if (!is_settled) co_return false;
+        const std::uint64_t before = suspension_count();
+        Broker* slow = stage->struck.front();
+        const std::int64_t delay = stage->random.between(3500, 12000);
+        stage->load.tell(fmt::format("each sync takes {} ms", delay));
+        slow->machine().disk().faults.sync_delay = Duration::milliseconds(delay);
+        const bool is_healthy = co_await stage->demand_health(slow, duration, true);
+        slow->machine().disk().end_delays();
+        if (suspension_count() == before) co_return is_healthy;
+        stage->fail("a broker was suspended although no commit waited for it");
+        co_return false;
+    }
+};
+
+class Relapses final : public Fault {
+public:
+    io::Task<bool> strike(Stage* stage, Duration duration) override {
+        Broker* shaky = stage->struck.front();
+        for (std::int64_t count = stage->random.between(4, 6); count > 0; --count) {
+            const bool is_settled = co_await stage->settle();
+            if (!is_settled) co_return false;
+            stage->load.tell("the broker is paused");
+            shaky->set_paused(true);
+            const Duration pause = Duration::milliseconds(stage->random.between(4000, 8000));
+            co_await wait(&stage->clock, pause);
+            shaky->set_paused(false);
+        }
+        co_await wait(&stage->clock, time_to_recover);
+
+        Broker* victim = shaky;
+        while (victim == shaky) victim = stage->brokers[stage->random.below(stage->brokers.size())];
+        stage->hold(victim, true);
+        victim->die(Death::killed);
+        co_await wait(&stage->clock, time_to_recover);
+        const bool is_healthy = co_await stage->demand_health(victim, duration, false);
+        stage->hold(victim, false);
+        co_return is_healthy;
     }
 };
 
@@ -156,6 +199,14 @@ std::unique_ptr<Fault> make_sickness() {
 
 std::unique_ptr<Fault> make_slow_everywhere() {
     return std::make_unique<SlowEverywhere>();
+}
+
+std::unique_ptr<Fault> make_slow_syncs() {
+    return std::make_unique<SlowSyncs>();
+}
+
+std::unique_ptr<Fault> make_relapses() {
+    return std::make_unique<Relapses>();
 }
 
 }  // namespace pabal::sim

@@ -12,5 +12,9 @@ namespace pabal::sim {
 std::unique_ptr<Fault> make_sickness();
 // All servers have a slow disk, or are paused together. None may be suspended for that.
 std::unique_ptr<Fault> make_slow_everywhere();
+// Slows one server's syncs. In a scenario without flush.messages, it may not be suspended.
+std::unique_ptr<Fault> make_slow_syncs();
+// Pauses one server several times, lets it recover, and kills another. The cluster has to go on.
+std::unique_ptr<Fault> make_relapses();
 
 }  // namespace pabal::sim

@@ -14,6 +14,11 @@ Error unhealthy(std::string what) {
     return {ErrorCode::unknown_server_error, std::move(what)};
 }
 
+bool has_spare_replica(const TopicSpec& topic) {
+    const auto least = topic.config.find("min.insync.replicas");
+    return topic.replication_factor > (least == topic.config.end() ? 2 : std::stoi(least->second));
+}
+
 struct ClusterState {
     Offset metadata_end;
     std::map<Partition, Offset> high_watermarks;
@@ -43,7 +48,7 @@ io::Task<Result<ClusterState>> read_cluster_state(Load* load, Client* client, Br
     state.metadata_end = quorum->high_watermark;
     const std::vector<Partition> partitions = load->partitions(client->cluster());
     for (const Partition& partition : partitions) {
-        if (load->topic(partition.topic).spec.replication_factor < 3) continue;
+        if (!has_spare_replica(load->topic(partition.topic).spec)) continue;
         auto found = co_await insist_on_high_watermark(client, partition);
         if (!found.ok()) co_return unhealthy(text(partition) + ": " + found.error().message);
         state.high_watermarks[partition] = *found;

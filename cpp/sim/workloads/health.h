@@ -5,7 +5,7 @@
 
 namespace pabal::sim {
 
-// Watches the cluster for `duration`. Returns an error unless every partition with three replicas
+// Watches the cluster for `duration`. Returns an error unless every partition with a spare replica
 // commits records, and no two brokers claim to lead one. With `must_rest`, the metadata has to stay
 // as it is.
 io::Task<Status> watch_health(Load* load, Client* client, BrokerId sick, Duration duration,

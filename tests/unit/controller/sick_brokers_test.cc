@@ -183,5 +183,17 @@ TEST_F(SickBrokersTest, a_suspended_broker_keeps_what_relies_on_it) {
     EXPECT_EQ(pass(3), Ids{});
 }
 
+TEST_F(SickBrokersTest, a_slow_trial_is_listed_and_prolongs_a_suspension_but_begins_none) {
+    Wait trial = disk(4000);
+    trial.is_only_trial = true;
+    beats[0].waits = {trial};
+    EXPECT_EQ(pass(60), Ids{});
+    EXPECT_EQ(sick.list(now).at(0).reason, "its log directory /data is stalled");
+    beats[1].waits = {peer(0)};
+    EXPECT_EQ(pass(1), Ids{0});
+    beats[1].waits = {};
+    EXPECT_EQ(pass(60), Ids{0});
+}
+
 }  // namespace
 }  // namespace pabal::controller
