@@ -10,13 +10,7 @@ namespace {
 constexpr std::size_t max_head_bytes = 8192;
 constexpr std::size_t max_connections = 16;
 constexpr Duration request_timeout = Duration::seconds(10);
-
-std::string response(std::string_view status, std::string_view body,
-                     std::string_view type = "text/plain; charset=utf-8") {
-    return fmt::format(
-        "HTTP/1.1 {}\r\nContent-Type: {}\r\nContent-Length: {}\r\nConnection: close\r\n\r\n{}",
-        status, type, body.size(), body);
-}
+constexpr std::size_t body_bytes_per_turn = 256 << 10;
 
 }  // namespace
 
@@ -86,40 +80,59 @@ io::Task<void> MetricsEndpoint::answer(std::shared_ptr<io::Stream> stream) {
     std::erase(reading_, stream.get());
     if (!head.empty() && !stopping_) {
         if (!complete) head.clear();
-        std::string text = co_await response_to(head);
-        if (head.starts_with("HEAD ")) text.resize(text.find("\r\n\r\n") + 4);
-        Rope rope(Bytes::copy_of(text));
-        auto written = co_await stream->write(std::move(rope), deadline);
-        static_cast<void>(written);  // If the client has disconnected, nothing is lost.
+        Response response = co_await response_to(head);
+        const bool with_body = !head.starts_with("HEAD ");
+        co_await send(stream.get(), std::move(response), with_body, deadline);
     }
     stream->close();
     std::erase(streams_, stream.get());
     if (--running_ == 0) ended_.notify_all();
 }
 
-io::Task<std::string> MetricsEndpoint::response_to(std::string head) {
+// The metrics of many groups take megabytes, which must not hold up the shard.
+io::Task<void> MetricsEndpoint::send(io::Stream* stream, Response response, bool with_body,
+                                     Instant deadline) {
+    Rope rope(Bytes::copy_of(fmt::format(
+        "HTTP/1.1 {}\r\nContent-Type: {}\r\nContent-Length: {}\r\nConnection: close\r\n\r\n",
+        response.status, response.type, response.body.size())));
+    std::string_view rest = with_body ? response.body : std::string_view();
+    while (true) {
+        const std::string_view piece = rest.substr(0, body_bytes_per_turn);
+        rest.remove_prefix(piece.size());
+        rope.append(Bytes::copy_of(piece));
+        auto written = co_await stream->write(std::move(rope), deadline);
+        // If the client has disconnected, nothing is lost.
+        if (!written.ok() || rest.empty()) break;
+        rope = Rope();
+        io::Turn turn(*clock_);
+        co_await turn;
+    }
+}
+
+io::Task<MetricsEndpoint::Response> MetricsEndpoint::response_to(std::string head) {
     std::string_view line = std::string_view(head).substr(0, head.find("\r\n"));
     std::size_t first = line.find(' ');
     std::size_t second = first == std::string_view::npos ? first : line.find(' ', first + 1);
     if (second == std::string_view::npos || !line.substr(second + 1).starts_with("HTTP/1."))
-        co_return response("400 Bad Request", "malformed HTTP request\n");
+        co_return Response{"400 Bad Request", "malformed HTTP request\n"};
     std::string_view method = line.substr(0, first);
     std::string_view target = line.substr(first + 1, second - first - 1);
     target = target.substr(0, target.find('?'));
     if (method != "GET" && method != "HEAD")
-        co_return response("405 Method Not Allowed", "method not allowed: use GET or HEAD\n");
+        co_return Response{"405 Method Not Allowed", "method not allowed: use GET or HEAD\n"};
 
-    if (target == "/health") co_return response("200 OK", "running\n");
+    if (target == "/health") co_return Response{"200 OK", "running\n"};
     if (target == "/metrics") {
-        const std::string metrics = co_await render_();
+        std::string metrics = co_await render_();
         if (!metrics.empty())
-            co_return response("200 OK", metrics, "text/plain; version=0.0.4; charset=utf-8");
+            co_return Response{"200 OK", std::move(metrics),
+                               "text/plain; version=0.0.4; charset=utf-8"};
     } else if (target != "/ready") {
-        co_return response("404 Not Found", "not found: use /metrics, /health or /ready\n");
+        co_return Response{"404 Not Found", "not found: use /metrics, /health or /ready\n"};
     }
     const std::string why = why_not_ready_();
-    if (why.empty()) co_return response("200 OK", "ready\n");
-    co_return response("503 Service Unavailable", "not ready: " + why + "\n");
+    if (why.empty()) co_return Response{"200 OK", "ready\n"};
+    co_return Response{"503 Service Unavailable", "not ready: " + why + "\n"};
 }
 
 io::Task<void> MetricsEndpoint::stop() {

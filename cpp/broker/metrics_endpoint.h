@@ -30,9 +30,16 @@ public:
     io::Task<void> stop();
 
 private:
+    struct Response {
+        std::string_view status;
+        std::string body;
+        std::string_view type = "text/plain; charset=utf-8";
+    };
+
     io::Task<void> accept();
     io::Task<void> answer(std::shared_ptr<io::Stream> stream);
-    io::Task<std::string> response_to(std::string head);
+    io::Task<Response> response_to(std::string head);
+    io::Task<void> send(io::Stream* stream, Response response, bool with_body, Instant deadline);
 
     io::Clock* clock_;
     const Logger* log_;

@@ -9,6 +9,7 @@
 #include "broker/faults/fault_hook.h"
 #include "broker/fetch_sessions.h"
 #include "broker/share_sessions.h"
+#include "node/record_end.h"
 #include "runtime/coordinators/group_coordinator.h"
 #include "runtime/coordinators/transaction_coordinator.h"
 #include "runtime/membership/isr_changes.h"
@@ -55,6 +56,8 @@ struct BrokerShard {
     const Logger* log;
     io::Siblings<BrokerShard> siblings{this};
     Metrics metrics;
+    // Of the partitions that it led at the last scrape; see lag_metrics.h.
+    std::map<std::pair<TopicPartition, LeaderEpoch>, RecordEnd> record_ends;
 
     // In the order of creation; they are destroyed in reverse order.
     std::unique_ptr<runtime::BrokerStore> store;

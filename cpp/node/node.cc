@@ -23,6 +23,7 @@
 #include "node/checked_clock.h"
 #include "node/health.h"
 #include "node/ineffective_settings.h"
+#include "node/lag_metrics.h"
 #include "node/log_directories.h"
 #include "node/reserve.h"
 #include "runtime/controller/controller.h"
@@ -696,7 +697,8 @@ io::Task<std::string> Node::Parts::render_metrics() {
     co_await links->add_metrics(&sum);
     for (io::ShardId shard = 0; shard < shards.size(); ++shard)
         co_await first->siblings.call(shard, &BrokerShard::add_metrics, &sum);
-    co_return sum.render() + telemetry->render();
+    std::string text = sum.render() + telemetry->render();
+    co_return co_await with_lag_metrics(first, std::move(text));
 }
 
 io::Task<void> Node::Parts::add_directory_metrics(Metrics* metrics) {

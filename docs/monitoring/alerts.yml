@@ -222,3 +222,41 @@ groups:
         annotations:
           summary: "Link {{ $labels.link }} cannot copy everything"
           description: "pabal link describe says why, and the way out."
+
+  # Each rule of this group uses the results of those before it.
+  - name: pabal-consumer-lag
+    rules:
+      - record: pabal:topic_partition_end
+        expr: max by (job, topic, partition) (pabal_topic_partition_current_offset{job="pabal"})
+
+      - record: pabal:topic_partition_length
+        expr: |
+          pabal:topic_partition_end
+            - max by (job, topic, partition) (pabal_topic_partition_oldest_offset{job="pabal"})
+
+      - record: pabal:consumergroup_lag
+        # Deleted records do not count, so the lag is at most the partition's length.
+        expr: |
+          clamp_min(
+            pabal:topic_partition_end - on (job, topic, partition) group_right ()
+              max by (job, consumergroup, topic, partition) (pabal_consumergroup_current_offset{job="pabal"})
+            <= on (job, topic, partition) group_left () pabal:topic_partition_length
+            or
+            pabal:topic_partition_length * on (job, topic, partition) group_right ()
+              group by (job, consumergroup, topic, partition) (pabal_consumergroup_current_offset{job="pabal"}),
+          0)
+
+      - alert: PabalGroupStuck
+        # One partition is enough. A slow group that still commits is not stuck.
+        expr: |
+          sum by (job, consumergroup, topic) (
+            pabal:consumergroup_lag > 0
+            and pabal:consumergroup_lag offset 10m > 0
+            and max by (job, consumergroup, topic, partition) (pabal_consumergroup_current_offset{job="pabal"})
+              == max by (job, consumergroup, topic, partition) (pabal_consumergroup_current_offset{job="pabal"} offset 10m)
+          )
+        labels:
+          severity: warning
+        annotations:
+          summary: "Group {{ $labels.consumergroup }} is stuck on {{ $labels.topic }}, {{ $value }} offsets behind"
+          description: "pabal group describe names the partitions and their members."

@@ -54,6 +54,9 @@ public:
     const std::shared_ptr<CoordinatorLog>& log() const { return log_; }
     bool is_loaded() const { return loaded_; }
 
+protected:
+    ResidentIds* resident_ids() { return &*resident_; }
+
 private:
     friend class CoordinatedTopic;
 

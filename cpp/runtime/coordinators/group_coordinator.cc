@@ -98,6 +98,27 @@ group::Settings settings_of(const metadata::BrokerConfig& config) {
     return settings;
 }
 
+constexpr std::size_t listed_offsets_per_turn = 2048;
+constexpr std::size_t listed_groups_per_read = 64;
+
+std::vector<ListedOffsets> offsets_to_list(const group::Shard& machine, const std::string& group) {
+    wire::OffsetFetchRequest::OffsetFetchRequestGroup request;
+    request.group_id = group;
+    request.topics.reset();
+    const auto response = machine.fetch(request, false);
+    std::vector<ListedOffsets> topics;
+    for (const auto& topic : response.topics) {
+        ListedOffsets& listed = topics.emplace_back();
+        listed.topic = topic.name;
+        for (const auto& partition : topic.partitions) {
+            if (partition.committed_offset >= Offset(0))
+                listed.partitions.emplace_back(partition.partition_index,
+                                               partition.committed_offset);
+        }
+    }
+    return topics;
+}
+
 }  // namespace
 
 // One partition of the topic, with its groups.
@@ -108,6 +129,12 @@ struct GroupCoordinator::Active final : CoordinatedPartition {
           machine(&owner->settings_, Prng(owner->random_.next())) {}
 
     void adopt(ReplayedState* state) override {
+        if (!evicted_offsets.empty() || adopted_during_read) {
+            for (const std::string& id : state->ids()) {
+                evicted_offsets.erase(id);
+                if (adopted_during_read) adopted_during_read->insert(id);
+            }
+        }
         machine.adopt(static_cast<ReplayedGroups*>(state)->machine());
         if (machine.group_count() > 0) REACHED("groups-are-loaded");
     }
@@ -165,8 +192,15 @@ struct GroupCoordinator::Active final : CoordinatedPartition {
     }
     void carry_out(group::Effects effects) { owner->carry_out(this, std::move(effects)); }
 
+    io::Task<void> list_resident_offsets(OffsetListing* listing);
+    io::Task<void> list_evicted_offsets(OffsetListing* listing);
+    io::Task<void> read_evicted_offsets(OffsetListing* listing);
+
     GroupCoordinator* owner;
     group::Shard machine;
+    // Those of the last listing. A group cannot change while it is evicted, so it is read once.
+    OffsetsByGroup evicted_offsets;
+    std::optional<std::set<std::string>> adopted_during_read;
 };
 
 // A request that waits for the state machine's response.
@@ -732,6 +766,85 @@ io::Task<ErrorCode> GroupCoordinator::rebalance(std::string group) {
     };
     const auto fail = [](const std::string&, ErrorCode error) { return error; };
     return ask(group, group, work, fail);
+}
+
+// --- the offsets for the metrics
+
+io::Task<void> GroupCoordinator::list_offsets(OffsetListing* listing, bool with_evicted) {
+    const std::vector<CoordinatedTopic::Pointer> held = topic_.held();
+    for (const CoordinatedTopic::Pointer& each : held) {
+        io::Turn turn(ports_->clock);
+        co_await turn;
+        if (topic_.find(each->index()) != each || !each->is_loaded()) continue;
+        auto* active = static_cast<Active*>(each.get());
+        if (with_evicted) {
+            co_await active->list_evicted_offsets(listing);
+            co_await active->read_evicted_offsets(listing);
+        }
+        co_await active->list_resident_offsets(listing);
+    }
+}
+
+io::Task<void> GroupCoordinator::Active::list_resident_offsets(OffsetListing* listing) {
+    const std::vector<std::string> ids = machine.ids();
+    std::size_t work = 0;
+    for (const std::string& id : ids) {
+        if (listing->is_truncated()) break;
+        if (!listing->groups().contains(id)) work += listing->add(id, offsets_to_list(machine, id));
+        if (++work < listed_offsets_per_turn) continue;
+        work = 0;
+        io::Turn turn(owner->ports_->clock);
+        co_await turn;
+    }
+}
+
+// Lists the groups that were read before, and forgets those that no longer fit.
+io::Task<void> GroupCoordinator::Active::list_evicted_offsets(OffsetListing* listing) {
+    auto next = evicted_offsets.begin();
+    std::size_t work = 0;
+    while (next != evicted_offsets.end() && !listing->is_truncated()) {
+        const std::string id = next->first;
+        work += 1 + listing->add(id, next->second);
+        if (work >= listed_offsets_per_turn) {
+            work = 0;
+            io::Turn turn(owner->ports_->clock);
+            co_await turn;
+        }
+        next = evicted_offsets.upper_bound(id);
+    }
+    evicted_offsets.erase(next, evicted_offsets.end());
+}
+
+io::Task<void> GroupCoordinator::Active::read_evicted_offsets(OffsetListing* listing) {
+    if (listing->is_truncated() || evicted_offsets.size() >= resident_ids()->evicted_count())
+        co_return;
+    adopted_during_read.emplace();
+    std::vector<std::string> unread;
+    const StoredIds::Visit note = [&](const std::string& id, const Bytes&) {
+        if (!listing->groups().contains(id)) unread.push_back(id);
+    };
+    co_await resident_ids()->visit_evicted(note);
+    while (!unread.empty() && !listing->is_truncated()) {
+        ReplayedGroups scratch(&owner->settings_, owner->moment());
+        OffsetsByGroup read;
+        const StateCopy::Read work = [&](const StoredIds& stored) -> Status {
+            for (; !unread.empty() && read.size() < listed_groups_per_read; unread.pop_back()) {
+                const std::string& id = unread.back();
+                PABAL_TRY(stored.load(id, &scratch));
+                read[id] = offsets_to_list(*scratch.machine(), id);
+                scratch.machine()->evict(id);
+            }
+            return Status();
+        };
+        const Status status = co_await resident_ids()->read_store(work);
+        if (!status.ok()) break;
+        for (auto& [id, offsets] : read) {
+            if (adopted_during_read->contains(id)) continue;
+            listing->add(id, offsets);
+            evicted_offsets[id] = std::move(offsets);
+        }
+    }
+    adopted_during_read.reset();
 }
 
 }  // namespace pabal::runtime

@@ -27,6 +27,7 @@
 #include "io/task.h"
 #include "metadata/cluster_delta.h"
 #include "runtime/coordinators/coordinated_topic.h"
+#include "runtime/coordinators/offset_listing.h"
 #include "runtime/coordinators/reconnect_timers.h"
 
 namespace pabal::metadata {
@@ -111,6 +112,9 @@ public:
     io::Task<wire::DescribeGroupsResponse::DescribedGroup> describe(std::string group);
     // The groups that this broker coordinates.
     io::Task<wire::ListGroupsResponse> list();
+    // Adds their committed offsets in short turns, except those that are still being loaded. One
+    // call runs at a time.
+    io::Task<void> list_offsets(OffsetListing* listing, bool with_evicted);
     io::Task<ErrorCode> delete_group(std::string group);
     // See group::Shard::rebalance.
     io::Task<ErrorCode> rebalance(std::string group);

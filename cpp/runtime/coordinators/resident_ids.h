@@ -110,6 +110,8 @@ public:
 
     // Visits, on the disk pool, the ids that are not resident at the time of the call.
     io::Task<bool> visit_evicted(StoredIds::Visit visit);
+    // Reads the store on the disk pool, without making any id resident. Only while ids are evicted.
+    io::Task<Status> read_store(StateCopy::Read work) { return copy_->read(std::move(work)); }
     // Queues a sweep. Returns true if the caller has to start `run_sweeps`.
     bool add_sweep(Sweep sweep);
     io::Task<void> run_sweeps();
