@@ -9,7 +9,7 @@ import threading
 import uuid
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from copy import copy
 from datetime import timedelta
 from pathlib import Path
@@ -25,6 +25,7 @@ _S3_SECONDS, _LONGEST_SECONDS = 120.0, 86_400.0
 _STATUS = re.compile(r"status(?: code:)? (\d{3}) [A-Z<]")
 _PASSING_STATUS = re.compile(r"408|409|429|5(?!01)\d\d")
 _PASSING_TEXT = re.compile(r"HTTP error|<Code>(RequestTimeout|InternalError|SlowDown)<")
+_NO_CHECKSUMS = re.compile(r"(?is)status(?: code:)? (?:501 |400 .*x-amz-[\w-]*checksum)")
 
 
 class StoreBusyError(OSError):
@@ -42,6 +43,28 @@ def check_location(path: str, settings: Mapping[str, str], error: type[ValueErro
         raise error("endpoint must start with http:// or https://")
     if ("access_key_id" in settings) != ("secret_access_key" in settings):
         raise error("set both access_key_id and secret_access_key, or neither")
+
+
+def overriding_endpoint(settings: Mapping[str, str]) -> dict[str, str]:
+    """Return the option by which a given endpoint beats ``AWS_ENDPOINT_URL_S3``."""
+    is_contested = "endpoint" in settings and "AWS_ENDPOINT_URL_S3" in os.environ
+    return {"aws_endpoint_url_s3": settings["endpoint"]} if is_contested else {}
+
+
+def has_foreign_token(settings: Mapping[str, str]) -> bool:
+    """Return whether the environment has a session token for other keys than the given ones."""
+    key = settings.get("access_key_id")
+    if key is None or not {"AWS_SESSION_TOKEN", "AWS_TOKEN"} & os.environ.keys():
+        return False
+    if owner := os.environ.get("AWS_ACCESS_KEY_ID"):
+        return key != owner
+    return not key.startswith("ASIA")  # Amazon's temporary keys do not work without a token.
+
+
+def is_plain_http(settings: Mapping[str, str]) -> bool:
+    """Return whether the endpoint has no TLS, which libraries have to be told to accept."""
+    inherited = os.environ.get("AWS_ENDPOINT_URL_S3") or os.environ.get("AWS_ENDPOINT_URL", "")
+    return settings.get("endpoint", inherited).startswith("http://")
 
 
 class Store(ABC):
@@ -127,7 +150,9 @@ class S3Store(Store):
         self._errors = library("obstore.exceptions", "obstore")
         self._settings = settings
         self._seconds = _S3_SECONDS
-        self._clients: dict[float, Any] = {}  # One for each time-out, shared by all views.
+        # All views share these. There is a client for each time-out, with and without checksums.
+        self._clients: dict[tuple[float, bool], Any] = {}
+        self._refuses_checksums = threading.Event()
         self._lock = threading.Lock()
 
     def within(self, seconds: float) -> Store:
@@ -136,50 +161,70 @@ class S3Store(Store):
         view._seconds = 2.0 ** math.ceil(math.log2(min(max(seconds, 1), _LONGEST_SECONDS)))
         return view
 
-    @property
-    def _store(self) -> Any:
+    def _client(self, *, with_checksums: bool = True) -> Any:
+        key = self._seconds, with_checksums and not self._refuses_checksums.is_set()
         with self._lock:
-            if self._seconds not in self._clients:
-                self._clients[self._seconds] = self._connect(timedelta(seconds=self._seconds))
-            return self._clients[self._seconds]
+            if key not in self._clients:
+                self._clients[key] = self._connect(*key)
+            return self._clients[key]
 
-    def _connect(self, timeout: timedelta) -> Any:
+    def _connect(self, seconds: float, with_checksums: bool) -> Any:
         bucket, _, prefix = self._url.removeprefix("s3://").partition("/")
-        options: dict[str, object] = {"timeout": timeout}
-        endpoint = self._settings.get("endpoint", os.environ.get("AWS_ENDPOINT_URL", ""))
-        if endpoint.startswith("http://"):
-            options["allow_http"] = True
-        return library("obstore.store", "obstore").S3Store(
-            bucket,
-            prefix=prefix or None,
-            client_options=options,
-            retry_config={"max_retries": _S3_RETRIES, "retry_timeout": timeout / 4},
+        timeout = timedelta(seconds=seconds)
+        options: dict[str, Any] = {
+            "prefix": prefix or None,
+            "client_options": {"timeout": timeout},
+            "retry_config": {"max_retries": _S3_RETRIES, "retry_timeout": timeout / 4},
             **self._settings,
-        )
+        }
+        if is_plain_http(self._settings):
+            options["client_options"]["allow_http"] = True
+        if with_checksums and "AWS_CHECKSUM_ALGORITHM" not in os.environ:
+            options["checksum_algorithm"] = "sha256"  # Object Lock demands one.
+        if "access_key_id" in options:
+            options["skip_signature"] = False
+        if has_foreign_token(self._settings):  # obstore would add it to keys that are options.
+            keys = {name: options[name] for name in ("access_key_id", "secret_access_key")}
+            options["credential_provider"] = lambda: {**keys, "token": None, "expires_at": None}
+        connect = library("obstore.store", "obstore").S3Store
+        # A version that lacks the option does not read the variable either.
+        with suppress(self._errors.UnknownConfigurationKeyError):
+            return connect(bucket, **options, **overriding_endpoint(self._settings))
+        return connect(bucket, **options)
 
     def names(self, folder: str) -> Iterator[str]:
         with self._explained("list", folder):
-            for page in self._store.list(folder):
+            for page in self._client().list(folder):
                 yield from (found["path"].removeprefix(f"{folder}/") for found in page)
 
     def read(self, name: str, last_bytes: int | None = None) -> bytes:
         options = {} if last_bytes is None else {"range": {"suffix": last_bytes}}
         with self._explained("read", name):
-            return bytes(self._store.get(name, options=options).bytes())
+            return bytes(self._client().get(name, options=options).bytes())
 
     def create(self, name: str, data: bytes, *more: bytes) -> bool:
         with self._explained("write", name):
             try:
-                self._store.put(name, b"".join([data, *more]), mode="create")
+                self._put(name, b"".join([data, *more]))
             except self._errors.AlreadyExistsError as error:
                 if _may_pass(str(error)):  # After a 409, the object need not exist.
                     raise
                 return False
         return True
 
+    def _put(self, name: str, content: bytes) -> None:
+        try:
+            self._client().put(name, content, mode="create")
+        except self._errors.BaseError as error:
+            if not _NO_CHECKSUMS.search(str(error)):
+                raise
+            # Some stores lack the header. The request's signature still covers the content.
+            self._client(with_checksums=False).put(name, content, mode="create")
+            self._refuses_checksums.set()
+
     def delete(self, name: str) -> None:
         with self._explained("delete", name):
-            self._store.delete(name)
+            self._client().delete(name)
 
     @contextmanager
     def _explained(self, action: str, name: str) -> Iterator[None]:

@@ -9,10 +9,10 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from functools import partial
 from itertools import count
-from threading import Event
+from threading import Event, Lock
 from typing import Any, TypeVar
 
 from pabal import _core
@@ -46,6 +46,7 @@ class Repository:
         self._is_folder = isinstance(store, LocalStore)
         self._timeout = timeout
         self._abandoned = Event()
+        self._line = Lock()
 
     def transfers(self) -> Transfers[Any]:
         """Return threads for several requests at once."""
@@ -181,18 +182,32 @@ class Repository:
         return DamageError(f"{self.path}/{name} is damaged: {reason}")
 
     def _request(self, request: Callable[[Store], T], size_bytes: int = 0) -> T:
-        """Repeat a request while its failure may pass, as a client does with brokers."""
-        deadline, stretch = monotonic() + self._timeout, max(size_bytes / _BYTES_PER_TIMEOUT, 1)
-        for failures in count(1):
-            began, limit = monotonic(), answer_seconds(self._timeout, deadline) * stretch
-            try:
-                return request(self._store.within(limit))
-            except OSError as error:
-                reason, pause = str(error), backoff(failures, 0.1, min(self._timeout / 8, 5))
-                deadline += (monotonic() - began) * (1 - 1 / stretch)
-                may_pass = isinstance(error, StoreBusyError) and pause < time_until(deadline)
-                if not may_pass or self._abandoned.wait(pause):
+        """Repeat a request while its failure may pass, as a client does with brokers.
+
+        A time-out covers a whole transfer, so it allows for the others that may share the line.
+        Transfers that exceed it all the same are repeated one at a time.
+        """
+        shared_bytes = min(size_bytes * _BUCKET_BUDGET.request_count, _BUCKET_BUDGET.size_bytes)
+        stretch = max(max(size_bytes, shared_bytes) / _BYTES_PER_TIMEOUT, 1)
+        deadline, has_line = monotonic() + self._timeout, False
+        with ExitStack() as stack:
+            for failures in count(1):
+                began, limit = monotonic(), answer_seconds(self._timeout, deadline) * stretch
+                try:
+                    return request(self._store.within(limit))
+                except OSError as error:
+                    reason, may_pass = str(error), isinstance(error, StoreBusyError)
+                ended, pause = monotonic(), backoff(failures, 0.1, min(self._timeout / 8, 5))
+                deadline += (ended - began) * (1 - 1 / stretch)
+                if not may_pass or pause >= time_until(deadline):
                     break
+                if size_bytes and ended - began >= limit and not has_line:
+                    has_line = stack.enter_context(self._line)
+                    deadline += monotonic() - ended
+                if self._abandoned.wait(pause):
+                    break
+            if has_line:  # Those that wait for the line would fail one after the other.
+                self._abandoned.set()
         if refusal := re.search(r"403 Forbidden(?:.*<Code>(\w+)</Code>)?", reason):
             reason = (
                 f"the store refuses access ({refusal[1] or 403}); check the access key, its "

@@ -48,7 +48,7 @@ class Location(Connector):
 
     def is_plain_http(self) -> bool:
         """Return whether the endpoint has no TLS, which libraries have to be told to accept."""
-        return (self.endpoint or "").startswith("http://")
+        return not self.is_local() and stores.is_plain_http(self.s3_options())
 
 
 class LocalStore(stores.LocalStore):

@@ -1,0 +1,127 @@
+"""Backups and sinks reach the named bucket with the given keys, however slow the line is."""
+
+import base64
+import hashlib
+import os
+import threading
+import time
+from contextlib import suppress
+
+import pytest
+
+import pabal
+from pabal.backups import BackupError
+from pabal.connect import DeltaSink, JsonLinesSink
+from pabal.connect.sinks.stores import S3Store
+from support.bucket import PATH, Bucket
+
+CHECKSUM = "x-amz-checksum-sha256"
+
+
+@pytest.fixture
+def puts(bucket):
+    """The headers of each PUT request."""
+    seen = []
+
+    class Recording(bucket.RequestHandlerClass):
+        def do_PUT(self):
+            seen.append(self.headers)
+            super().do_PUT()
+
+    bucket.RequestHandlerClass = Recording
+    return seen
+
+
+@pytest.fixture(params=["backup", "files", "delta"])
+def write(request, bucket, shop, monkeypatch):
+    """Writes something with the bucket's own endpoint and keys."""
+    monkeypatch.setenv("AWS_EC2_METADATA_DISABLED", "true")
+
+    def create_table():
+        delta = pytest.importorskip("deltalake")
+        options = DeltaSink(PATH, **bucket.login)._storage_options()
+        schema = delta.Schema([delta.Field("id", "long")])
+        bucket.fault = lambda request: 403 if request.method == "PUT" else None
+        with suppress(OSError):  # This bucket is too simple to hold a table.
+            delta.DeltaTable.create(PATH, schema, storage_options=options)
+
+    sink = JsonLinesSink(PATH, **bucket.login)
+    return {
+        "backup": lambda: pabal.backup(shop, bucket.backups),
+        "files": lambda: S3Store(sink).create("orders/0.jsonl", b"{}"),
+        "delta": create_table,
+    }[request.param]
+
+
+def test_arguments_beat_the_environment(write, puts, monkeypatch):
+    with Bucket() as other:
+        for name in ("ENDPOINT", "ENDPOINT_URL", "ENDPOINT_URL_S3"):
+            monkeypatch.setenv(f"AWS_{name}", other.login["endpoint"])
+        for name in ("ACCESS_KEY_ID", "SESSION_TOKEN", "REGION", "DEFAULT_REGION", "BUCKET"):
+            monkeypatch.setenv(f"AWS_{name}", "other")
+        write()
+        assert other.requests == []
+    assert puts
+    assert not [headers for headers in puts if "other" in str(headers)]
+
+
+def test_the_token_of_the_given_keys_is_sent(write, puts, monkeypatch):
+    monkeypatch.setenv("AWS_SESSION_TOKEN", "own")
+    write()
+    assert {headers["x-amz-security-token"] for headers in puts} == {"own"}
+
+
+def test_each_object_is_put_with_its_checksum(shop, bucket, puts):
+    pabal.backup(shop, bucket.backups)
+    digests = {hashlib.sha256(content).digest() for content in bucket.objects.values()}
+    assert {base64.b64decode(headers[CHECKSUM]) for headers in puts} == digests
+
+
+def test_a_store_that_lacks_checksums_gets_none(shop, bucket, puts):
+    bucket.fault = lambda request: 501 if request.method == "PUT" and CHECKSUM in puts[-1] else None
+    pabal.backup(shop, bucket.backups)
+    assert bucket.backups.verify() == [1]
+
+
+def add_photos(cluster, size_bytes):
+    topic = cluster.create_topic("photos", 15)
+    for partition in range(15):
+        topic.write([os.urandom(size_bytes)], partition=partition)
+
+
+def test_objects_that_share_a_slow_line_are_sent_once(shop, bucket):
+    add_photos(shop, 900_000)
+    line = threading.Lock()
+
+    def carry(request):
+        with line:
+            time.sleep(request.size_bytes / 6e6)
+
+    bucket.fault = carry
+    pabal.backup(shop, bucket.backups, timeout=4)
+    assert sum(request.size_bytes > 900_000 for request in bucket.requests) == 15
+
+
+def test_objects_that_time_out_together_are_repeated_one_at_a_time(shop, bucket):
+    add_photos(shop, 10_000)
+    line, tried = threading.Lock(), set()
+
+    def carry(request):
+        if "/data/" not in request.key:
+            return None
+        if request not in tried or not line.acquire(blocking=False):
+            tried.add(request)
+            return "hang"
+        time.sleep(0.05)
+        return line.release()
+
+    bucket.fault = carry
+    assert pabal.backup(shop, bucket.backups, timeout=4).number == 1
+
+
+def test_a_silent_store_is_not_awaited_for_each_object(shop, bucket):
+    add_photos(shop, 10_000)
+    bucket.fault = lambda request: "hang" if request.method == "PUT" else None
+    with pytest.raises(BackupError, match="cannot write"):
+        pabal.backup(shop, bucket.backups, timeout=3)
+    assert sum(request.method == "PUT" for request in bucket.requests) < 2 * 15
