@@ -97,6 +97,7 @@ class Mover:
             self._running = _requests.replicas.reassignments(self._admin)
             self._limit(self._running)
             self._move_all(deadline, show)
+            self._throttles.await_brokers(deadline)
         except BaseException:
             # Otherwise they would go on without their throttle.
             cancel_running(self._admin, self._running if is_heir else self._started)
@@ -205,7 +206,8 @@ class Mover:
                 self._warn(broker, f"broker {broker} is down; {name.topic} waits for it")
         replicas = {}
         with suppress(errors.RetriableError, errors.BrokerNotAvailableError):  # It has just died.
-            replicas = replica_sizes(_requests.replicas.log_dirs(self._admin, up))
+            impatient = self._admin.without_retries(self._admin.timeout)
+            replicas = replica_sizes(_requests.replicas.log_dirs(impatient, up))
         sizes = {name: max(replicas[name].values()) for name in self._running if name in replicas}
         written: Counter[int] = Counter()  # By the broker that has to copy it.
         for name in sizes.keys() & self._sizes.keys():

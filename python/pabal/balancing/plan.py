@@ -18,7 +18,7 @@ from pabal._requests import Client
 from pabal.balancing.mover import Move, Mover, Progress, cancel_running, elect_preferred
 from pabal.balancing.planner import plan_replicas
 from pabal.balancing.scope import Factors, Scope, Topics
-from pabal.balancing.state import CORDON, ClusterState, read_state
+from pabal.balancing.state import CORDON, ClusterState, await_brokers, read_state
 from pabal.balancing.throttles import Throttles
 from pabal.descriptions import TopicPartition
 from pabal.display import html_table, progress_line, size_text, text_table
@@ -143,12 +143,15 @@ class Plan:
             _bar() if progress is None else nullcontext(progress) as show,
         ):
             admin = _client_of(connected)
-            moves = self._still_due(read_state(admin))
+            running = [broker.id for broker in self._state.brokers.values() if broker.is_up]
+            await_brokers(admin, running, deadline)
+            state = read_state(admin)
+            moves = self._still_due(state)
             for warning in self.warnings:
                 warnings.warn(warning, RuntimeWarning, stacklevel=2)
             with ExitStack() as undo:
                 for broker in self._leaving:
-                    if self._state.brokers[broker].is_up:
+                    if broker in state.brokers and state.brokers[broker].is_up:
                         _cordon(admin, str(broker), undo)
                 while True:
                     Mover(admin, moves, rate).run(deadline, show)
@@ -294,7 +297,7 @@ def cancel_moves(admin: Admin) -> int:
 def _client_of(admin: Admin) -> Client:
     from pabal.admin import client_of  # Slow to import.
 
-    return client_of(admin)
+    return client_of(admin).unattended()  # Each request outlasts the restart of a broker.
 
 
 def _replicas_of(state: ClusterState) -> dict[TopicPartition, tuple[int, ...]]:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 from pabal import _requests
+from pabal._base.real_time import attempts, monotonic
 from pabal._requests import Client
+from pabal._requests.sending import UNREACHABLE
 from pabal.descriptions import LogDir, TopicPartition
 
 __all__ = [
@@ -14,6 +16,7 @@ __all__ = [
     "ClusterState",
     "Directory",
     "PartitionPlace",
+    "await_brokers",
     "read_state",
     "replica_sizes",
 ]
@@ -58,8 +61,26 @@ class ClusterState(NamedTuple):
     partitions: dict[TopicPartition, PartitionPlace]
 
 
+def await_brokers(admin: Client, brokers: Iterable[int], deadline: float) -> None:
+    """Give brokers that were running the time of one request to return from a restart."""
+    awaited = set(brokers)
+    for _ in attempts(min(monotonic() + admin.timeout, deadline), 0.005, 0.25):
+        if not awaited or awaited.issubset(_requests.cluster.running_brokers(admin)):
+            return
+
+
 def read_state(admin: Client) -> ClusterState:
-    """Ask the brokers."""
+    """Ask the brokers. One that dies meanwhile, and does not return in time, counts as down."""
+    running = set(_requests.cluster.running_brokers(admin))
+    try:
+        return _read_state(admin)
+    except UNREACHABLE:
+        if running.issubset(_requests.cluster.running_brokers(admin)):
+            raise
+    return _read_state(admin)
+
+
+def _read_state(admin: Client) -> ClusterState:
     # In this order, a move that ends in between is seen as running.
     moving = _requests.replicas.reassignments(admin)
     topics = _requests.topics.describe_all(admin)

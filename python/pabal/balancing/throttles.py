@@ -13,6 +13,7 @@ from contextlib import suppress
 from pabal import _requests, errors
 from pabal._base.arguments import INT32
 from pabal._requests import Client
+from pabal.balancing.state import await_brokers
 from pabal.descriptions import Reassignment, TopicPartition
 
 __all__ = ["LISTS", "RATES", "Throttles"]
@@ -31,6 +32,7 @@ class Throttles:
         self._admin = admin
         self._topics: dict[str, _Settings] = {}  # The earlier values.
         self._brokers: dict[str, _Settings] = {}
+        self._limited: set[int] = set()  # The brokers that were running when they got the rate.
         self._rate: int | None = None
 
     def take_over(self) -> bool:
@@ -67,11 +69,16 @@ class Throttles:
         if entries and rate != self._rate:  # After the marks, so that no rate is without one.
             self._rate = rate
             for broker in self._running_brokers():
+                self._limited.add(int(broker))
                 if broker not in self._brokers:
                     self._brokers[broker] = self._own("broker", broker, RATES)
                 _requests.configs.alter(
                     self._admin, "broker", broker, dict.fromkeys(RATES, str(rate))
                 )
+
+    def await_brokers(self, deadline: float) -> None:
+        """Wait for throttled brokers that are restarting, which `restore` would have to skip."""
+        await_brokers(self._admin, self._limited, deadline)
 
     def restore(self) -> None:
         """Put the earlier values back. If a broker is down, one mark stays for the next run."""

@@ -300,10 +300,14 @@ class Parts(Backend):
     ) -> Plan:
         """Plan moves of replicas, once the controller has noticed which brokers run."""
         self.check_open()
-        running = {one.id for one in self.brokers if one.is_running and not one.is_paused}
+
+        def is_noticed() -> bool:
+            running = {one.id for one in self.brokers if one.is_running and not one.is_paused}
+            return set(_requests.cluster.running_brokers(self.admin())) == running
+
         if not self.network.may_lag:
             wait_until(
-                lambda: set(_requests.cluster.running_brokers(self.admin())) == running,
+                is_noticed,
                 self.brokers,
                 what="the controller's list of running brokers",
                 timeout=PLAN_SECONDS,

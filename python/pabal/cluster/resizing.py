@@ -5,6 +5,7 @@ from __future__ import annotations
 import shutil
 from collections import Counter
 from collections.abc import Sequence
+from contextlib import suppress
 
 from pabal import _requests
 from pabal._base.arguments import BrokerId
@@ -13,7 +14,12 @@ from pabal._base.real_time import monotonic, time_until
 from pabal.cluster.broker import Broker
 from pabal.cluster.defaults import REPLICATION_FACTORS
 from pabal.cluster.parts import Parts
-from pabal.errors import DuplicateVoterError, InvalidUpdateVersionError, VoterNotFoundError
+from pabal.errors import (
+    BrokerIdNotRegisteredError,
+    DuplicateVoterError,
+    InvalidUpdateVersionError,
+    VoterNotFoundError,
+)
 
 _TIMEOUT = 30.0
 
@@ -141,4 +147,6 @@ def discard(parts: Parts, brokers: Sequence[Broker]) -> None:
     parts.forget_admin()
     for broker in brokers:
         shutil.rmtree(broker.directory)
-        _requests.cluster.unregister_broker(parts.admin().within(_TIMEOUT), broker.id)
+        client = parts.admin().unattended().within(_TIMEOUT)
+        with suppress(BrokerIdNotRegisteredError):  # The response to an earlier attempt was lost.
+            _requests.cluster.unregister_broker(client, broker.id)
