@@ -89,7 +89,7 @@ def findings_of(
 
 
 def _of_brokers(layout: Layout, groups: Groups | None) -> list[Finding]:
-    advice = "Start it again; if it is running, check its connection to the controllers."
+    advice = "Start it again. If it is running, its disk hangs or it cannot reach the controllers."
     down = [
         Finding(
             "problem", "broker-down", f"Broker {broker} is down.", advice, "broker", str(broker)
@@ -129,7 +129,10 @@ def _of_brokers(layout: Layout, groups: Groups | None) -> list[Finding]:
 def _of_quorum(layout: Layout) -> Iterator[Finding]:
     if layout.is_controller_silent:
         text = "No controller answers through the brokers that were asked."
-        advice = "If this outlasts an election, start most controllers, or check the network."
+        advice = (
+            "If this outlasts an election, start most controllers, or check the network and their "
+            "disks. Until then, brokers may refuse reads too."
+        )
         yield Finding("problem", "no-controller", text, advice, "quorum")
     else:
         what = " and ".join({"quorum": "the quorum"}.get(one, one) for one in layout.unknown)
