@@ -23,6 +23,7 @@ TABLES_WITH_OPTIONS = {
     "backups": "backups",
     "console": "console",
     "coordinators": "coordinators",
+    "scrape": "scrape",
     "damage": "damage",
     "sick": "sick",
     "links": "links",
