@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "controller/outcome.h"
 #include "controller/partition_change.h"
 #include "metadata/broker_config.h"
 #include "metadata/image_records.h"
@@ -65,17 +66,17 @@ void forget_eligible(const ConfigResource& resource, const ClusterImage& image,
     } else {
         topics = image.topics();
     }
-    bool any = false;
+    std::size_t change_count = 0;
     bool any_leaderless = false;
     for (const auto& topic : topics) {
         for (const PartitionImage& partition : topic->partitions) {
             if (!remembers(partition)) continue;
-            any = true;
+            ++change_count;
             any_leaderless = any_leaderless || is_leaderless(partition);
         }
     }
-    if (!any_leaderless) {
-        if (!any && resource.type != ResourceType::topic) return;
+    // This record is the last resort, because pabal 0.3 does not raise the partition epochs for it.
+    if (!any_leaderless && change_count > max_records_per_request / 2) {
         wire::ClearElrRecord record;
         record.topic_name = resource.type == ResourceType::topic ? resource.name : "";
         records.emplace_back(std::move(record));
@@ -89,6 +90,7 @@ void forget_eligible(const ConfigResource& resource, const ClusterImage& image,
             record.topic_id = topic->id;
             record.partition_id = PartitionIndex(static_cast<std::int32_t>(i));
             record.eligible_leader_replicas.emplace();
+            if (!partition.last_known_elr.empty()) record.last_known_elr.emplace();
             records.emplace_back(std::move(record));
         }
     }

@@ -299,9 +299,14 @@ struct Replay {
                     continue;
                 note(id, PartitionIndex(static_cast<std::int32_t>(i)));
                 TopicImage* edited = image.edit_topic(id);
-                edited->partitions[i].eligible_leader_replicas.clear();
-                edited->partitions[i].last_known_elr.clear();
-                edited->partitions[i].formerly_eligible.clear();
+                PartitionImage& partition = edited->partitions[i];
+                // Each node counts the epoch for itself, so this must be exactly Kafka's condition.
+                if (!partition.eligible_leader_replicas.empty() ||
+                    !partition.last_known_elr.empty())
+                    ++partition.partition_epoch;
+                partition.eligible_leader_replicas.clear();
+                partition.last_known_elr.clear();
+                partition.formerly_eligible.clear();
                 topic = edited;
             }
         }
