@@ -150,6 +150,14 @@ IoResult<Inventory> take_inventory(PartitionLog::State& log, const LogCheckpoint
     return inventory;
 }
 
+IoResult<bool> shows_compaction(const PartitionLog::State& log, std::size_t first) {
+    for (const auto& segment : std::span(log.segments).subspan(first)) {
+        PABAL_TRY_ASSIGN(const Headers headers, read_headers(*segment, 0));
+        if (headers.show_compaction) return true;
+    }
+    return false;
+}
+
 IoStatus check_joins(PartitionLog::State& log, Offset end) {
     std::vector<Segment*> short_segments;
     for (std::size_t i = log.segment_of(log.log_start); i < log.segment_of(end); ++i) {
@@ -159,11 +167,8 @@ IoStatus check_joins(PartitionLog::State& log, Offset end) {
         if (headers.end < log.end_of_segment(i)) short_segments.push_back(&segment);
     }
     if (short_segments.empty()) return {};
-    // Neither the settings nor a checkpoint need to show that a topic was once compacted.
-    for (const auto& segment : log.segments) {
-        PABAL_TRY_ASSIGN(const Headers headers, read_headers(*segment, 0));
-        if (headers.show_compaction) return {};
-    }
+    PABAL_TRY_ASSIGN(const bool was_compacted, shows_compaction(log, 0));
+    if (was_compacted) return {};
     for (Segment* segment : short_segments) segment->mark_cut();
     return {};
 }

@@ -21,6 +21,9 @@ struct Inventory {
 IoResult<Inventory> take_inventory(PartitionLog::State& log, const LogCheckpoint& checkpoint,
                                    bool has_list);
 
+// Whether a segment from index `first` on has traces of compaction. Neither the settings nor a
+// checkpoint need to show that a topic was once compacted.
+IoResult<bool> shows_compaction(const PartitionLog::State& log, std::size_t first);
 // For a log without a list: marks the segments below `end` that do not reach their successor,
 // unless the log shows traces of compaction.
 IoStatus check_joins(PartitionLog::State& log, Offset end);

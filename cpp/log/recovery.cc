@@ -423,7 +423,9 @@ IoStatus Recovery::read_epochs() {
         log_.epochs_checksum = checksum;
     } else if (notes_damage() || text.find_first_not_of('\0') == std::string::npos) {
         // After a crash, the replaced file may just not have reached the disk.
-        if (checkpoint_.clean_shutdown) log_.rebuilt.push_back(file);
+        // Kafka leaves the file empty until a replica has its first epoch.
+        const bool is_unused = text.empty() && checkpoint_.is_foreign;
+        if (checkpoint_.clean_shutdown && !is_unused) log_.rebuilt.push_back(file);
         REACHED("epochs-are-learnt-again");
         log_.epochs_dirty = true;
         return learn_epochs();
@@ -491,6 +493,11 @@ IoResult<bool> Recovery::end_without_scan() {
 
 IoStatus Recovery::scan() {
     const std::size_t first = log_.segment_of(checkpoint_.recovery_point);
+    // A replica that has copied a formerly compacted log has gaps, but no cleaner checkpoint.
+    if (!gaps_ && checkpoint_.is_foreign) {
+        PABAL_TRY_ASSIGN(gaps_, shows_compaction(log_, first));
+        log_.was_compacted = gaps_;
+    }
     std::int64_t position = 0;
     scan_start_ = log_.segments[first]->base();
     if (standing_is(first) && checkpoint_.standing->end_offset <= checkpoint_.recovery_point) {
@@ -567,7 +574,8 @@ IoResult<bool> Recovery::scan_segment(std::size_t index, std::int64_t position) 
         if (!found) break;
         const auto& batch = scanner.batch();
         // A legacy message need not follow its predecessor; see `note_legacy_gap`.
-        const bool may_skip = gaps_ || batch.is_legacy();
+        const bool is_near_listed_gap = segment.checksums().find(scanner.position()) != nullptr;
+        const bool may_skip = gaps_ || batch.is_legacy() || is_near_listed_gap;
         if (batch.last_offset_delta() < 0 || !segment.can_hold(batch.last_offset()) ||
             batch.base_offset() < expected_ || (batch.base_offset() != expected_ && !may_skip)) {
             reason = "the batch has offsets " + std::to_string(batch.base_offset().value()) +
