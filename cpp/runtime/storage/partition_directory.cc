@@ -39,7 +39,14 @@ bool has_future_name(const NamedPartition& partition) {
 }
 
 bool is_deleted_directory_name(std::string_view name) {
-    return name.ends_with("-delete");
+    // The unique id tells it from an operator's folder, such as `do-not-delete`.
+    constexpr std::string_view suffix = "-delete";
+    constexpr std::size_t id_digit_count = 32;
+    if (!name.ends_with(suffix)) return false;
+    name.remove_suffix(suffix.size());
+    const std::size_t dot = name.find_last_not_of("0123456789abcdef");
+    return dot != std::string_view::npos && name[dot] == '.' &&
+           name.size() - dot - 1 == id_digit_count;
 }
 
 bool is_stray_directory_name(std::string_view name) {
