@@ -67,7 +67,10 @@ IoResult<bool> Segment::must_roll(std::int64_t bytes, Offset last_offset,
     PABAL_TRY_ASSIGN(const auto first, first_timestamp());
     const std::int64_t waited =
         first.value_or(-1) >= 0 ? max_timestamp - *first : now.milliseconds - created_.milliseconds;
-    const Duration limit = config.segment_age - config.segment_jitter;
+    // A jitter that leaves no time would close a segment per batch. Kafka's mean is half the age.
+    const Duration limit = config.segment_jitter < config.segment_age
+                               ? config.segment_age - config.segment_jitter
+                               : Duration::nanoseconds(config.segment_age.to_nanoseconds() / 2);
     return config.segment_age >= Duration() && waited > limit.to_milliseconds();
 }
 

@@ -95,7 +95,9 @@ void Partition::apply_retention() {
 
 void Partition::remove_deleted_segments() {
     if (storage_->background.stopping()) return;
-    io::detach(remove_segments_after(config_->log.file_delete_delay + Duration::milliseconds(1)));
+    // Adding to the longest Duration would overflow.
+    const std::int64_t delay_milliseconds = config_->log.file_delete_delay.to_milliseconds() + 1;
+    io::detach(remove_segments_after(Duration::milliseconds(delay_milliseconds)));
 }
 
 io::Task<void> Partition::remove_segments_after(Duration delay) {
