@@ -61,7 +61,9 @@ void Shard::set(const std::string& transactional_id, Transaction next, Moment mo
     Entry& entry = transactions_[transactional_id];
     entry.transaction = std::move(next);
     Instant due = Instant::never();
-    if (entry.transaction.state == State::ongoing) {
+    // Kafka marks a two-phase commit by this timeout. Only its producer may end it (KIP-939).
+    const bool times_out = entry.transaction.timeout_ms != INT32_MAX;
+    if (entry.transaction.state == State::ongoing && times_out) {
         const std::int64_t ends = entry.transaction.start_timestamp + entry.transaction.timeout_ms;
         // The clock of the previous coordinator may have been far ahead.
         const std::int64_t left = std::clamp<std::int64_t>(
