@@ -31,6 +31,8 @@ constexpr int group_metadata_version = 3;
 constexpr int offset_commit_version = 4;
 constexpr int offset_commit_version_with_expiry = 1;
 constexpr int legacy_offset_commit_key = 0;
+// The lower types that are not parsed have been retired by Kafka.
+constexpr int highest_key_type = wire::StreamsGroupTopologyKey::api_key;
 
 template <class Value>
 Result<std::optional<Value>> parse_value(const std::optional<Bytes>& bytes) {
@@ -249,7 +251,9 @@ Result<GroupRecord> parse_group_record(const Bytes& key, const std::optional<Byt
         case ShareGroupStatePartitionMetadataKey::api_key:
             return parse_of_group<SharePartitions, ShareGroupStatePartitionMetadataKey,
                                   ShareGroupStatePartitionMetadataValue>(reader, value);
-        default: return GroupRecord(OtherRecord());
+        default:
+            if (value && kind > highest_key_type) return unknown_record_type(kind);
+            return GroupRecord(OtherRecord());
     }
 }
 

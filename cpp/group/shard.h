@@ -147,6 +147,8 @@ public:
     // members nor offsets.
     void expire_offsets(Moment moment, Effects* effects);
     void expire_offsets(const std::string& group, Moment moment, Effects* effects);
+    // For a group with a record of a later Kafka, which may be a recent commit or a member.
+    void exempt_from_expiry(std::string_view group) { exempt_from_expiry_.emplace(group); }
 
     // Returns when to call `elapsed` next. This may be earlier than necessary, never later.
     Instant deadline() const;
@@ -267,6 +269,7 @@ private:
     std::map<ProducerId, std::set<std::string>> transactions_;  // The groups of each transaction.
     Offset log_end_{0};
     std::uint64_t last_order_ = 0;  // The newest CommittedOffset::order.
+    std::set<std::string> exempt_from_expiry_;
     std::shared_ptr<const metadata::ClusterImage> image_;
 };
 

@@ -36,6 +36,7 @@ void Shard::adopt(Shard* other) {
     recent_ = groups_.end();
     other->recent_ = other->groups_.end();
     timers_.merge(other->timers_);
+    exempt_from_expiry_.merge(other->exempt_from_expiry_);
     for (auto& [producer, ids] : other->transactions_) transactions_[producer].merge(ids);
     last_order_ = std::max(last_order_, other->last_order_);
 }

@@ -325,7 +325,7 @@ void Shard::expire_offsets(Moment moment, Effects* effects) {
 // KIP-211: offsets of topics to which the members subscribe do not expire.
 void Shard::expire_offsets(const std::string& id, Moment moment, Effects* effects) {
     Group* group = find(id);
-    if (!group || group->share()) return;
+    if (!group || group->share() || exempt_from_expiry_.contains(id)) return;
     const std::int64_t now = moment.wall.milliseconds;
     const std::int64_t retention = settings_->offsets_retention.to_milliseconds();
     const ClassicGroup& classic = group->classic;

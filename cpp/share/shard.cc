@@ -83,12 +83,22 @@ void Shard::Entry::apply(const StoredState& change) {
     batches.drop_below(state.start);
 }
 
+bool Shard::has_known_value(const record::KeyValue& record) {
+    if (!record.value) return false;
+    const int type = wire::Reader(record.key).int16("type");
+    const int version = wire::Reader(*record.value).int16("version");
+    if (type == wire::ShareSnapshotKey::api_key)
+        return version <= wire::ShareSnapshotValue::max_version;
+    return type == wire::ShareUpdateKey::api_key && version <= wire::ShareUpdateValue::max_version;
+}
+
 Status Shard::replay(const record::KeyValue& record) {
     wire::Reader reader(record.key);
     const int type = reader.int16("type");
     PABAL_TRY(reader.status());
     const bool is_snapshot = type == wire::ShareSnapshotKey::api_key;
-    if (!is_snapshot && type != wire::ShareUpdateKey::api_key) return Status();
+    if (!is_snapshot && type != wire::ShareUpdateKey::api_key)
+        return record.value ? Status(wire::unknown_record_type(type)) : Status();
     wire::ShareSnapshotKey fields;  // An update's key has the same.
     PABAL_TRY(decode(reader, fields, 0));
     const Key key{std::move(fields.group_id), {fields.topic_id, fields.partition}};

@@ -30,6 +30,8 @@ public:
 
     // Applies a record while the log is loaded. Returns an error if it is malformed.
     Status replay(const record::KeyValue& record);
+    // Whether the record is a snapshot or an update, in a version that `replay` can read.
+    static bool has_known_value(const record::KeyValue& record);
 
     // Sets the call's outcome: INVALID_REQUEST, also for a state that is not initialized;
     // UNKNOWN_TOPIC_OR_PARTITION, FENCED_LEADER_EPOCH, FENCED_STATE_EPOCH.

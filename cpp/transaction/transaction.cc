@@ -75,7 +75,10 @@ Result<std::optional<TransactionRecord>> parse_transaction_record(
     wire::Reader key_reader(key);
     const int kind = key_reader.int16("kind");
     if (!key_reader.ok()) return key_reader.status().error();
-    if (kind != wire::TransactionLogKey::api_key) return std::optional<TransactionRecord>();
+    if (kind != wire::TransactionLogKey::api_key) {
+        if (bytes) return wire::unknown_record_type(kind);
+        return std::optional<TransactionRecord>();
+    }
     wire::TransactionLogKey parsed;
     PABAL_TRY(decode(key_reader, parsed, 0));
     TransactionRecord record;
@@ -84,9 +87,9 @@ Result<std::optional<TransactionRecord>> parse_transaction_record(
     PABAL_TRY_ASSIGN(const auto value, wire::decode_versioned<wire::TransactionLogValue>(*bytes));
     if (value.transaction_status < 0 ||
         value.transaction_status > static_cast<std::int8_t>(State::complete_abort)) {
-        return Error{ErrorCode::invalid_record,
+        return Error{ErrorCode::unsupported_version,
                      "the transaction of " + record.transactional_id + " is in state " +
-                         std::to_string(value.transaction_status) + ", which does not exist"};
+                         std::to_string(value.transaction_status) + ", which is unknown"};
     }
     Transaction& transaction = record.transaction.emplace();
     transaction.producer_id = value.producer_id;

@@ -69,7 +69,8 @@ struct TransactionRecord {
     std::string transactional_id;
     std::optional<Transaction> transaction;  // Nothing if the id was removed.
 };
-// Returns nothing for an unknown type of record. Error: INVALID_RECORD names the malformed field.
+// Returns nothing for a tombstone of an unknown type. Errors: UNSUPPORTED_VERSION for a record of a
+// later Kafka; others name the malformed field.
 Result<std::optional<TransactionRecord>> parse_transaction_record(
     const Bytes& key, const std::optional<Bytes>& value);
 

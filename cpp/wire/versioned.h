@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 
 #include "base/bytes.h"
 #include "base/result.h"
@@ -28,6 +29,12 @@ Bytes encode_versioned(const Message& message, int version) {
 template <class Key>
 Bytes encode_key(const Key& key) {
     return encode_behind(Key::api_key, key, Key::max_version);
+}
+
+// The error for a key of a later Kafka. It has the same code as that for a later value.
+inline Error unknown_record_type(int type) {
+    return {ErrorCode::unsupported_version,
+            "the record has the unknown type " + std::to_string(type)};
 }
 
 template <class Message>

@@ -13,7 +13,10 @@ Status ReplayedGroups::replay(const LogChange& change) {
         return Status();
     }
     if (SABOTAGED("commit-is-forgotten-at-load") && change.offset.value() % 2 == 1) return Status();
-    return machine_.replay(change.record, moment_, change.producer);
+    Status replayed = machine_.replay(change.record, moment_, change.producer);
+    if (is_unknown_record(replayed))
+        machine_.exempt_from_expiry(coordinated_id(change.record).value_or(""));
+    return replayed;
 }
 
 std::optional<IdSnapshot> ReplayedGroups::take(const std::string& id) {

@@ -23,11 +23,16 @@ struct IdSnapshot {
     bool busy = false;               // It has timers or an open transaction, so it stays in memory.
 };
 
+// Whether a replay has failed because the record has a type or version of a later Kafka.
+inline bool is_unknown_record(const Status& replayed) {
+    return !replayed.ok() && replayed.error().code == ErrorCode::unsupported_version;
+}
+
 class ReplayedState {
 public:
     virtual ~ReplayedState() = default;
 
-    // Returns an error if the record is malformed.
+    // Returns an error if the record is malformed or unknown.
     virtual Status replay(const LogChange& change) = 0;
     virtual std::vector<std::string> ids() const = 0;
     // Removes the id and returns its state, if it has any.
@@ -36,10 +41,11 @@ public:
     // keep its summary.
     virtual bool keeps_summary(const Bytes& summary, std::span<const LogChange> changes) const = 0;
 
-    // Replays the changes, and skips malformed records.
+    // Replays the changes, and skips malformed and unknown records.
     void replay_all(std::span<const LogChange> changes) {
         for (const LogChange& change : changes) {
             const Status replayed = replay(change);
+            has_unknown_records_ |= is_unknown_record(replayed);
             if (replayed.ok() || first_skipped_) continue;
             first_skipped_ = Skipped{change.offset, replayed.error().message};
         }
@@ -49,8 +55,10 @@ public:
         std::string reason;
     };
     const std::optional<Skipped>& first_skipped() const { return first_skipped_; }
+    bool has_unknown_records() const { return has_unknown_records_; }
 
 private:
+    bool has_unknown_records_ = false;
     std::optional<Skipped> first_skipped_;
 };
 

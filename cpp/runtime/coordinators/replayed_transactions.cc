@@ -4,7 +4,14 @@ namespace pabal::runtime {
 
 Status ReplayedTransactions::replay(const LogChange& change) {
     if (change.kind != LogChange::Kind::record) return Status();
-    return machine_.replay(change.record, moment_);
+    Status replayed = machine_.replay(change.record, moment_);
+    if (is_unknown_record(replayed)) {
+        // The state that this record supersedes must neither time out nor expire.
+        const std::string id(coordinated_id(change.record).value_or(""));
+        if (machine_.knows(id) && machine_.snapshot(id).key.text() == change.record.key.text())
+            machine_.evict(id);
+    }
+    return replayed;
 }
 
 void ReplayedTransactions::replay_summary(const std::string& id, const Bytes& summary) {

@@ -30,10 +30,11 @@ public:
         machine.evict(id);
         return snapshot;
     }
-    // Only a tombstone can remove a group.
+    // Only a tombstone can remove a group. An unknown record must be replayed to be noticed.
     bool keeps_summary(const Bytes&, std::span<const LogChange> changes) const override {
-        return std::ranges::all_of(
-            changes, [](const LogChange& change) { return change.record.value.has_value(); });
+        return std::ranges::all_of(changes, [](const LogChange& change) {
+            return share::Shard::has_known_value(change.record);
+        });
     }
 
     share::Shard machine{0};
@@ -61,6 +62,7 @@ struct ShareCoordinator::Active final : CoordinatedPartition {
 
     void adopt(ReplayedState* state) override {
         machine.adopt(&static_cast<ReplayedShares*>(state)->machine);
+        has_unknown_records |= state->has_unknown_records();
     }
     std::optional<std::size_t> idle_bytes(const std::string& id) const override {
         return machine.knows(id) ? std::nullopt : std::optional<std::size_t>(0);
@@ -76,6 +78,7 @@ struct ShareCoordinator::Active final : CoordinatedPartition {
 
     // Deleting one round later leaves the copies in the stores time to pass the snapshots.
     void expire() override {
+        if (has_unknown_records) return;  // No snapshot would replace them.
         if (redundant_end) {
             REACHED("share-state-is-pruned");
             log()->delete_before(*std::exchange(redundant_end, std::nullopt));
@@ -104,6 +107,7 @@ struct ShareCoordinator::Active final : CoordinatedPartition {
     ShareCoordinator* owner;
     share::Shard machine;
     std::optional<Offset> redundant_end;  // Every state has a committed snapshot from here on.
+    bool has_unknown_records = false;
 };
 
 ShareCoordinator::ShareCoordinator(io::Ports* ports, const metadata::BrokerConfig* config,

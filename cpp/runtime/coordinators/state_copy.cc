@@ -205,7 +205,7 @@ io::Task<Status> StateCopy::apply_next() {
     };
     Status status = co_await context_->on_pool(work);
     if (closed_ || generation != generation_) co_return Status();
-    context_->report_skipped(*partition_, *scratch);
+    if (status.ok()) context_->report_skipped(*partition_, *scratch);
     if (missed_records) {
         discard("the log was compacted beyond the applied offset");
     } else if (status.ok()) {

@@ -279,6 +279,9 @@ Result<StoredPosition> StoredIds::apply(StoredPosition position, LogChanges read
         PABAL_TRY_ASSIGN(const int added, update(id, changes, scratch, &batch));
         position.id_count += added;
     }
+    // The store would forget them, so such a partition is always loaded from its log.
+    if (scratch->has_unknown_records())
+        return Error{ErrorCode::unsupported_version, "the log has records of a later Kafka"};
     position.applied = read.end;
     put_sealed(position_key(), encode_position(position), &batch);
     PABAL_TRY(write(batch));
