@@ -29,10 +29,12 @@ inline runtime::ControllerLink::Client client_of(const RequestContext& request) 
     return {request.version, request.peer->host, request.client_id, request.peer->principal};
 }
 
-// Returns the controller's response. `context` and `request` must outlive the task.
+// Returns the controller's response. `context` and `request` must outlive the task. A request is
+// forwarded in at most `sufficient_version`, because an older controller may lack the client's.
 template <class Response, class Request>
 io::Task<Response> ask_controller(Context* context, RequestContext* request, Request message,
-                                  std::int32_t timeout_ms) {
+                                  std::int32_t timeout_ms,
+                                  int sufficient_version = Request::max_version) {
     runtime::CallContext call = control_call(*context, timeout_ms);
     if (request->peer->role == ListenerRole::controller || !context->link) {
         call.principal = request->peer->principal;
@@ -43,6 +45,7 @@ io::Task<Response> ask_controller(Context* context, RequestContext* request, Req
         co_return response;
     }
     runtime::ControllerLink::Client client = client_of(*request);
+    client.version = std::min(client.version, sufficient_version);
     Request sent = message;
     auto response = co_await context->link->forward<Response>(std::move(sent), std::move(client),
                                                               call.deadline);

@@ -12,9 +12,18 @@ io::Task<wire::UpdateFeaturesResponse> handle_update_features(Context* context,
                                                               RequestContext* request,
                                                               wire::UpdateFeaturesRequest message) {
     const std::int32_t timeout_ms = message.timeout_ms;
+    constexpr int sufficient_version = 1;
     auto response = co_await ask_controller<wire::UpdateFeaturesResponse>(
-        context, request, std::move(message), timeout_ms);
-    for (const auto& feature : response.results) request->failed(feature.error_code);
+        context, request, std::move(message), timeout_ms, sufficient_version);
+    for (const auto& feature : response.results) {
+        request->failed(feature.error_code);
+        // Kafka 3 reports errors for each feature, for which version 2 has no field.
+        if (request->version > sufficient_version && response.error_code == ErrorCode::none &&
+            feature.error_code != ErrorCode::none) {
+            response.error_code = feature.error_code;
+            response.error_message = feature.error_message;
+        }
+    }
     co_return response;
 }
 

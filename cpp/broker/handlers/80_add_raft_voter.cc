@@ -12,8 +12,9 @@ io::Task<wire::AddRaftVoterResponse> handle_add_raft_voter(Context* context,
                                                            RequestContext* request,
                                                            wire::AddRaftVoterRequest message) {
     const std::int32_t timeout_ms = message.timeout_ms;
+    const int sufficient_version = message.ack_when_committed ? 0 : 1;
     auto response = co_await ask_controller<wire::AddRaftVoterResponse>(
-        context, request, std::move(message), timeout_ms);
+        context, request, std::move(message), timeout_ms, sufficient_version);
     request->failed(response.error_code);
     co_return response;
 }
