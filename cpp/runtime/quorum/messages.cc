@@ -21,6 +21,31 @@ constexpr Duration resignation_timeout = Duration::milliseconds(300);
 // A connection to a dead process is refused at once.
 constexpr Duration refusal_wait = Duration::milliseconds(50);
 
+// Kafka 3 has no pre-votes (KIP-996). It is asked for a vote in epoch 0 instead, which it rejects
+// as invalid without changing its state, naming its leader and epoch.
+struct OutgoingVote : wire::VoteRequest {
+    bool* lacks_pre_votes = nullptr;  // Set if a pre-vote was replaced.
+
+    void fill(int version) {
+        auto& partition = topics[0].partitions[0];
+        if (version >= 2 || !partition.pre_vote) return;
+        partition.pre_vote = false;
+        partition.replica_epoch = LeaderEpoch(0);
+        *lacks_pre_votes = true;
+    }
+};
+
+// Returns what such a voter would have answered to the pre-vote. Its log is only taken to be longer
+// than an empty one; the real vote compares them.
+raft::Reply as_pre_vote(const raft::VoteAsk& vote, raft::Reply reply) {
+    if (reply.error != ErrorCode::invalid_request) return reply;
+    const bool is_ahead = reply.epoch > vote.epoch;
+    const bool has_leader = reply.epoch == vote.epoch && reply.leader != no_broker;
+    reply.error = is_ahead ? ErrorCode::fenced_leader_epoch : ErrorCode::none;
+    reply.granted = !is_ahead && !has_leader && vote.log_end.offset > Offset(0);
+    return reply;
+}
+
 }  // namespace
 
 std::optional<io::Address> Quorum::address_of(BrokerId id) const {
@@ -158,7 +183,9 @@ io::Task<void> Quorum::resignation_sent() {
 
 io::Task<void> Quorum::deliver_vote(raft::Message message, io::Address address) {
     const raft::VoteAsk& vote = message.vote;
-    wire::VoteRequest request;
+    bool lacks_pre_votes = false;
+    OutgoingVote request;
+    request.lacks_pre_votes = &lacks_pre_votes;
     if (!options_.cluster_id.empty()) request.cluster_id = options_.cluster_id;
     request.voter_id = message.to;
     auto& topic = request.topics.emplace_back();
@@ -189,6 +216,7 @@ io::Task<void> Quorum::deliver_vote(raft::Message message, io::Address address) 
         learn_address(node.node_id, node.host, node.port);
     raft::Reply reply{answer->error_code, answer->leader_id, answer->leader_epoch,
                       answer->vote_granted};
+    if (lacks_pre_votes) reply = as_pre_vote(vote, reply);
     if (reply.error == ErrorCode::broker_not_available && leader() == no_broker)
         connection_failed(address, {reply.error, "it does not vote, because it lacks metadata"});
     if (response->error_code != ErrorCode::none) reply.error = response->error_code;

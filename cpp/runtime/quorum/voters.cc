@@ -17,6 +17,12 @@
 namespace pabal::runtime {
 namespace {
 
+// A node's request to become a voter. The node must go on fetching for the record to be committed,
+// so it asks for an early response if the leader can give one.
+struct AutoJoinRequest : wire::AddRaftVoterRequest {
+    void fill(int version) { ack_when_committed = version == 0; }
+};
+
 template <class Response>
 Response refusal(const Status& status) {
     Response response;
@@ -313,15 +319,13 @@ io::Task<void> Quorum::add_itself() {
         reached = response.ok();
         if (reached) error = response->error_code;
     } else {
-        wire::AddRaftVoterRequest request;
+        AutoJoinRequest request;
         request.cluster_id = options_.cluster_id;
         request.timeout_ms = static_cast<std::int32_t>(options_.request_timeout.to_milliseconds());
         request.voter_id = options_.node_id;
         request.voter_directory_id = options_.directory_id;
         for (const raft::VoterEndpoint& endpoint : options_.settings.endpoints)
             request.listeners.push_back({endpoint.name, endpoint.host, endpoint.port});
-        // This node must go on fetching for the record to be committed.
-        request.ack_when_committed = false;
         auto response =
             co_await connection->call<wire::AddRaftVoterResponse>(std::move(request), deadline);
         reached = response.ok();
