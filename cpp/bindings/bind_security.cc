@@ -4,6 +4,7 @@
 #include "bindings/released.h"
 #include "bindings/waiting.h"
 #include "embedded/security.h"
+#include "rpc/read_only.h"
 
 namespace py = pybind11;
 
@@ -32,8 +33,14 @@ std::pair<std::string, std::string> issue_certificate(
 void bind_security(py::module_& module) {
     py::class_<rpc::Credentials, std::shared_ptr<rpc::Credentials>>(module, "Credentials")
         .def(py::init(&load_credentials), py::arg("settings"))
+        .def("make_read_only", &rpc::Credentials::make_read_only)
+        .def_property_readonly("is_read_only", &rpc::Credentials::is_read_only)
         .def("set_token", &rpc::Credentials::set_token, py::arg("token"), py::arg("extensions"))
         .def("set_token_problem", &rpc::Credentials::set_token_problem, py::arg("problem"));
+    module.def(
+        "only_reads",
+        [](std::int16_t api_key) { return rpc::only_reads(static_cast<wire::ApiKey>(api_key)); },
+        py::arg("api_key"));
     module.def("issue_certificate", &issue_certificate, py::arg("subject"), py::arg("hosts"),
                py::arg("not_before"), py::arg("not_after"), py::arg("issuer"));
 }

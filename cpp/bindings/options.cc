@@ -46,6 +46,8 @@ client::Brokers::Options brokers_options(const std::string& bootstrap, const py:
     out.bootstrap = parse_bootstrap(bootstrap);
     out.client_id = option<std::string>(options, "client_id");
     out.credentials = option<std::shared_ptr<rpc::Credentials>>(options, "credentials");
+    out.reports_creation =
+        options.contains("reports_creation") && option<bool>(options, "reports_creation");
     out.request_timeout = milliseconds_option(options, "request_timeout_ms");
     out.connect_timeout = milliseconds_option(options, "socket_connection_setup_timeout_ms");
     out.retry_backoff = milliseconds_option(options, "retry_backoff_ms");

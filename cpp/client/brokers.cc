@@ -73,6 +73,7 @@ bool may_succeed_later(ErrorCode code) {
 Brokers::Brokers(const io::Ports* ports, Prng random, Options options)
     : clock_(&ports->clock), ports_(ports), random_(random), options_(std::move(options)) {
     options_.outages->add_client(options_.bootstrap, options_.retry_backoff_max);
+    if (is_read_only()) options_.create_topics = false;
 }
 
 Brokers::~Brokers() = default;
@@ -312,20 +313,47 @@ std::string Brokers::explain(std::string message) const {
 }
 
 io::Task<Status> Brokers::refresh(std::vector<std::string> topics, Instant deadline) {
-    return refresh_some(false, std::move(topics), deadline);
+    // Topics that were known before are created only by `recreate_if_deleted`.
+    const auto is_new = [&](const std::string& name) { return topic_id(name) == TopicId(); };
+    const bool creates = options_.create_topics && std::ranges::any_of(topics, is_new);
+    if (!creates) return refresh_some(Lookup::named, std::move(topics), deadline);
+    if (options_.reports_creation) return refresh_then_create(std::move(topics), deadline);
+    return refresh_some(Lookup::named_or_create, std::move(topics), deadline);
+}
+
+// A response does not say whether it has created a topic, so the first request only looks.
+io::Task<Status> Brokers::refresh_then_create(std::vector<std::string> topics, Instant deadline) {
+    std::vector<std::string> missing = topics;
+    auto refreshed = co_await refresh_some(Lookup::named, std::move(topics), deadline);
+    std::erase_if(missing, [&](const std::string& name) { return !is_gone(name, TopicId()); });
+    if (!refreshed.ok() || missing.empty()) co_return refreshed;
+    for (const std::string& name : missing) expect_creation(name);
+    co_return co_await refresh_some(Lookup::named_or_create, std::move(missing), deadline);
+}
+
+void Brokers::expect_creation(const std::string& name) {
+    if (options_.reports_creation) expected_topics_.insert(name);
+}
+
+void Brokers::report_creation(const Topic& topic) {
+    const bool is_refused = topic.error == ErrorCode::topic_authorization_failed;
+    if (topic.error != ErrorCode::none && !is_refused) return;
+    if (expected_topics_.erase(topic.name) == 0) return;
+    options_.outages->events().warn(
+        is_refused ? "topic " + topic.name + " does not exist, and this login may not create it"
+                   : "topic " + topic.name + " did not exist, and was created after this reader " +
+                         "asked for it; allow_auto_create_topics=False prevents such requests");
 }
 
 io::Task<Status> Brokers::refresh_all() {
-    return refresh_some(true, {}, Instant::never());
+    return refresh_some(Lookup::all, {}, Instant::never());
 }
 
-io::Task<Status> Brokers::refresh_some(bool all, std::vector<std::string> topics,
+io::Task<Status> Brokers::refresh_some(Lookup lookup, std::vector<std::string> topics,
                                        Instant deadline) {
     wire::MetadataRequest request;
-    // Topics that were known before are created only by `recreate_if_deleted`.
-    const auto is_new = [&](const std::string& name) { return topic_id(name) == TopicId(); };
-    request.allow_auto_topic_creation =
-        options_.create_topics && (topics.empty() || std::ranges::any_of(topics, is_new));
+    request.allow_auto_topic_creation = lookup == Lookup::named_or_create;
+    const bool all = lookup == Lookup::all;
     if (!all) {
         auto& requested = request.topics.emplace();
         for (auto& name : topics) requested.emplace_back().name = std::move(name);
@@ -379,6 +407,7 @@ void Brokers::apply(wire::MetadataResponse& response, bool all) {
         Topic& topic = topics_[*update.name];
         const Topic before = topic;
         update_topic(update, &topic);
+        report_creation(topic);
         if (topic != before) ++changes_;
         if (topic.error != ErrorCode::none) continue;
         if (this->topic(before.id) == &topic) topics_by_id_.erase(before.id);

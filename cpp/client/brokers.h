@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -66,6 +67,8 @@ public:
         Duration max_idle = Duration::seconds(540);  // Of a connection that is used again.
         // Lets brokers create unknown topics if auto.create.topics.enable is true.
         bool create_topics = true;
+        // Warns of each topic that is created so. That takes one more request for a missing topic.
+        bool reports_creation = false;
         std::shared_ptr<rpc::Credentials> credentials;
         // Shared by all clients that get a copy of these options.
         std::shared_ptr<Outages> outages = std::make_shared<Outages>();
@@ -79,6 +82,8 @@ public:
     io::Task<Status> refresh(std::vector<std::string> topics, Instant deadline = Instant::never());
     // Does the same for all topics of the cluster.
     io::Task<Status> refresh_all();
+    // Notes that the brokers are being asked to create a missing topic, for `reports_creation`.
+    void expect_creation(const std::string& name);
 
     // Returns null if there is no metadata for the topic yet.
     const Topic* topic(const std::string& name) const;
@@ -156,6 +161,9 @@ public:
     io::Task<bool> wait_to_retry(int failures, Instant deadline);
 
     const Options& options() const { return options_; }
+    bool is_read_only() const {
+        return options_.credentials && options_.credentials->is_read_only();
+    }
     bool is_closed() const { return closed_; }
     // Closes all connections. Pending calls end with an error.
     void close();
@@ -163,7 +171,11 @@ public:
     io::Task<void> stop();
 
 private:
-    io::Task<Status> refresh_some(bool all, std::vector<std::string> topics, Instant deadline);
+    enum class Lookup { all, named, named_or_create };
+
+    io::Task<Status> refresh_some(Lookup lookup, std::vector<std::string> topics, Instant deadline);
+    io::Task<Status> refresh_then_create(std::vector<std::string> topics, Instant deadline);
+    void report_creation(const Topic& topic);
     io::Task<Result<std::shared_ptr<Channel>>> open(BrokerId broker, io::Address address,
                                                     Instant deadline);
     void apply(wire::MetadataResponse& response, bool all);
@@ -188,6 +200,7 @@ private:
     std::map<BrokerId, io::Address> addresses_;
     std::map<std::string, Topic> topics_;
     std::map<TopicId, const Topic*> topics_by_id_;
+    std::set<std::string> expected_topics_;  // Those whose creation is yet to be reported.
     std::shared_ptr<Channel> any_;
     std::map<std::pair<BrokerId, Purpose>, std::shared_ptr<Channel>> channels_;
     // All connections that may still have running tasks.

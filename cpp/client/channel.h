@@ -119,6 +119,7 @@ private:
 
     template <class Request>
     Result<int> version_of(const Request& request) const {
+        PABAL_TRY(session_.check_allowed(Request::api_key));
         wire::VersionRange usable = rpc::any_version;
         if constexpr (requires { request.usable; }) usable = request.usable;
         return served_.version_of(Request::api_key, address_, usable);

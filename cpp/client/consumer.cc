@@ -833,6 +833,9 @@ io::Task<Result<std::size_t>> Consumer::partition_count(std::string topic, Durat
             if (metadata->error == ErrorCode::none && !metadata->partitions.empty()) {
                 co_return metadata->partitions.size();
             }
+            // Other consumers wait, because the topic may be about to be created.
+            if (brokers_.is_read_only() && brokers_.is_gone(topic, TopicId()))
+                co_return Error{metadata->error, "there is no topic " + topic};
             if (metadata->error != ErrorCode::none) {
                 last = Error{metadata->error,
                              topic + ": " + refusal_text(metadata->error, "DESCRIBE", topic)};

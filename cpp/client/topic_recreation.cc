@@ -10,6 +10,7 @@ io::Task<void> recreate_if_deleted(Brokers* brokers, std::string name, Instant d
     const bool is_deleted =
         brokers->topic_id(name) != TopicId() && brokers->is_gone(name, TopicId());
     if (!is_deleted || !brokers->options().create_topics) co_return;
+    brokers->expect_creation(name);
     wire::MetadataRequest request;
     request.allow_auto_topic_creation = true;
     request.topics.emplace().emplace_back().name = std::move(name);

@@ -77,6 +77,7 @@ io::Task<Status> Connection::log_in(Instant deadline) {
 }
 
 Result<int> Connection::version_of(wire::ApiKey api) const {
+    PABAL_TRY(session_.check_allowed(api));
     return served_.version_of(api, address_);
 }
 

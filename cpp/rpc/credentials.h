@@ -50,6 +50,10 @@ public:
     // Says why there is no newer token, until the next `set_token`.
     void set_token_problem(std::string problem);
 
+    // Limits the connections to the requests of `only_reads`. Call it before the first is opened.
+    void make_read_only() { is_read_only_ = true; }
+    bool is_read_only() const { return is_read_only_; }
+
     std::shared_ptr<const Profile> profile() const;
     // Both add to a refused login why the certificates or the token could not be renewed.
     Error with_tls_problem(Error error) const;
@@ -75,6 +79,7 @@ private:
                                                 Instant deadline);
     std::string salted_password(const Profile& profile, const std::string& salt, int iterations);
 
+    bool is_read_only_ = false;
     mutable std::mutex mutex_;
     std::shared_ptr<const Profile> profile_ = std::make_shared<const Profile>();
     const std::shared_ptr<security::ClientRenewal> renewal_;

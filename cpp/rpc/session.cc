@@ -3,12 +3,19 @@
 #include <fmt/ranges.h>
 
 #include "rpc/connection.h"
+#include "rpc/read_only.h"
 
 namespace pabal::rpc {
 
 Error connection_error(const IoError& error) {
     if (error.errno_value == EPROTO) return security::login_failure(error.message);
     return {ErrorCode::network_exception, error.message};
+}
+
+Status Session::check_allowed(wire::ApiKey api) const {
+    if (!credentials_ || !credentials_->is_read_only() || only_reads(api)) return {};
+    return Error{ErrorCode::policy_violation, std::string(wire::find_api(api)->name) +
+                                                  " is refused: the connection is read-only"};
 }
 
 io::Task<Status> Session::log_in(Calls calls, Instant deadline) {

@@ -41,6 +41,8 @@ public:
         : ports_(ports), address_(std::move(address)), credentials_(std::move(credentials)) {}
 
     bool uses_sasl() const { return credentials_ && !credentials_->profile()->mechanism.empty(); }
+    // Error: policy_violation, if the credentials are read-only and `api` can change the cluster.
+    Status check_allowed(wire::ApiKey api) const;
     io::Task<Status> log_in(Calls calls, Instant deadline);
     bool should_log_in_again() const {
         return renew_at_ != Instant::never() && renew_at_ <= ports_->clock.now();
