@@ -8,6 +8,7 @@
 
 #include "io/disk.h"
 #include "os/cores.h"
+#include "os/name_lookups.h"
 #include "os/open_files.h"
 #include "os/socket_address.h"
 #include "os/thread_pool.h"
@@ -25,7 +26,8 @@ public:
 
     OpenFiles open_files;
     // Looks up the addresses of a name. Blocks.
-    std::function<decltype(resolve)> resolver = resolve;
+    NameLookups::Resolver resolver = resolve;
+    const std::shared_ptr<NameLookups> lookups = std::make_shared<NameLookups>();
     ThreadPool compute_pool{"pabal-compute", core_count()};
     // A burst of TLS handshakes neither delays large batches nor takes all cores.
     ThreadPool handshake_pool{"pabal-tls", (core_count() + 1) / 2};

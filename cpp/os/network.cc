@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <deque>
 #include <optional>
 #include <vector>
 
@@ -39,6 +40,9 @@ constexpr Duration refusal_pause = Duration::milliseconds(1);
 constexpr Duration shortage_report_interval = Duration::seconds(10);
 // The head start of an address over the next one: RFC 8305's connection attempt delay.
 constexpr Duration attempt_delay = Duration::milliseconds(250);
+// How long a name's addresses may be silent before it is looked up again, and how long DNS may be
+// silent before its last answer is tried.
+constexpr Duration lookup_patience = Duration::milliseconds(500);
 // Fits into a socket's initial receive buffer.
 constexpr std::size_t most_expected_bytes = 64 << 10;
 
@@ -407,12 +411,21 @@ Task<int> connect_one(Shard* shard, std::shared_ptr<Network::Registry> registry,
 
 // The attempts to connect to the addresses of one name.
 struct ConnectRace {
-    std::vector<SocketAddress> addresses;
-    std::vector<std::shared_ptr<Socket>> sockets;  // One for each address; null until it is tried.
+    std::deque<SocketAddress> addresses;
+    std::deque<std::shared_ptr<Socket>> sockets;  // One for each address that was tried.
     std::size_t running_count = 0;
+    Instant next_attempt;
     std::optional<std::size_t> winner;
     int last_error = EHOSTUNREACH;
-    io::Condition attempt_ended;
+    io::Condition changed;
+
+    void add(const std::vector<SocketAddress>& found) {
+        for (const SocketAddress& each : found) {
+            if (std::ranges::count(addresses, each.address(), &SocketAddress::address) == 0)
+                addresses.push_back(each);
+        }
+    }
+    bool has_untried() const { return sockets.size() < addresses.size(); }
 };
 
 // Waits for one attempt. The first that succeeds cancels the others.
@@ -420,6 +433,7 @@ Task<void> run_attempt(ConnectRace* race, std::size_t index, Task<int> attempt) 
     const int error = co_await std::move(attempt);
     if (error != 0) {
         race->last_error = error;
+        race->next_attempt = Instant();
     } else if (!race->winner) {
         race->winner = index;
         for (const auto& socket : race->sockets) {
@@ -427,47 +441,99 @@ Task<void> run_attempt(ConnectRace* race, std::size_t index, Task<int> attempt) 
         }
     }
     --race->running_count;
-    race->attempt_ended.notify_all();
+    race->changed.notify_all();
 }
+
+// Supplies a race with the addresses of a host.
+class AddressFeed {
+public:
+    AddressFeed(Machine* machine, Network::Registry* registry, Shard* shard, Address address,
+                ConnectRace* race)
+        : machine_(machine),
+          registry_(registry),
+          shard_(shard),
+          address_(std::move(address)),
+          race_(race) {
+        race->add(parse_address(address_, Purpose::connect));
+        if (!race->has_untried()) return;
+        outcome_ = IoStatus();
+        due_ = Instant::never();
+    }
+    ~AddressFeed() {
+        if (question_) machine_->lookups->withdraw(question_);
+    }
+    AddressFeed(const AddressFeed&) = delete;
+    AddressFeed& operator=(const AddressFeed&) = delete;
+
+    // Adds the addresses that have become known. Returns when it has to be called again.
+    Instant advance() {
+        if (question_ && question_->answer) {
+            take(*std::exchange(question_, nullptr)->answer);
+        } else if (shard_->now() < due_) {
+            return due_;
+        } else if (question_) {
+            add_last_answer();
+        } else {
+            question_ = std::make_shared<NameLookups::Question>(
+                NameLookups::Question{address_, shard_, &race_->changed, std::nullopt});
+            machine_->lookups->ask(question_, machine_->resolver);
+        }
+        due_ = shard_->now() + lookup_patience;
+        return due_;
+    }
+    // Returns the result of the first look-up, once it has ended.
+    const std::optional<IoStatus>& outcome() const { return outcome_; }
+
+private:
+    // Not for a first contact: a client could not tell that an old address has a new owner.
+    void add_last_answer() {
+        if (registry_->resolved_hosts.contains(address_.host))
+            race_->add(machine_->lookups->last_answer(address_));
+    }
+
+    void take(const NameLookups::Answer& answer) {
+        if (!outcome_) outcome_ = answer.ok() ? IoStatus() : IoStatus(answer.error());
+        if (!answer.ok()) return add_last_answer();
+        registry_->resolved_hosts.insert(address_.host);
+        race_->add(*answer);
+    }
+
+    Machine* machine_;
+    Network::Registry* registry_;
+    Shard* shard_;
+    Address address_;
+    ConnectRace* race_;
+    std::shared_ptr<NameLookups::Question> question_;
+    std::optional<IoStatus> outcome_;
+    Instant due_;
+};
 
 // Tries the next address whenever an attempt has failed or had its head start. Returns once all
 // attempts have ended.
 Task<void> run_race(Shard* shard, std::shared_ptr<Network::Registry> registry,
-                    std::shared_ptr<const Power> power, ConnectRace* race, Instant deadline) {
-    const std::size_t count = race->addresses.size();
-    race->sockets.resize(count);
-    const Duration share = Duration::nanoseconds((deadline - shard->now()).to_nanoseconds() /
-                                                 static_cast<std::int64_t>(count));
-    for (std::size_t i = 0; i < count && !race->winner && !power->is_off(); ++i) {
-        const std::size_t running_before = race->running_count++;
-        auto attempt =
-            connect_one(shard, registry, power, &race->sockets[i], &race->addresses[i], deadline);
-        io::detach(run_attempt(race, i, std::move(attempt)));
-        if (race->running_count == running_before) continue;  // It ended at once.
-        const Instant next_attempt = shard->now() + std::min(attempt_delay, share);
-        co_await race->attempt_ended.wait(shard, next_attempt);
+                    std::shared_ptr<const Power> power, ConnectRace* race, AddressFeed* feed,
+                    Instant deadline) {
+    while (!race->winner && !power->is_off()) {
+        Instant wake_at = std::min(deadline, feed->advance());
+        const Instant now = shard->now();
+        if (race->has_untried() && now >= race->next_attempt) {
+            const Duration share = Duration::nanoseconds((deadline - now).to_nanoseconds() /
+                                                         std::ssize(race->addresses));
+            race->next_attempt = now + std::min(attempt_delay, share);
+            ++race->running_count;
+            const std::size_t index = race->sockets.size();
+            auto attempt = connect_one(shard, registry, power, &race->sockets.emplace_back(),
+                                       &race->addresses[index], deadline);
+            io::detach(run_attempt(race, index, std::move(attempt)));
+            continue;
+        }
+        if (now >= deadline || (race->running_count == 0 && feed->outcome())) break;
+        if (race->has_untried()) wake_at = std::min(wake_at, race->next_attempt);
+        co_await race->changed.wait(shard, wake_at);
     }
     while (race->running_count > 0) {
-        co_await race->attempt_ended.wait(shard, Instant::never());
+        co_await race->changed.wait(shard, Instant::never());
     }
-}
-
-// A name look-up. Its caller may have given up before it ends.
-struct LookUp {
-    explicit LookUp(io::Clock& clock) : found(clock) {}
-    IoResult<std::vector<SocketAddress>> answer = IoError{};
-    io::Gate found;
-};
-
-Task<void> look_up(std::shared_ptr<LookUp> look_up, std::shared_ptr<Machine> machine, Shard* shard,
-                   Address address) {
-    auto answer = std::make_shared<IoResult<std::vector<SocketAddress>>>(IoError{});
-    std::function<void()> work = [answer, address, resolver = machine->resolver] {
-        *answer = resolver(address, Purpose::connect);
-    };
-    co_await machine->disk_pool(io::DiskQueue::general).run(shard, work);
-    look_up->answer = std::move(*answer);
-    look_up->found.open();
 }
 
 Task<IoResult<std::unique_ptr<io::Stream>>> connect_to(std::shared_ptr<Network::Registry> registry,
@@ -476,25 +542,17 @@ Task<IoResult<std::unique_ptr<io::Stream>>> connect_to(std::shared_ptr<Network::
                                                        Shard* shard, Address address,
                                                        Instant deadline) {
     const std::string what = "cannot connect to " + text(address);
-    if (power->is_off()) co_return killed_error(what);
-    auto candidates = parse_address(address, Purpose::connect);
-    if (candidates.empty()) {
-        auto lookup = std::make_shared<LookUp>(*shard);
-        io::detach(look_up(lookup, machine, shard, address));
-        auto found = lookup->found.opened(deadline);
-        const bool in_time = co_await found;
-        if (!in_time)
-            co_return IoError{ETIMEDOUT, what + ": its host name was not resolved in time"};
-        if (!lookup->answer.ok()) {
-            const IoError& error = lookup->answer.error();
-            co_return IoError{error.errno_value, what + ": " + error.message};
-        }
-        candidates = std::move(lookup->answer).value();
-    }
     ConnectRace race;
-    race.addresses = std::move(candidates);
-    co_await run_race(shard, registry, power, &race, deadline);
+    AddressFeed feed(machine.get(), registry.get(), shard, address, &race);
+    co_await run_race(shard, registry, power, &race, &feed, deadline);
     if (power->is_off()) co_return killed_error(what);
+    // A refusal at an address that DNS has not confirmed is no evidence of a dead peer.
+    if (!race.winner && !feed.outcome())
+        co_return IoError{ETIMEDOUT, what + ": its host name was not resolved in time"};
+    if (!race.winner && !feed.outcome()->ok()) {
+        const IoError& error = feed.outcome()->error();
+        co_return IoError{error.errno_value, what + ": " + error.message};
+    }
     if (!race.winner) co_return system_error(race.last_error, what);
     co_return stream_of(registry, race.sockets[*race.winner], machine,
                         race.addresses[*race.winner].address());

@@ -5,6 +5,7 @@
 
 #include <memory>
 #include <unordered_map>
+#include <unordered_set>
 #include <vector>
 
 #include "io/network.h"
@@ -24,6 +25,7 @@ public:
     // A host name is resolved within the call; addresses need no look-up.
     IoResult<std::unique_ptr<io::Listener>> listen(io::Address address) override;
     // The addresses of a name race each other, so that a dead one costs little time (RFC 8305).
+    // While they are silent, the name is looked up again. While DNS is, its last answer is used.
     io::Task<IoResult<std::unique_ptr<io::Stream>>> connect(io::Address address,
                                                             Instant deadline) override;
 
@@ -34,6 +36,7 @@ public:
     struct Registry {
         std::unordered_map<Socket*, std::weak_ptr<Socket>> sockets;
         std::vector<io::Address> refusing_listeners;  // They close each new connection.
+        std::unordered_set<std::string> resolved_hosts;
     };
     const std::shared_ptr<Registry>& registry() const { return registry_; }
     // Returns a socket on this network's shard for a connection that another shard has released.

@@ -69,8 +69,9 @@ IoResult<std::vector<SocketAddress>> resolve(const io::Address& address, Purpose
     auto addresses = look_up(address, purpose, 0, &error);
     if (!addresses.empty()) return addresses;
     if (error == EAI_SYSTEM) return IoError{errno, describe(errno)};
-    return IoError{EHOSTUNREACH, "cannot resolve the host name " + address.host + " (" +
-                                     gai_strerror(error) + ")"};
+    return IoError{error == EAI_AGAIN ? EAGAIN : EHOSTUNREACH,
+                   "cannot resolve the host name " + address.host + " (" + gai_strerror(error) +
+                       ")"};
 }
 
 io::Address local_address(int socket) {
