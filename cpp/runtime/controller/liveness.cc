@@ -24,6 +24,13 @@ constexpr Duration probe_timeout = Duration::milliseconds(250);
 
 // The most leaderships that are moved back at once, as in Kafka.
 constexpr std::size_t max_balanced = 1000;
+// A broker that returns may have a new address. It gets its leaderships back only when DNS caches
+// have had this time to drop the old one.
+constexpr Duration balance_delay = Duration::seconds(60);
+
+Duration balance_interval(const metadata::BrokerConfig& config) {
+    return Duration::seconds(config.integer("leader.imbalance.check.interval.seconds"));
+}
 
 }  // namespace
 
@@ -97,6 +104,11 @@ void Controller::take_waits(const wire::BrokerHeartbeatRequest& request) {
     controller::SickBrokers& sick = state_->sick_brokers;
     const bool was_suspended = sick.is_suspended(id);
     sick.heard(request, state_->head, ports_.clock.now());
+    const BrokerImage* broker = state_->head.broker(id);
+    if (broker->fenced && !request.want_fence && !sick.is_suspended(id)) {
+        const Duration delay = std::min(balance_delay, balance_interval(config_));
+        state_->next_balance = std::max(state_->next_balance, ports_.clock.now() + delay);
+    }
     if (!sick.is_suspended(id)) return;
     // A stalled node cannot apply what it decides. The next controller will suspend its broker.
     if (id == config_.node_id() && sick.stalls_itself(id) && quorum_->voters().size() > 1) {
@@ -138,8 +150,7 @@ void Controller::tick() {
         elect_uncleanly();
     }
     if (now < state_->next_balance) return;
-    state_->next_balance =
-        now + Duration::seconds(config_.integer("leader.imbalance.check.interval.seconds"));
+    state_->next_balance = now + balance_interval(config_);
     if (!metadata::ConfigView(config_, state_->head).broker_boolean("auto.leader.rebalance.enable"))
         return;
     std::vector<Record> records;
