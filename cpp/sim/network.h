@@ -98,6 +98,9 @@ public:
 
     NetworkProfile profile;
     NetworkSabotage sabotage;
+    // Names that lead new connections to another host, and the hosts that are not misled.
+    std::map<std::string, std::string> stale_names;
+    std::set<std::string> hosts_with_fresh_names;
 
     // Cuts everything that `from` sends to `to`. The other direction is a separate cut.
     static constexpr std::uint16_t any_port = 0;

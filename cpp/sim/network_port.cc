@@ -282,6 +282,9 @@ io::Task<IoResult<std::unique_ptr<io::Stream>>> NetworkPort::connect(io::Address
     auto& server = connection->ends[1];
     client.host = host_;
     server.host = host_of(address);
+    const auto stale = network_.stale_names.find(address.host);
+    if (stale != network_.stale_names.end() && !network_.hosts_with_fresh_names.contains(host_))
+        server.host = stale->second;
     client.local = {host_, network_.free_port(host_)};
     client.peer = address;
     server.local = address;

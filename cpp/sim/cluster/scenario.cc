@@ -303,7 +303,7 @@ Result<Scenario> parse_scenario(std::string_view content, const std::string& nam
         section.read("kind", fault.kind);
         if (!make_fault(fault.kind))
             section.fail("kind", "is '" + fault.kind + "', which is not a fault");
-        const bool is_of_several = fault.kind == "come-and-go" ||
+        const bool is_of_several = fault.kind == "come-and-go" || fault.kind == "stale-names" ||
                                    fault.kind == "kill-behind-split" ||
                                    fault.kind == "sickness" || fault.kind == "slow-everywhere" ||
                                    fault.kind == "slow-syncs" || fault.kind == "relapses" ||

@@ -278,6 +278,28 @@ public:
     }
 };
 
+// The affected brokers restart, and for a while their names lead to other brokers, of any cluster.
+// Once the names are right, everything must heal without a further fault.
+class StaleNames final : public Fault {
+public:
+    io::Task<bool> strike(Stage* stage, Duration duration) override {
+        Network& network = stage->network;
+        // These clients are the checkers' witnesses, and do not check their peers.
+        for (const auto& client : stage->load.clients())
+            network.hosts_with_fresh_names.insert(client->host());
+        for (auto* broker : stage->struck) {
+            auto* heir = stage->brokers[stage->random.below(stage->brokers.size())];
+            network.stale_names[broker->machine().name()] = heir->machine().name();
+            broker->die(Death::killed);
+        }
+        auto going_on = co_await stage->revive();
+        if (going_on) co_await wait(&stage->clock, duration);
+        network.stale_names.clear();
+        if (!going_on) co_return false;
+        co_return co_await stage->settle();
+    }
+};
+
 // Policy time advances by hours, from timer to timer, while link time hardly changes.
 class Advance final : public Fault {
 public:
@@ -330,6 +352,7 @@ std::unique_ptr<Fault> make_fault(const std::string& kind) {
     if (kind == "clock-jump") return std::make_unique<ClockJump>();
     if (kind == "cut") return std::make_unique<Cut>();
     if (kind == "cut-line") return std::make_unique<CutLine>();
+    if (kind == "stale-names") return std::make_unique<StaleNames>();
     if (kind == "split") return std::make_unique<Split>();
     if (kind == "kill-behind-split") return std::make_unique<KillBehindSplit>();
     if (kind == "sickness") return make_sickness();
