@@ -1,3 +1,3 @@
-pabal_folder(client LINKS controller rpc record io wire security base
+pabal_folder(client LINKS controller metadata rpc record io wire security base
     COLD
         admin.cc)

@@ -4,11 +4,14 @@
 #include <set>
 #include <utility>
 
-#include "client/retry.h"
 #include "client/task_group.h"
 
 namespace pabal::client {
 namespace {
+
+// Responses are not decoded here, so they cannot reveal the wrong broker. A connection to one that
+// has not confirmed its id is replaced after this time instead.
+constexpr Duration unconfirmed_lifetime = Duration::seconds(30);
 
 // The forms in which rpc::Connection sends an EncodedRequest and receives its response.
 struct OpaqueRequest {
@@ -59,10 +62,11 @@ bool should_repeat(ErrorCode code, bool fresh, Instant now, Instant deadline) {
 }  // namespace
 
 Admin::Admin(const io::Ports* ports, std::vector<io::Address> bootstrap, Options options)
-    : ports_(ports),
-      clock_(&ports->clock),
+    : clock_(&ports->clock),
       bootstrap_(std::move(bootstrap)),
-      options_(std::move(options)) {
+      options_(std::move(options)),
+      dialer_(ports, {bootstrap_, options_.client_id, options_.request_timeout,
+                      options_.credentials, options_.outages, home_}) {
     options_.outages->add_client(bootstrap_, Duration());
 }
 
@@ -77,50 +81,33 @@ Instant Admin::attempt_deadline(Instant deadline) const {
     return std::min(deadline, clock_->now() + options_.request_timeout);
 }
 
-io::Task<Status> Admin::connect(Instant deadline) {
-    std::vector<io::Address> addresses = bootstrap_;
+io::Task<Status> Admin::connect(Instant deadline, bool learns_cluster) {
+    std::vector<io::Address> addresses;
+    for (std::size_t count = 0; count < bootstrap_.size(); ++count)
+        addresses.push_back(bootstrap_[(first_to_try_ + count) % bootstrap_.size()]);
     for (const auto& known : nodes_) {
         const io::Address& address = known.second.address;
         if (std::ranges::count(bootstrap_, address) == 0) addresses.push_back(address);
     }
-    std::string failures;
-    for (std::size_t count = 0; count < addresses.size(); ++count) {
-        const bool is_bootstrap = count < bootstrap_.size();
-        const std::size_t index =
-            is_bootstrap ? (first_to_try_ + count) % bootstrap_.size() : count;
-        Node node{addresses[index], nullptr};
-        const bool is_last = count + 1 == addresses.size();
-        const Instant limit = share_of_time(clock_->now(), deadline, is_last);
-        const Status opened = co_await connect_to(no_broker, &node, limit);
-        if (opened.ok()) {
-            connection_ = std::move(node.connection);
-            if (is_bootstrap) first_to_try_ = index;
-            co_return Status();
-        }
-        if (rpc::is_login_failure(opened.error().code)) {
-            options_.outages->cluster_unreachable(opened.error(), clock_->now());
-            co_return opened;
-        }
-        failures += (failures.empty() ? "" : "; ") + opened.error().message;
+    const std::optional<std::string> former_cluster = home_->id();
+    auto opened = co_await dialer_.dial_any(std::move(addresses), deadline, learns_cluster);
+    for (auto& [id, node] : nodes_) {
+        if (node.connection && home_->id() != former_cluster) node.connection->close();
     }
-    const Error error{ErrorCode::broker_not_available, "cannot connect to any broker: " + failures};
-    options_.outages->cluster_unreachable(error, clock_->now());
-    co_return error;
+    if (!opened.ok() && rpc::is_login_failure(opened.error().code)) co_return opened.error();
+    if (!opened.ok()) co_return Error{ErrorCode::broker_not_available, opened.error().message};
+    connection_ = std::move(*opened);
+    const auto reached = std::ranges::find(bootstrap_, connection_->address());
+    if (reached != bootstrap_.end())
+        first_to_try_ = static_cast<std::size_t>(reached - bootstrap_.begin());
+    co_return Status();
 }
 
 io::Task<Status> Admin::connect_to(BrokerId broker, Node* node, Instant deadline) {
-    io::Address address = node->address;
-    std::string client_id = options_.client_id;
-    const Instant limit = attempt_deadline(deadline);
-    auto credentials = options_.credentials;
-    Outages& outages = *options_.outages;
-    outages.connecting(broker, address, clock_->now(), limit);
-    auto opened = co_await rpc::Connection::open(ports_, std::move(address), std::move(client_id),
-                                                 limit, std::move(credentials));
-    if (!opened.ok() && broker == no_broker) co_return opened.error();
-    if (!opened.ok())
-        co_return outages.unreachable(broker, node->address, opened.error(), clock_->now());
-    outages.connected(broker, node->address);
+    Dialer::Attempt attempt{node->address, deadline, broker};
+    auto opened = co_await dialer_.dial(std::move(attempt));
+    if (!opened.ok()) co_return opened.error();
+    node->opened_at = clock_->now();
     node->connection = std::move(*opened);
     co_return Status();
 }
@@ -139,7 +126,8 @@ io::Task<Result<Response>> Admin::call(const Request* request, Instant deadline)
     for (;;) {
         const bool fresh = !connection_;
         if (fresh) {
-            auto connected = co_await connect(deadline);
+            const bool learns_cluster = !std::is_same_v<Request, wire::MetadataRequest>;
+            auto connected = co_await connect(deadline, learns_cluster);
             if (!connected.ok()) co_return connected.error();
         }
         const Instant limit = attempt_deadline(deadline);
@@ -164,6 +152,9 @@ io::Task<Result<EncodedResponse>> Admin::call_at(const EncodedRequest* request, 
     }
     Node* node = &found->second;
     if (clock_->now() - node->used_at > options_.max_idle) node->connection.reset();
+    if (node->connection && node->connection->session().is_node_in_doubt() &&
+        clock_->now() - node->opened_at > unconfirmed_lifetime)
+        node->connection.reset();
     for (;;) {
         const bool fresh = !node->connection;
         if (fresh) {
@@ -192,6 +183,7 @@ io::Task<Result<wire::MetadataResponse>> Admin::metadata(
     }
     auto response = co_await call<wire::MetadataResponse>(&request, deadline);
     if (!response.ok()) co_return response;
+    home_->set(response->cluster_id.value_or(""));
     std::set<BrokerId> alive;
     for (const auto& broker : response->brokers) {
         learn(broker.node_id, broker.host, broker.port);

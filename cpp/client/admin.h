@@ -14,6 +14,7 @@
 #include "base/ids.h"
 #include "base/result.h"
 #include "base/time.h"
+#include "client/dialer.h"
 #include "client/outages.h"
 #include "io/clock.h"
 #include "io/network.h"
@@ -70,6 +71,7 @@ private:
     struct Node {
         io::Address address;
         std::unique_ptr<rpc::Connection> connection;
+        Instant opened_at{};
         Instant used_at{};
     };
 
@@ -82,16 +84,16 @@ private:
     // Sends those of `requests` that are for `broker`, one after the other.
     io::Task<void> exchange_with(BrokerId broker, const std::vector<EncodedRequest>* requests,
                                  std::vector<Result<EncodedResponse>>* results, Instant deadline);
-    io::Task<Status> connect(Instant deadline);
-    // `broker` is `no_broker` if any broker will do.
+    io::Task<Status> connect(Instant deadline, bool learns_cluster);
     io::Task<Status> connect_to(BrokerId broker, Node* node, Instant deadline);
     Instant attempt_deadline(Instant deadline) const;
     void learn(BrokerId broker, std::string host, std::int32_t port);
 
-    const io::Ports* ports_;
     io::Clock* clock_;
     std::vector<io::Address> bootstrap_;
     Options options_;
+    std::shared_ptr<HomeCluster> home_ = std::make_shared<HomeCluster>();
+    Dialer dialer_;
     // Index in `bootstrap_`. Moves on when a broker does not answer.
     std::size_t first_to_try_ = 0;
     std::unique_ptr<rpc::Connection> connection_;

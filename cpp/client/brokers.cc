@@ -71,7 +71,13 @@ bool may_succeed_later(ErrorCode code) {
 }
 
 Brokers::Brokers(const io::Ports* ports, Prng random, Options options)
-    : clock_(&ports->clock), ports_(ports), random_(random), options_(std::move(options)) {
+    : clock_(&ports->clock),
+      ports_(ports),
+      random_(random),
+      options_(std::move(options)),
+      dialer_(ports, {options_.bootstrap, options_.client_id,
+                      std::min(options_.connect_timeout, options_.request_timeout),
+                      options_.credentials, options_.outages, options_.home}) {
     options_.outages->add_client(options_.bootstrap, options_.retry_backoff_max);
     if (is_read_only()) options_.create_topics = false;
 }
@@ -129,25 +135,26 @@ void Brokers::learn(BrokerId broker, std::string host, std::int32_t port) {
     addresses_[broker] = {std::move(host), static_cast<std::uint16_t>(port)};
 }
 
-// `broker` is `no_broker` if any broker will do.
-io::Task<Result<std::shared_ptr<Channel>>> Brokers::open(BrokerId broker, io::Address address,
-                                                         Instant deadline) {
-    if (closed_) co_return Error{ErrorCode::network_exception, "the client is closed"};
-    const Instant limit =
-        clock_->now() + std::min(options_.connect_timeout, request_time(deadline));
-    Outages& outages = *options_.outages;
-    outages.connecting(broker, address, clock_->now(), limit);
-    auto opened = co_await rpc::Connection::open(ports_, address, options_.client_id, limit,
-                                                 options_.credentials);
-    if (!opened.ok() && broker == no_broker) co_return opened.error();
-    if (!opened.ok()) co_return outages.unreachable(broker, address, opened.error(), clock_->now());
-    outages.connected(broker, address);
-    if (closed_) co_return Error{ErrorCode::network_exception, "the client is closed"};
+bool Brokers::enter_cluster(const std::string& id) {
+    if (id.empty() || id == cluster_id_ || std::exchange(cluster_id_, id).empty()) return false;
+    ++cluster_changes_;
+    return true;
+}
+
+Result<std::shared_ptr<Channel>> Brokers::adopt(Dialer::Opened opened) {
+    if (!opened.ok()) return opened.error();
+    if (closed_) return Error{ErrorCode::network_exception, "the client is closed"};
+    if (enter_cluster(options_.home->id().value_or(""))) {
+        addresses_.clear();
+        for (const auto& channel : opened_)
+            channel->fail({ErrorCode::network_exception, "the cluster was replaced"});
+    }
+    const io::Address address = (*opened)->address();
     std::shared_ptr<Channel> channel = Channel::of(clock_, std::move(**opened), options_.client_id);
     channel->watch(options_.request_timeout, [this, address] { checks_.start(check_on(address)); });
     std::erase_if(opened_, [](const auto& old) { return !old->is_open() && old.use_count() == 1; });
     opened_.push_back(channel);
-    co_return channel;
+    return channel;
 }
 
 // Asks another broker whether a silent one still belongs to the cluster. A broker that hangs cannot
@@ -169,7 +176,8 @@ io::Task<void> Brokers::check_on(io::Address silent) {
     wire::MetadataRequest request;
     request.topics.emplace();
     auto response = co_await connection->call<wire::MetadataResponse>(std::move(request), deadline);
-    if (response.ok() && !lists_address(*response, silent)) leave_unlisted_brokers(*response);
+    if (!response.ok() || response->cluster_id.value_or("") != cluster_id_) co_return;
+    if (!lists_address(*response, silent)) leave_unlisted_brokers(*response);
 }
 
 // Closes the connections to brokers that have left the cluster, so that their requests are retried.
@@ -219,8 +227,12 @@ io::Task<Result<std::shared_ptr<Channel>>> Brokers::channel(BrokerId broker, Pur
         found->second->address() == address->second) {
         co_return found->second;
     }
-    io::Address where = address->second;
-    auto opened = co_await open(broker, std::move(where), deadline);
+    Dialer::Attempt attempt{address->second, deadline, broker};
+    // The broker may have left since the last metadata, which the caller renews after a failure.
+    attempt.is_quick = (purpose == Purpose::data || found != channels_.end()) &&
+                       addresses_.size() > 1 && !options_.outages->of(broker, clock_->now());
+    auto connection = co_await dialer_.dial(std::move(attempt));
+    auto opened = adopt(std::move(connection));
     if (!opened.ok()) co_return opened;
     auto& place = channels_[key];
     if (place && !(place->address() == (*opened)->address())) {
@@ -241,24 +253,11 @@ io::Task<Result<std::shared_ptr<Channel>>> Brokers::any_channel(Instant deadline
             candidates.push_back(address);
         }
     }
-    std::string failures;
-    ErrorCode code = ErrorCode::broker_not_available;
-    for (std::size_t index = 0; index < candidates.size(); ++index) {
-        io::Address address = candidates[index];
-        const Instant limit =
-            share_of_time(clock_->now(), deadline, index + 1 == candidates.size());
-        auto opened = co_await open(no_broker, std::move(address), limit);
-        if (opened.ok()) co_return keep(any_, std::move(*opened));
-        if (rpc::is_login_failure(opened.error().code)) {
-            options_.outages->cluster_unreachable(opened.error(), clock_->now());
-            co_return opened;
-        }
-        if (opened.error().code == ErrorCode::unsupported_version) code = opened.error().code;
-        failures += (failures.empty() ? "" : "; ") + opened.error().message;
-    }
-    const Error error{code, "cannot connect to any broker: " + failures};
-    if (!closed_) options_.outages->cluster_unreachable(error, clock_->now());
-    co_return error;
+    const bool learns_cluster = false;
+    auto connection = co_await dialer_.dial_any(std::move(candidates), deadline, learns_cluster);
+    auto opened = adopt(std::move(connection));
+    if (!opened.ok()) co_return opened;
+    co_return keep(any_, std::move(*opened));
 }
 
 Error Brokers::unanswered(BrokerId broker, Error error) {
@@ -377,10 +376,9 @@ io::Task<Status> Brokers::refresh_some(Lookup lookup, std::vector<std::string> t
 }
 
 void Brokers::apply(wire::MetadataResponse& response, bool all) {
-    if (const std::string id = response.cluster_id.value_or(""); !id.empty()) {
-        if (!cluster_id_.empty() && id != cluster_id_) ++cluster_changes_;
-        cluster_id_ = id;
-    }
+    // Only a proxy can change the cluster behind an open connection.
+    const std::string cluster_id = response.cluster_id.value_or("");
+    if (enter_cluster(cluster_id) || !options_.home->id()) options_.home->set(cluster_id);
     if (!response.brokers.empty()) {
         std::map<BrokerId, io::Address> addresses;
         for (auto& broker : response.brokers) {
@@ -440,6 +438,7 @@ io::Task<bool> Brokers::wait_to_retry(int failures, Instant deadline) {
 
 void Brokers::close() {
     closed_ = true;
+    dialer_.close();
     closing_.notify_all();
     for (const auto& channel : opened_) {
         channel->fail(Error{ErrorCode::network_exception, "the client is closed"});

@@ -15,6 +15,7 @@
 #include "base/result.h"
 #include "base/time.h"
 #include "client/channel.h"
+#include "client/dialer.h"
 #include "client/named_partition.h"
 #include "client/outages.h"
 #include "client/task_group.h"
@@ -70,8 +71,9 @@ public:
         // Warns of each topic that is created so. That takes one more request for a missing topic.
         bool reports_creation = false;
         std::shared_ptr<rpc::Credentials> credentials;
-        // Shared by all clients that get a copy of these options.
+        // Both are shared by all clients that get a copy of these options.
         std::shared_ptr<Outages> outages = std::make_shared<Outages>();
+        std::shared_ptr<HomeCluster> home = std::make_shared<HomeCluster>();
     };
 
     Brokers(const io::Ports* ports, Prng random, Options options);
@@ -176,8 +178,9 @@ private:
     io::Task<Status> refresh_some(Lookup lookup, std::vector<std::string> topics, Instant deadline);
     io::Task<Status> refresh_then_create(std::vector<std::string> topics, Instant deadline);
     void report_creation(const Topic& topic);
-    io::Task<Result<std::shared_ptr<Channel>>> open(BrokerId broker, io::Address address,
-                                                    Instant deadline);
+    Result<std::shared_ptr<Channel>> adopt(Dialer::Opened opened);
+    // Returns true if `id` replaces that of another cluster.
+    bool enter_cluster(const std::string& id);
     void apply(wire::MetadataResponse& response, bool all);
     io::Task<void> check_on(io::Address silent);
     void leave_unlisted_brokers(wire::MetadataResponse& response);
@@ -189,6 +192,7 @@ private:
     const io::Ports* ports_;
     Prng random_;
     Options options_;
+    Dialer dialer_;
     bool closed_ = false;
     io::Condition closing_;
     TaskGroup checks_{clock_};

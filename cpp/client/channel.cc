@@ -136,6 +136,8 @@ bool Channel::keep_unless_idle(Duration limit) {
         fail(Error{ErrorCode::network_exception,
                    "the connection was idle for connections.max.idle.ms"});
     }
+    if (pending_.empty() && !writing_ && session_.may_be_misdirected())
+        fail({ErrorCode::network_exception, io::text(address_) + " may lead to another broker"});
     return is_open();
 }
 

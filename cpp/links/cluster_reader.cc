@@ -73,6 +73,7 @@ io::Task<Result<SeenCluster>> ClusterReader::describe(
     }
     SeenCluster cluster;
     cluster.id = response->cluster_id.value_or("");
+    brokers.options().home->set(cluster.id);
     for (const auto& broker : response->brokers) {
         brokers.learn(broker.node_id, broker.host, broker.port);
         cluster.brokers[broker.node_id] = {broker.host, static_cast<std::uint16_t>(broker.port)};

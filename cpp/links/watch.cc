@@ -227,6 +227,7 @@ void Watch::publish(const SeenCluster* source) {
     }
     if (source) {
         known->credentials = source_->brokers.options().credentials;
+        known->cluster_id = source->id;
         known->quota = quota_;
         known->addresses = source->brokers;
     }
@@ -354,6 +355,7 @@ io::Task<Status> Watch::copy_offsets(const SeenCluster* source, bool thorough) {
         home_ = std::make_unique<ClusterReader>(
             broker_->ports, std::vector<io::Address>{{own->host, own->port}},
             "pabal-link-" + name_ + "-offsets", broker_->credentials);
+        home_->brokers.options().home->pin(broker_->cluster_id);
     }
     if (thorough) group_memory_ = {.next_renewal = group_memory_.next_renewal};
     const metadata::ConfigView view(*broker_->config, *image);

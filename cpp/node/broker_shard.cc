@@ -51,7 +51,7 @@ void BrokerShard::make_parts(runtime::Partitions::Options options, const std::st
     partitions =
         std::make_unique<runtime::Partitions>(&ports, config, store.get(), log, std::move(options));
     fetchers = std::make_unique<runtime::Fetchers>(&ports, config, partitions.get(), log,
-                                                   credentials.brokers);
+                                                   credentials);
     healer = std::make_unique<runtime::Healer>(config, partitions.get(), credentials);
     isr_changes = std::make_unique<runtime::IsrChanges>(
         &ports, partitions.get(), config->node_id(), log,

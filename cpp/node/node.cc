@@ -290,6 +290,7 @@ io::Task<Status> Node::Parts::start() {
         lifecycle->report_log(partition, reported);
     };
     partition_options.all_directories_failed = [this](std::string why) { failed(why); };
+    credentials.cluster_id = directories.cluster_id;
     co_await first->siblings.call_each(&BrokerShard::make_parts, partition_options,
                                        directories.cluster_id, credentials, options.faults.get());
     co_await first->siblings.call_each(&BrokerShard::connect_parts);

@@ -44,8 +44,9 @@ void Connection::reset() {
 
 io::Task<Result<std::unique_ptr<Connection>>> Connection::open(
     const io::Ports* ports, io::Address address, std::string client_id, Instant deadline,
-    std::shared_ptr<Credentials> credentials) {
-    auto stream = co_await ports->network.connect(address, deadline);
+    std::shared_ptr<Credentials> credentials, Instant reach_by) {
+    reach_by = std::min(reach_by, deadline);
+    auto stream = co_await ports->network.connect(address, reach_by);
     if (!stream.ok()) {
         co_return Error{ErrorCode::broker_not_available, stream.error().message};
     }

@@ -28,9 +28,10 @@ public:
 
     // Connects, requests the broker's versions and logs in. `ports` outlive the connection. Errors:
     // broker_not_available with the address and the reason; request_timed_out; is_login_failure.
+    // `reach_by` is an earlier deadline for the TCP connection alone. See also rpc/identity.h.
     static io::Task<Result<std::unique_ptr<Connection>>> open(
         const io::Ports* ports, io::Address address, std::string client_id, Instant deadline,
-        std::shared_ptr<Credentials> credentials = nullptr);
+        std::shared_ptr<Credentials> credentials = nullptr, Instant reach_by = Instant::never());
     ~Connection();
 
     // Sends `request` and waits for its response. After any error except unsupported_version, the
@@ -67,6 +68,7 @@ public:
     const io::Address& address() const { return address_; }
     const ServedVersions& served() const { return served_; }
     const Session& session() const { return session_; }
+    void doubt_node() { session_.doubt_node(); }
     // Gives up the stream. No response may be outstanding, and no call may follow.
     std::unique_ptr<io::Stream> release() { return std::move(stream_); }
     // Closes the connection. A pending call ends with an error.

@@ -97,6 +97,7 @@ private:
 struct NodeCredentials {
     std::shared_ptr<Credentials> brokers;
     std::shared_ptr<Credentials> controllers;
+    std::string cluster_id{};  // The cluster that its peers must belong to; empty for any.
 };
 
 }  // namespace pabal::rpc

@@ -1,10 +1,13 @@
 // What a client has to remember about one connection besides its requests: when it has to log in
-// again (KIP-368), and how long the broker holds it back for a quota (KIP-219).
+// again (KIP-368), how long the broker holds it back for a quota (KIP-219), and whether it may
+// have reached the wrong node.
 #pragma once
 
 #include <functional>
+#include <optional>
 
 #include "rpc/credentials.h"
+#include "rpc/denials.h"
 #include "wire/sasl_authenticate.h"
 #include "wire/sasl_handshake.h"
 
@@ -53,7 +56,9 @@ public:
 
     template <class Response>
     void received(const Response& response) {
-        ++response_count_;
+        constexpr bool is_versions = requires { response.api_keys; };
+        if (!is_versions || response_count_ == 0) ++response_count_;
+        if (denials_) denials_->count(response);
         if constexpr (requires { response.throttle_time_ms; }) {
             if (response.throttle_time_ms > 0)
                 throttled_until_ =
@@ -62,13 +67,20 @@ public:
     }
     Instant throttled_until() const { return throttled_until_; }
 
+    // Notes that a certain node is expected, and that the peer has not confirmed its id.
+    void doubt_node() { denials_.emplace(); }
+    bool is_node_in_doubt() const { return denials_.has_value(); }
+    // Returns true if the owner should reconnect, once no request is in flight.
+    bool may_be_misdirected() const { return denials_ && denials_->are_too_many(); }
+
 private:
     const io::Ports* ports_;
     io::Address address_;
     std::shared_ptr<Credentials> credentials_;
     Instant renew_at_ = Instant::never();
     Instant throttled_until_;
-    std::uint64_t response_count_ = 0;
+    std::uint64_t response_count_ = 0;  // ApiVersions counts only once.
+    std::optional<Denials> denials_;
 };
 
 }  // namespace pabal::rpc

@@ -461,7 +461,7 @@ io::Task<TransactionCoordinator::PartitionErrors> TransactionCoordinator::take_p
         }
         const Instant deadline = ports_->clock.now() + call_timeout;
         auto response = co_await peers_->call<wire::AddPartitionsToTxnResponse>(
-            std::move(*address), Purpose::participation, std::move(request), deadline);
+            std::move(*address), Purpose::participation, std::move(request), deadline, leader);
         if (!response.ok()) co_return for_all(partitions, ErrorCode::network_exception);
         errors = for_all(partitions, response->error_code == ErrorCode::none
                                          ? ErrorCode::unknown_server_error

@@ -140,7 +140,7 @@ io::Task<Result<wire::WriteTxnMarkersResponse>> TransactionMarkers::deliver(
     if (!address.ok()) co_return address.error();
     const Instant deadline = ports_->clock.now() + marker_timeout;
     auto response = co_await peers_->call<wire::WriteTxnMarkersResponse>(
-        std::move(*address), Purpose::markers, std::move(request), deadline);
+        std::move(*address), Purpose::markers, std::move(request), deadline, broker);
     co_return response;
 }
 

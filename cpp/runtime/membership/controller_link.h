@@ -122,6 +122,8 @@ public:
                         co_await wait_until_applied(std::move(asked), deadline);
                         co_return response;
                     }
+                    // The name may have led to another controller.
+                    peers_->hang_up(*address, Purpose::forward);
                 } else if (answer.error().code == ErrorCode::unsupported_version) {
                     co_return answer.error();
                 }

@@ -95,7 +95,9 @@ void Quorum::connection_failed(const io::Address& address, const Error& error) {
 // Connects to `address`. On failure returns false after a pause, or at once if the leader is known
 // to be dead.
 io::Task<bool> Quorum::connect(raft::FetchAsk ask, io::Address address) {
-    if (fetch_connection_ && fetch_connection_->address() == address) co_return true;
+    if (fetch_connection_ && fetch_connection_->address() == address &&
+        !fetch_connection_->session().may_be_misdirected())
+        co_return true;
     fetch_connection_.reset();
     // Without a known leader, other controllers can be asked instead, so the timeout is short.
     const Duration timeout = fetching_from_ == no_broker ? options_.settings.election_timeout
@@ -107,6 +109,7 @@ io::Task<bool> Quorum::connect(raft::FetchAsk ask, io::Address address) {
                                                  deadline, options_.credentials.controllers);
     if (opened.ok()) {
         fetch_connection_ = std::move(*opened);
+        fetch_connection_->doubt_node();  // Each fetch names the cluster.
         co_return true;
     }
     if (stopped_ || fetch_outdated_) co_return false;

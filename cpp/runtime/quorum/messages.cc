@@ -114,7 +114,8 @@ void Quorum::heard_from(const io::Address& address, ErrorCode error) {
 }
 
 bool Quorum::is_stranger() const {
-    if (foreign_controllers_.empty() || leader() != no_broker) return false;
+    // Once this node has followed its controllers, it is their names that have gone wrong.
+    if (caught_up_ || foreign_controllers_.empty() || leader() != no_broker) return false;
     const std::vector<io::Address> all = other_controllers();
     return std::all_of(all.begin(), all.end(), [&](const io::Address& each) {
         return std::find(foreign_controllers_.begin(), foreign_controllers_.end(), each) !=

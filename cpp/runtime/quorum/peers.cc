@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "io/gate.h"
+#include "rpc/identity.h"
 
 namespace pabal::runtime {
 namespace {
@@ -33,7 +34,7 @@ Peers::~Peers() {
 }
 
 io::Task<Result<std::shared_ptr<Peers::Link>>> Peers::acquire(Key key, io::Address address,
-                                                              Instant deadline) {
+                                                              BrokerId broker, Instant deadline) {
     if (stopped_) co_return stopped();
     std::shared_ptr<Link>& kept = links_[key];
     if (!kept) kept = std::make_shared<Link>();
@@ -69,6 +70,14 @@ io::Task<Result<std::shared_ptr<Peers::Link>>> Peers::acquire(Key key, io::Addre
             co_return made.error();
         }
         link->connection = std::move(*made);
+        const Instant verified_by = std::max(greeted, deadline);
+        Status verified;
+        if (!stopped_)
+            verified = co_await verify(link->connection.get(), key.second, broker, verified_by);
+        if (!verified.ok()) {
+            release(link, false);
+            co_return verified.error();
+        }
         if (clock_->now() > deadline) {
             release(link, true);
             co_return Error{ErrorCode::request_timed_out, "timed out connecting to " + key.first};
@@ -81,8 +90,17 @@ io::Task<Result<std::shared_ptr<Peers::Link>>> Peers::acquire(Key key, io::Addre
     co_return link;
 }
 
+io::Task<Status> Peers::verify(rpc::Connection* connection, Purpose purpose, BrokerId broker,
+                               Instant deadline) const {
+    if (purpose >= Purpose::participation)
+        return rpc::verify_broker(connection, {credentials_.cluster_id, broker}, deadline);
+    // The requests of the quorum name the cluster themselves.
+    return rpc::verify_controller(
+        connection, purpose == Purpose::quorum ? "" : credentials_.cluster_id, deadline);
+}
+
 void Peers::release(std::shared_ptr<Link> link, bool usable) {
-    if (!usable) link->connection.reset();
+    if (!usable || link->connection->session().may_be_misdirected()) link->connection.reset();
     --calls_;
     if (!link->waiting.empty()) {
         // The link stays busy: it belongs to the next call now.

@@ -42,12 +42,13 @@ public:
 
     // Like rpc::Connection::call, over the connection for `address` and `purpose`. Waits until
     // earlier calls over it have ended. NETWORK_EXCEPTION once the peers are stopped. Opening a
-    // connection with TLS may take up to two seconds beyond the deadline.
+    // connection with TLS may take up to two seconds beyond the deadline. A new connection must
+    // lead to this cluster, and to `broker` if that is given.
     template <class Response, class Request>
     io::Task<Result<Response>> call(io::Address address, Purpose purpose, Request request,
-                                    Instant deadline) {
+                                    Instant deadline, BrokerId broker = no_broker) {
         Key key{io::text(address), purpose};
-        auto acquired = co_await acquire(key, std::move(address), deadline);
+        auto acquired = co_await acquire(key, std::move(address), broker, deadline);
         if (!acquired.ok()) co_return acquired.error();
         std::shared_ptr<Link> link = *acquired;
         rpc::Connection* connection = link->connection.get();
@@ -75,7 +76,10 @@ private:
         std::deque<Waiting*> waiting;
     };
 
-    io::Task<Result<std::shared_ptr<Link>>> acquire(Key key, io::Address address, Instant deadline);
+    io::Task<Result<std::shared_ptr<Link>>> acquire(Key key, io::Address address, BrokerId broker,
+                                                    Instant deadline);
+    io::Task<Status> verify(rpc::Connection* connection, Purpose purpose, BrokerId broker,
+                            Instant deadline) const;
     void release(std::shared_ptr<Link> link, bool usable);
 
     io::Clock* clock_;

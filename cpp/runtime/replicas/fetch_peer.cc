@@ -3,6 +3,7 @@
 #include "base/probe.h"
 #include "metadata/broker_config.h"
 #include "metadata/cluster_image.h"
+#include "rpc/identity.h"
 #include "runtime/partitions/partitions.h"
 
 namespace pabal::runtime {
@@ -11,7 +12,7 @@ namespace {
 class LeaderPeer final : public FetchPeer {
 public:
     LeaderPeer(Options chosen, const metadata::BrokerConfig* config, Partitions* partitions,
-               std::shared_ptr<rpc::Credentials> credentials)
+               rpc::NodeCredentials credentials)
         : FetchPeer(std::move(chosen)),
           config_(config),
           partitions_(partitions),
@@ -24,7 +25,10 @@ public:
         if (!found) return std::nullopt;
         return io::Address{found->host, found->port};
     }
-    std::shared_ptr<rpc::Credentials> credentials() const override { return credentials_; }
+    std::shared_ptr<rpc::Credentials> credentials() const override { return credentials_.brokers; }
+    io::Task<Status> verify(rpc::Connection* connection, Instant deadline) const override {
+        return rpc::verify_broker(connection, {credentials_.cluster_id, options.broker}, deadline);
+    }
     std::optional<LeaderEpoch> epoch_for(const Partition& partition) const override {
         if (!partition.follows() || partition.leader() != options.broker) return std::nullopt;
         return partition.leader_epoch();
@@ -45,7 +49,7 @@ public:
 private:
     const metadata::BrokerConfig* config_;
     Partitions* partitions_;
-    std::shared_ptr<rpc::Credentials> credentials_;
+    rpc::NodeCredentials credentials_;
 };
 
 class SourcePeer final : public FetchPeer {
@@ -60,6 +64,14 @@ public:
     }
     std::shared_ptr<rpc::Credentials> credentials() const override {
         return link_->source->credentials;
+    }
+    // A proxy in front of the source may translate node ids.
+    io::Task<Status> verify(rpc::Connection* connection, Instant deadline) const override {
+        connection->doubt_node();
+        const rpc::Identity expected{link_->source->cluster_id};
+        if (expected.cluster_id.empty() && !address())
+            co_return Error{ErrorCode::broker_not_available, "the source is no longer known"};
+        co_return co_await rpc::verify_broker(connection, expected, deadline);
     }
     std::optional<LeaderEpoch> epoch_for(const Partition& partition) const override {
         const auto* leader = link_->leader_for(partition);
@@ -99,7 +111,7 @@ const LinkSource::Leader* LinkOfShard::leader_for(const Partition& partition) co
 
 std::unique_ptr<FetchPeer> leader_peer(const metadata::BrokerConfig* config, Partitions* partitions,
                                        BrokerId leader, std::int32_t number,
-                                       std::shared_ptr<rpc::Credentials> credentials) {
+                                       rpc::NodeCredentials credentials) {
     FetchPeer::Options options;
     options.broker = leader;
     options.client_id = "broker-" + std::to_string(config->node_id().value()) + "-fetcher-" +

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "rpc/credentials.h"
+#include "rpc/connection.h"
 #include "runtime/partitions/partition.h"
 #include "runtime/partitions/replication_quota.h"
 
@@ -37,6 +37,8 @@ public:
 
     virtual std::optional<io::Address> address() const = 0;
     virtual std::shared_ptr<rpc::Credentials> credentials() const = 0;
+    // Checks that a new connection has reached the peer.
+    virtual io::Task<Status> verify(rpc::Connection* connection, Instant deadline) const = 0;
     // Returns the peer's leader epoch if the partition is to be fetched from it now.
     virtual std::optional<LeaderEpoch> epoch_for(const Partition& partition) const = 0;
     // Returns the quota that the partition's bytes count for, or null.
@@ -62,6 +64,7 @@ struct LinkSource {
     };
     bool operator==(const LinkSource&) const = default;
 
+    std::string cluster_id;
     std::shared_ptr<rpc::Credentials> credentials;
     std::shared_ptr<ReplicationQuota> quota;
     std::map<BrokerId, io::Address> addresses;
@@ -80,7 +83,7 @@ struct LinkOfShard {
 // All pointers outlive the result. `number` distinguishes the fetchers of one broker.
 std::unique_ptr<FetchPeer> leader_peer(const metadata::BrokerConfig* config, Partitions* partitions,
                                        BrokerId leader, std::int32_t number,
-                                       std::shared_ptr<rpc::Credentials> credentials);
+                                       rpc::NodeCredentials credentials);
 std::unique_ptr<FetchPeer> source_peer(const std::string& name, const LinkOfShard* link,
                                        BrokerId leader);
 

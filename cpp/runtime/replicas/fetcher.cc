@@ -135,9 +135,10 @@ void Fetcher::send_changes() {
     }
 }
 
-// A login can be repeated only while no fetch is in flight.
+// A login can be repeated, or the connection replaced, only while no fetch is in flight.
 bool Fetcher::has_room() const {
-    return in_flight_.size() < most_in_flight && !connection_->session().should_log_in_again();
+    return in_flight_.size() < most_in_flight && !connection_->session().should_log_in_again() &&
+           !connection_->session().may_be_misdirected();
 }
 
 // --- the loop
@@ -160,6 +161,11 @@ io::Task<void> Fetcher::run() {
             connect_back_off_ = doubled(connect_back_off_, max_back_off_);
             const auto until = ports_->clock.now() + connect_back_off_;
             co_await wait(until);
+            continue;
+        }
+        if (in_flight_.empty() && connection_->session().may_be_misdirected()) {
+            const std::string why = "the broker at the leader's address does not lead";
+            co_await disconnect(why);
             continue;
         }
         drop_unfetchable();
@@ -227,6 +233,11 @@ io::Task<bool> Fetcher::connect() {
     const auto deadline = ports_->clock.now() + peer_->options.connect_timeout;
     auto opened = co_await rpc::Connection::open(ports_, std::move(address), std::move(client_id),
                                                  deadline, credentials);
+    if (opened.ok()) {
+        const auto verified_by = ports_->clock.now() + peer_->options.connect_timeout;
+        const Status verified = co_await peer_->verify(opened->get(), verified_by);
+        if (!verified.ok()) opened = verified.error();
+    }
     if (!opened.ok()) {
         for (auto& [id, followed] : followed_)
             peer_->failed(*followed->partition, opened.error().message);

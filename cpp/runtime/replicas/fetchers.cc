@@ -10,7 +10,7 @@
 namespace pabal::runtime {
 
 Fetchers::Fetchers(io::Ports* ports, const metadata::BrokerConfig* config, Partitions* partitions,
-                   const Logger* log, std::shared_ptr<rpc::Credentials> credentials)
+                   const Logger* log, rpc::NodeCredentials credentials)
     : ports_(ports),
       credentials_(std::move(credentials)),
       config_(config),

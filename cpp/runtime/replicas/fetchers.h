@@ -25,7 +25,7 @@ class Fetchers {
 public:
     // All arguments outlive this object.
     Fetchers(io::Ports* ports, const metadata::BrokerConfig* config, Partitions* partitions,
-             const Logger* log, std::shared_ptr<rpc::Credentials> credentials = nullptr);
+             const Logger* log, rpc::NodeCredentials credentials = {});
     ~Fetchers();
     Fetchers(const Fetchers&) = delete;
     Fetchers& operator=(const Fetchers&) = delete;
@@ -61,7 +61,7 @@ private:
     io::Task<void> end(bool killed);
 
     io::Ports* ports_;
-    std::shared_ptr<rpc::Credentials> credentials_;
+    rpc::NodeCredentials credentials_;
     const metadata::BrokerConfig* config_;
     Partitions* partitions_;
     const Logger* log_;

@@ -237,7 +237,7 @@ io::Task<Healer::Supply> Healer::ask(BrokerId replica, Offset first, Offset end)
     wire::FetchRequest request = repair_request(*partition_, first, end);
     const Instant deadline = partitions_->clock().now() + repair_timeout;
     const auto response = co_await peers_.call<wire::FetchResponse>(
-        std::move(address), Purpose::repair, std::move(request), deadline);
+        std::move(address), Purpose::repair, std::move(request), deadline, replica);
     if (!response.ok() || response->error_code != ErrorCode::none) {
         supply.kind = Supply::Kind::unreachable;
         co_return supply;

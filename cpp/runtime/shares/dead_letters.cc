@@ -180,7 +180,7 @@ io::Task<Error> produce_dead_letters(ShareContext* context, std::string topic_na
     data.partition_data.push_back({index, Rope(batch)});
     const Instant answered_by = deadline + Duration::seconds(2);
     auto response = co_await context->peers->call<wire::ProduceResponse>(
-        std::move(*address), Purpose::dead_letters, std::move(request), answered_by);
+        std::move(*address), Purpose::dead_letters, std::move(request), answered_by, leader);
     if (!response.ok()) co_return response.error();
     if (response->responses.empty() || response->responses[0].partition_responses.empty())
         co_return Error{ErrorCode::unknown_server_error, "the response has no partition"};

@@ -42,7 +42,7 @@ io::Task<void> add_ends_of(ShareContext* context, BrokerId leader,
     }
     const Instant deadline = context->clock().now() + Duration::seconds(2);
     auto response = co_await context->peers->call<wire::ListOffsetsResponse>(
-        std::move(*address), Purpose::end_offsets, std::move(request), deadline);
+        std::move(*address), Purpose::end_offsets, std::move(request), deadline, leader);
     if (!response.ok()) co_return;
     for (const auto& answered : response->topics) {
         const auto topic = image->topic(answered.name);

@@ -91,7 +91,7 @@ io::Task<void> ShareStates::send(BrokerId broker, std::vector<Queued> batch) {
         if (address.ok()) {
             Calls calls;
             for (const Queued& each : request.second) calls.push_back(each.call);
-            io::Task<Status> asking = ask(*address, std::move(calls));
+            io::Task<Status> asking = ask(broker, *address, std::move(calls));
             const Status asked = co_await asking;
             if (!asked.ok()) address = asked.error();
         }
@@ -104,33 +104,33 @@ io::Task<void> ShareStates::send(BrokerId broker, std::vector<Queued> batch) {
     }
 }
 
-io::Task<Status> ShareStates::ask(io::Address address, Calls calls) {
+io::Task<Status> ShareStates::ask(BrokerId broker, io::Address address, Calls calls) {
     using namespace wire;
     switch (calls.front()->kind) {
         case StateCall::Kind::initialize:
             return ask_with<InitializeShareGroupStateRequest, InitializeShareGroupStateResponse>(
-                std::move(address), std::move(calls));
+                broker, std::move(address), std::move(calls));
         case StateCall::Kind::read:
             return ask_with<ReadShareGroupStateRequest, ReadShareGroupStateResponse>(
-                std::move(address), std::move(calls));
+                broker, std::move(address), std::move(calls));
         case StateCall::Kind::write:
             return ask_with<WriteShareGroupStateRequest, WriteShareGroupStateResponse>(
-                std::move(address), std::move(calls));
+                broker, std::move(address), std::move(calls));
         case StateCall::Kind::remove:
             return ask_with<DeleteShareGroupStateRequest, DeleteShareGroupStateResponse>(
-                std::move(address), std::move(calls));
+                broker, std::move(address), std::move(calls));
         case StateCall::Kind::summarize: break;
     }
     return ask_with<ReadShareGroupStateSummaryRequest, ReadShareGroupStateSummaryResponse>(
-        std::move(address), std::move(calls));
+        broker, std::move(address), std::move(calls));
 }
 
 template <class Request, class Response>
-io::Task<Status> ShareStates::ask_with(io::Address address, Calls calls) {
+io::Task<Status> ShareStates::ask_with(BrokerId broker, io::Address address, Calls calls) {
     Request request = request_for<Request>(calls);
     const Instant deadline = context_->clock().now() + timeout_;
     auto response = co_await context_->peers->call<Response>(
-        std::move(address), Purpose::share_state, std::move(request), deadline);
+        std::move(address), Purpose::share_state, std::move(request), deadline, broker);
     if (!response.ok()) co_return response.error();
     take_response(*response, calls);
     co_return Status();

@@ -41,9 +41,9 @@ private:
     io::Task<void> attempt(Calls calls);
     io::Task<void> send(BrokerId broker, std::vector<Queued> batch);
     // The calls are of one kind and group.
-    io::Task<Status> ask(io::Address address, Calls calls);
+    io::Task<Status> ask(BrokerId broker, io::Address address, Calls calls);
     template <class Request, class Response>
-    io::Task<Status> ask_with(io::Address address, Calls calls);
+    io::Task<Status> ask_with(BrokerId broker, io::Address address, Calls calls);
 
     ShareContext* context_;
     ShareCoordinator* coordinator_;

@@ -1,0 +1,130 @@
+#include "client/dialer.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "client/retry.h"
+#include "rpc/identity.h"
+
+namespace pabal::client {
+namespace {
+
+// Leaves time for TCP to repeat a lost SYN once.
+constexpr Duration quick_attempt = Duration::milliseconds(1200);
+
+}  // namespace
+
+io::Task<Dialer::Opened> Dialer::dial(Attempt attempt) {
+    bool was_cut_short = false;
+    auto opened = co_await open(attempt, &was_cut_short);
+    if (opened.ok() || closed_) co_return opened;
+    Error error = opened.error();
+    if (error.code == ErrorCode::inconsistent_cluster_id)
+        error.code = ErrorCode::broker_not_available;
+    if (!was_cut_short)
+        co_return options_.outages->unreachable(attempt.broker, attempt.address, error, now());
+    // It is too early to blame advertised.listeners.
+    const std::string subject = fmt::format("broker {}", attempt.broker.value());
+    error.message = subject + ": " + error.message;
+    options_.outages->note(subject, error, now());
+    co_return error;
+}
+
+io::Task<Dialer::Opened> Dialer::dial_any(std::vector<io::Address> addresses, Instant deadline,
+                                          bool learns_cluster) {
+    Attempt attempt{{}, deadline};
+    attempt.learns_cluster = learns_cluster;
+    for (bool is_first = true;; is_first = false) {
+        Round round;
+        round.is_quick = is_first;
+        auto opened = co_await try_each(&addresses, attempt, &round);
+        if (opened.ok() || closed_) co_return opened;
+        const auto followed = std::ranges::find_if(
+            round.foreign, [this](const io::Address& address) { return follow(address); });
+        const bool has_moved = followed != round.foreign.end();
+        if (has_moved) addresses.assign(1, *followed);
+        if (is_first && now() < deadline && (has_moved || round.was_cut_short)) continue;
+        Error error = opened.error();
+        if (!has_moved && !round.foreign.empty())
+            error.message += fmt::format("; a client follows a name to another cluster after {} s",
+                                         HomeCluster::replacement_delay.to_milliseconds() / 1000);
+        options_.outages->cluster_unreachable(error, now());
+        co_return error;
+    }
+}
+
+io::Task<Dialer::Opened> Dialer::try_each(const std::vector<io::Address>* addresses,
+                                          Attempt attempt, Round* round) {
+    const Instant deadline = attempt.deadline;
+    std::string failures;
+    ErrorCode code = ErrorCode::broker_not_available;
+    for (const io::Address& address : *addresses) {
+        const bool is_last = &address == &addresses->back();
+        attempt.address = address;
+        attempt.deadline = share_of_time(now(), deadline, is_last);
+        attempt.is_quick = round->is_quick && addresses->size() > 1;
+        auto opened = co_await open(attempt, &round->was_cut_short);
+        if (opened.ok()) co_return opened;
+        const Error error = opened.error();
+        if (rpc::is_login_failure(error.code)) {
+            *round = Round();  // A refused login is not retried.
+            co_return error;
+        }
+        if (error.code == ErrorCode::unsupported_version) code = error.code;
+        if (error.code == ErrorCode::inconsistent_cluster_id &&
+            std::ranges::count(options_.bootstrap, address) > 0)
+            round->foreign.push_back(address);
+        failures += (failures.empty() ? "" : "; ") + error.message;
+    }
+    co_return Error{code, "cannot connect to any broker: " + failures};
+}
+
+io::Task<Dialer::Opened> Dialer::open(Attempt attempt, bool* was_cut_short) {
+    if (closed_) co_return Error{ErrorCode::network_exception, "the client is closed"};
+    attempt.deadline = std::min(attempt.deadline, now() + options_.timeout);
+    const Instant reach_by = attempt.is_quick ? now() + quick_attempt : Instant::never();
+    options_.outages->connecting(attempt.broker, attempt.address, now(), attempt.deadline);
+    auto opened = co_await rpc::Connection::open(ports_, attempt.address, options_.client_id,
+                                                 attempt.deadline, options_.credentials, reach_by);
+    if (!opened.ok()) {
+        if (opened.error().code == ErrorCode::broker_not_available && now() >= reach_by)
+            *was_cut_short = true;
+        co_return opened;
+    }
+    const Status verified = co_await verify(opened->get(), attempt);
+    if (!verified.ok()) co_return verified.error();
+    options_.outages->connected(attempt.broker, attempt.address);
+    co_return opened;
+}
+
+io::Task<Status> Dialer::verify(rpc::Connection* connection, Attempt attempt) {
+    HomeCluster* home = options_.home.get();
+    const std::optional<std::string> cluster_id = home->id();
+    if (cluster_id ? cluster_id->empty() : !attempt.learns_cluster) co_return Status();
+    const rpc::Identity expected{cluster_id.value_or(""), attempt.broker};
+    auto reached = co_await rpc::identify(connection, expected, attempt.deadline);
+    if (!reached.ok()) co_return reached.error();
+    Status admitted = home->admit(attempt.address, reached->cluster_id, now());
+    if (!admitted.ok()) co_return admitted;
+    if (reached->node == rpc::ReachedBroker::Node::expected)
+        home->confirm(attempt.broker, attempt.address);
+    if (reached->node != rpc::ReachedBroker::Node::other) co_return Status();
+    const Error mismatch = rpc::other_broker(attempt.address, attempt.broker);
+    if (home->was_confirmed(attempt.broker, attempt.address)) co_return mismatch;
+    // A proxy may translate the ids, and one port forward may stand for all brokers.
+    options_.outages->events().warn(mismatch.message +
+                                    "; unless it is a proxy, check DNS and advertised.listeners");
+    co_return Status();
+}
+
+bool Dialer::follow(const io::Address& address) {
+    const std::string former = options_.home->id().value_or("");
+    if (!options_.home->follow(address, now())) return false;
+    options_.outages->events().warn(
+        fmt::format("following {} from cluster {} to its replacement, cluster {}",
+                    io::text(address), former, options_.home->id().value_or("")));
+    return true;
+}
+
+}  // namespace pabal::client

@@ -1,0 +1,68 @@
+// Opens a client's connections, checks that they lead to its cluster, and reports failures as
+// outages. Owned by Brokers or Admin, on its shard.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "client/home_cluster.h"
+#include "client/outages.h"
+#include "rpc/connection.h"
+
+namespace pabal::client {
+
+class Dialer {
+public:
+    struct Options {
+        std::vector<io::Address> bootstrap;
+        std::string client_id;
+        Duration timeout;  // For one connection.
+        std::shared_ptr<rpc::Credentials> credentials;
+        std::shared_ptr<Outages> outages;
+        std::shared_ptr<HomeCluster> home;
+    };
+    struct Attempt {
+        io::Address address;
+        Instant deadline;
+        BrokerId broker = no_broker;  // Any broker will do, unless this is set.
+        // Gives up on a silent address after about a second, because there are alternatives.
+        bool is_quick = false;
+        // Asks for the cluster's id at the first contact. Needless if Metadata is sent anyway.
+        bool learns_cluster = true;
+    };
+    using Opened = Result<std::unique_ptr<rpc::Connection>>;
+
+    Dialer(const io::Ports* ports, Options options) : ports_(ports), options_(std::move(options)) {}
+
+    // Errors: those of rpc::Connection::open; broker_not_available also for the wrong peer.
+    io::Task<Opened> dial(Attempt attempt);
+    // Tries the addresses in turn. If none leads to the client's cluster, it may follow a bootstrap
+    // address to another one.
+    io::Task<Opened> dial_any(std::vector<io::Address> addresses, Instant deadline,
+                              bool learns_cluster);
+    // Prevents further attempts.
+    void close() { closed_ = true; }
+
+private:
+    // The failures of one attempt at each address.
+    struct Round {
+        bool is_quick = true;
+        bool was_cut_short = false;
+        std::vector<io::Address> foreign;  // Bootstrap addresses that led to another cluster.
+    };
+
+    io::Task<Opened> try_each(const std::vector<io::Address>* addresses, Attempt attempt,
+                              Round* round);
+    // Sets `*was_cut_short` if a quick attempt gives up early.
+    io::Task<Opened> open(Attempt attempt, bool* was_cut_short);
+    io::Task<Status> verify(rpc::Connection* connection, Attempt attempt);
+    bool follow(const io::Address& address);
+    Instant now() const { return ports_->clock.now(); }
+
+    const io::Ports* ports_;
+    Options options_;
+    bool closed_ = false;
+};
+
+}  // namespace pabal::client

@@ -1,0 +1,66 @@
+#include "client/home_cluster.h"
+
+#include "metadata/ip_address.h"
+#include "rpc/identity.h"
+
+namespace pabal::client {
+namespace {
+
+bool may_be_stale(const std::string& host) {
+    return !host.empty() && host != "localhost" && metadata::parse_ip_address(host).empty();
+}
+
+}  // namespace
+
+std::optional<std::string> HomeCluster::id() const {
+    const std::lock_guard lock(mutex_);
+    return id_;
+}
+
+void HomeCluster::set(std::string id) {
+    const std::lock_guard lock(mutex_);
+    if (!id_ || !id.empty()) id_ = std::move(id);
+}
+
+void HomeCluster::pin(std::string id) {
+    const std::lock_guard lock(mutex_);
+    id_ = std::move(id);
+    is_pinned_ = true;
+}
+
+Status HomeCluster::admit(const io::Address& address, const std::string& reached, Instant now) {
+    const std::lock_guard lock(mutex_);
+    if (!id_) id_ = reached;
+    if (reached.empty() || reached == *id_) {
+        others_.clear();
+        return {};
+    }
+    OtherCluster& other = others_[io::text(address)];
+    if (other.id != reached) other = {reached, now};
+    return Error{ErrorCode::inconsistent_cluster_id,
+                 rpc::other_cluster(address, reached, *id_).message};
+}
+
+bool HomeCluster::follow(const io::Address& address, Instant now) {
+    const std::lock_guard lock(mutex_);
+    const auto found = others_.find(io::text(address));
+    if (is_pinned_ || found == others_.end()) return false;
+    if (may_be_stale(address.host) && now - found->second.since <= replacement_delay) return false;
+    id_ = found->second.id;
+    others_.clear();
+    confirmed_.clear();
+    return true;
+}
+
+void HomeCluster::confirm(BrokerId broker, const io::Address& address) {
+    const std::lock_guard lock(mutex_);
+    confirmed_[broker] = address;
+}
+
+bool HomeCluster::was_confirmed(BrokerId broker, const io::Address& address) const {
+    const std::lock_guard lock(mutex_);
+    const auto found = confirmed_.find(broker);
+    return found != confirmed_.end() && found->second == address;
+}
+
+}  // namespace pabal::client
