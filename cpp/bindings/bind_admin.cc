@@ -115,10 +115,13 @@ private:
             static_cast<void>(live());
             warn_of(outages_.get());
         }
+        const std::uint64_t count = outages_->events().error_count();
+        if (std::exchange(warning_count_, count) != count) warn_of(outages_.get());
         return future.get();
     }
 
     pid_t pid_;
+    std::uint64_t warning_count_ = 0;  // At the end of the last call.
     std::shared_ptr<client::Outages> outages_ = std::make_shared<client::Outages>();
     std::unique_ptr<embedded::Admin> admin_;
 };
