@@ -190,7 +190,7 @@ io::Task<bool> CommitWaits::try_broker(Part* part, io::Address address) {
     const Instant deadline = began + patience_;
     const wire::DescribeClusterRequest request;
     auto response = co_await peers_->call<wire::DescribeClusterResponse>(
-        std::move(address), Purpose::trial, request, deadline);
+        std::move(address), Purpose::trial, request, deadline, part->broker);
     // A firewall may refuse connections too, but it lets the open one hang first.
     const bool failed_at_once = !response.ok() && partitions_->clock().now() - began < interval_;
     part->is_dead = failed_at_once && (was_well || part->is_dead);
