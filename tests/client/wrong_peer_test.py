@@ -1,0 +1,98 @@
+"""Advertised addresses that lead to another node or cluster, for a while or for good."""
+
+import pytest
+
+import pabal
+from support.kafka import free_ports
+from support.port_forward import PortForward
+from support.server_processes import PATIENCE, Servers, start
+
+
+@pytest.fixture
+def other():
+    with pabal.Cluster() as cluster:
+        cluster.create_topic("orders", partitions=2)
+        yield cluster
+
+
+@pytest.fixture
+def brokers(tmp_path):
+    """Two brokers, each behind its `forward`. Broker N has partition N of `orders`."""
+    with Servers(tmp_path) as stack:
+        servers = stack.cluster("broker,controller", "broker")
+        for server in servers:
+            server.forward = stack.enter_context(PortForward(server.address))
+            server.properties["advertised.listeners"] = f"PLAINTEXT://{server.forward.address}"
+        start(*servers)
+        with pabal.Admin(servers[0].address) as admin:
+            admin.create_topic("orders", replicas=[[0], [1]])
+        yield servers
+
+
+@pytest.mark.parametrize("was_connected", [True, False])
+@pytest.mark.parametrize("heir", ["node", "cluster"])
+def test_a_producer_waits_for_the_right_broker(brokers, other, heir, was_connected):
+    wrong = brokers[1].address if heir == "node" else other.bootstrap_servers
+    forward = brokers[0].forward
+    with pabal.Producer(brokers[1].address) as producer:
+        producer.send("orders", "before", partition=0 if was_connected else 1).result()
+        forward.move(wrong)
+        sent = producer.send("orders", "during", partition=0)
+        other.wait_until(lambda: wrong in forward.targets_reached, timeout=PATIENCE)
+        forward.target = brokers[0].address
+        assert sent.result(PATIENCE).offset == int(was_connected)
+    assert other.topic("orders").read().values == []
+
+
+def test_a_consumer_reads_nothing_of_another_cluster(brokers, other):
+    with other.producer() as producer:
+        producer.send("orders", "foreign", partition=0)
+    with pabal.Producer(brokers[0].address) as producer:
+        producer.send("orders", "own", partition=0)
+    forward = brokers[0].forward
+    forward.move(other.bootstrap_servers)
+    with pabal.Consumer(
+        "orders", bootstrap_servers=brokers[1].address, auto_offset_reset="earliest"
+    ) as consumer:
+        while other.bootstrap_servers not in forward.targets_reached:
+            assert not consumer.poll(0.05)
+        forward.target = brokers[0].address
+        assert [record.value for record in consumer.poll(PATIENCE)] == [b"own"]
+
+
+def test_an_admin_stays_while_its_cluster_answers(brokers, other):
+    with pabal.Admin([broker.forward.address for broker in brokers]) as admin:
+        admin.list_topics()
+        brokers[0].forward.move(brokers[0].address)
+        brokers[1].forward.move(other.bootstrap_servers)
+        admin.delete_topic("orders")
+    with other.admin() as admin:
+        assert admin.list_topics() == ["orders"]
+
+
+def test_only_a_bootstrap_address_is_followed(brokers, other):
+    with pabal.Admin(brokers[1].address) as admin:
+        admin.list_topics()
+        for broker in brokers:
+            broker.kill()
+            broker.forward.move(other.bootstrap_servers)
+        with pytest.raises(pabal.errors.BrokerNotAvailableError, match="leads to another cluster"):
+            admin.list_topics()
+
+
+def test_one_port_forward_may_stand_for_all_brokers(brokers, caplog):
+    brokers[1].forward.move(brokers[0].address)
+    with pabal.Admin(brokers[0].forward.address) as admin:
+        assert not admin.list_groups()
+    assert f"{brokers[1].forward.address} leads to another broker than 1" in caplog.text
+
+
+@pytest.mark.parametrize("host", ["127.0.0.1", "localhost"])
+def test_a_replaced_cluster_is_followed_at_once_with_a_warning(host, caplog):
+    (port,) = free_ports(1)
+    with pabal.Cluster(port=port):
+        admin = pabal.Admin(f"{host}:{port}")
+        admin.create_topic("orders")
+    with pabal.Cluster(port=port), admin:
+        assert admin.list_topics() == []
+    assert f"following {host}:{port} from cluster" in caplog.text
