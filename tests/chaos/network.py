@@ -80,6 +80,10 @@ class Network:
     def _space(self, name: str) -> str:
         return f"{_PREFIX}-{os.getpid()}-{name}"
 
+    def namespace(self, host: int) -> Path:
+        """Returns the file by which a process can join a host."""
+        return Path("/run/netns", self._space(str(host)))
+
     def address(self, host: int) -> str:
         """Returns the host's address, which is valid inside this network only."""
         return f"10.77.0.{host + 1}"
