@@ -162,8 +162,11 @@ Status check_group(const ConfigResource& resource, const Changes& changes,
 Status check_topic(const ConfigResource& resource, const Changes& changes,
                    const BrokerConfig& config, const ClusterImage& image) {
     if (resource.type != ResourceType::topic) return {};
-    // Only Kafka knows which changes are safe for the remote records.
-    if (metadata::is_tiered(image, resource.name)) {
+    // Only Kafka knows which changes are safe for the remote records. Moves need throttles.
+    const auto is_throttle = [](const auto& change) {
+        return change.first.ends_with(".throttled.replicas");
+    };
+    if (metadata::is_tiered(image, resource.name) && !std::ranges::all_of(changes, is_throttle)) {
         return Error{ErrorCode::invalid_config,
                      "Topic '" + resource.name + "' uses tiered storage, so its settings can be " +
                          "changed only while the active controller is Kafka."};

@@ -354,6 +354,10 @@ Status BrokerConfig::settle_listeners() {
                 (other->second == endpoint.host || endpoint.host.empty() || other->second.empty()))
                 return invalid("listeners uses port " + std::to_string(endpoint.port) + " twice");
         }
+        // As in Kafka, such a controller advertises the name of its machine.
+        if (controller_names.contains(endpoint.name) && endpoint.host == "0.0.0.0" &&
+            std::ranges::count(advertised, endpoint.name, &Endpoint::name) == 0)
+            endpoint.host.clear();
         ListenerConfig listener;
         listener.bind = endpoint;
         listener.advertised = endpoint;

@@ -9,6 +9,7 @@
 #include "log/file_name.h"
 #include "metadata/features.h"
 #include "metadata/image_loader.h"
+#include "metadata/setting_review.h"
 #include "metadata/snapshot.h"
 #include "metadata/tiers.h"
 #include "record/record.h"
@@ -110,14 +111,28 @@ Status refuse_tiered_replicas(io::Disk& disk, const std::string& directory,
     for (const io::DirectoryEntry& entry : *entries) {
         const auto partition = runtime::parse_partition_directory_name(entry.name);
         if (!partition || !metadata::is_tiered(image, partition->first)) continue;
-        return Error{ErrorCode::invalid_config,
-                     fmt::format("log directory {} holds topic {}, which uses tiered storage "
-                                 "({}=true). pabal cannot read its remote records: keep Kafka on "
-                                 "this directory, and copy the topics to a new cluster with pabal "
-                                 "link",
-                                 directory, partition->first, metadata::tier_setting)};
+        return Error{
+            ErrorCode::invalid_config,
+            fmt::format("log directory {} holds topic {}, which uses tiered storage ({}). pabal "
+                        "cannot read its remote records: keep Kafka on this directory, and copy "
+                        "the topics to a new cluster with pabal link. If the replica was deleted "
+                        "or reassigned while this node was down, move the folder {} away",
+                        directory, partition->first, metadata::tier_setting, entry.name)};
     }
     return {};
+}
+
+// Where pabal already runs, these have been without effect, and only get a warning.
+Status check_takeover(const metadata::ClusterImage& image, BrokerId node) {
+    constexpr auto broker = metadata::ResourceType::broker;
+    for (const std::string& resource : {std::string(), std::to_string(node.value())}) {
+        for (const auto& [name, value] : image.config(broker, resource)) {
+            const auto review = metadata::review_stored_setting(broker, name, value);
+            if (review.verdict == metadata::Verdict::refused)
+                return Error{ErrorCode::invalid_config, "the dynamic setting " + review.text};
+        }
+    }
+    return metadata::check_features(image);
 }
 
 }  // namespace
@@ -128,9 +143,8 @@ Status refuse_foreign_data(io::Disk& disk, const metadata::BrokerConfig& config)
     MetadataOutline outline;
     static_cast<void>(outline.read(disk, folder));  // What could be read is judged.
     Status known = outline.later_version();
-    // Where pabal already runs, unknown features are not in use, and only get a warning.
     if (known.ok() && runtime::QuorumFiles(&disk, folder).is_from_kafka())
-        known = metadata::check_features(outline.image());
+        known = check_takeover(outline.image(), config.node_id());
     if (!known.ok()) return Error{known.error().code, folder + ": " + known.error().message};
     if (outline.is_migrating() && config.is_controller()) {
         return Error{ErrorCode::invalid_config,

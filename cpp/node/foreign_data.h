@@ -8,8 +8,9 @@
 
 namespace pabal::node {
 
-// Refuses a replica of a tiered topic, metadata of a later Kafka, and a controller that is still
-// migrating from ZooKeeper. Damage is no reason: the metadata quorum heals or reports it.
+// Refuses a replica of a tiered topic, metadata of a later Kafka, a stored security plug-in, and a
+// controller that is still migrating from ZooKeeper. Damage is no reason: the metadata quorum heals
+// or reports it.
 Status refuse_foreign_data(io::Disk& disk, const metadata::BrokerConfig& config);
 
 }  // namespace pabal::node

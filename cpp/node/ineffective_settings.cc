@@ -21,6 +21,8 @@ void log_ineffective(const metadata::BrokerConfig& config, const metadata::Clust
         log.warning("a lower dynamic min.insync.replicas overrides the one in this node's file",
                     {{"value", in_sync}});
     }
+    if (metadata::ConfigView(config, image).broker_integer("log.cleaner.threads") == 0)
+        log.warning("cleanup.policy=compact has no effect, because log.cleaner.threads is 0");
     for (const auto& [name, level] : image.features()) {
         const std::int16_t supported = metadata::highest_level_of(name);
         if (level <= supported) continue;

@@ -146,7 +146,7 @@ void Partitions::withdraw_tiered(const std::string& topic, TopicPartition id) {
     storage_.log->error(
         "a topic uses tiered storage, which pabal lacks, so this replica stays offline, and so "
         "does the partition while this broker is its leader. Move the replica to a broker that "
-        "runs Kafka, or run Kafka here again",
+        "runs Kafka, run Kafka here again, or switch the tiers off and restart this broker",
         {{"topic", topic}, {"partition", id.partition}});
     assign_directory(id, lost_directory());
 }
