@@ -141,6 +141,7 @@ def test_the_check_names_each_obstacle_and_what_it_may_not_see(kafka, capsys):
     settings = {
         "log.preallocate": "true",
         "log.retention.hours": "-5",
+        "listener.name.other.plain.sasl.server.callback.handler.class": "java.lang.Object",
         "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         "allow.everyone.if.no.acl.found": "true",
         "log.segment.bytes": str(1 << 20),
@@ -157,6 +158,7 @@ def test_the_check_names_each_obstacle_and_what_it_may_not_see(kafka, capsys):
         "problem: Node 1: log.preallocate cannot be 'true'",
         "problem: Node 1: log.retention.hours cannot be '-5'",
         "problem: Could not read the settings of topic salaries",
+        "problem: Node 1: listener.name.other.plain.sasl.server.callback.handler.class is java",
         "warning: Topic eager: preallocate cannot be 'true'",
         "warning: Group report: streams.num.warmup.replicas is ignored",
     ):

@@ -14,7 +14,7 @@ from support.clients_world import eventually
 FILE = {
     "node.id": "0",
     "process.roles": "broker,controller",
-    "listeners": "CLIENTS://:9092,CONTROLLER://:9093",
+    "listeners": "CLIENTS://:9092,CONTROLLER://0.0.0.0:9093",
     "controller.listener.names": "CONTROLLER",
     "listener.security.protocol.map": "CLIENTS:PLAINTEXT,CONTROLLER:PLAINTEXT",
 }
@@ -64,6 +64,7 @@ def test_harmless_and_hidden_settings_are_no_obstacle(survey):
         (LOGINS, "problem: Node 0: listener CLIENTS offers GSSAPI (Kerberos)"),
         ({"authorizer.class.name": "com.example.Ldap"}, "problem: Node 0: authorizer.class.name"),
         ({"inter.broker.listener.name": "OTHER"}, "problem: Node 0: inter.broker.listener.name"),
+        ({"ssl.keystore.type": "BCFKS"}, "problem: Node 0: ssl.keystore.type is BCFKS"),
         ({"metric.reporters": "com.example.Cruise"}, "warning: Node 0: metric.reporters"),
         ({"vendor.tier.enable": None}, "warning: Node 0: There is no broker setting"),
         (
@@ -75,6 +76,11 @@ def test_harmless_and_hidden_settings_are_no_obstacle(survey):
 def test_a_setting_gets_the_verdict_of_the_server(survey, settings, start):
     survey.nodes[0] |= entries("file", settings)
     assert only_finding(survey).startswith(start)
+
+
+def test_a_default_of_kafka_3_that_pabal_lowers_gets_a_warning(survey):
+    survey.nodes[0] |= entries("default", {"log.message.timestamp.after.max.ms": str(2**63 - 1)})
+    assert only_finding(survey).startswith("warning: Node 0: pabal refuses timestamps")
 
 
 def test_every_tiered_topic_is_named(survey):

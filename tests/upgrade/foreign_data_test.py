@@ -111,8 +111,9 @@ def server(servers):
         (feature("metadata.version", 99), "metadata.version 99"),
         (frame(99, b""), "unknown type 99"),
         (frame(21, b"\1"), "migrating from ZooKeeper"),
+        (setting(BROKER, "0", "principal.builder.class", "com.example.Ldap"), "no Java classes"),
     ],
-    ids=["tiers", "spelling", "level", "feature", "metadata", "record", "migration"],
+    ids=["tiers", "spelling", "level", "feature", "metadata", "record", "migration", "plug-in"],
 )
 def test_what_is_not_understood_is_refused_before_a_byte_is_written(server, record, words):
     store(server, record)
@@ -151,6 +152,7 @@ def test_a_topic_that_becomes_tiered_is_left_alone(servers, is_running):
         assert admin.describe_configs("topic", "orders")["remote.storage.enable"].value == "true"
         with pytest.raises(InvalidConfigError, match="tiered storage"):
             admin.alter_configs("topic", "orders", {"remote.storage.enable": None})
+        admin.alter_configs("topic", "orders", {"leader.replication.throttled.replicas": "*"})
     assert "this replica stays offline" in log(broker)
     broker.stop()
     assert contents(folder(broker) / "orders-0") == before
@@ -198,6 +200,8 @@ def test_hours_are_never_taken_for_milliseconds(servers, hours):
 def test_the_empty_policy_reaches_copies_and_backups(tmp_path):
     with pabal.Cluster() as source, pabal.Cluster() as copy:
         source.create_topic("orders", config={"cleanup.policy": ""}).write(["tea"])
+        with pytest.raises(ValueError, match="retention has no effect"):
+            source.topic("orders").config.update(retention="1h")
         copy.link(source, topics=["orders"]).wait_until_in_sync()
         assert copy.topic("orders").config["cleanup.policy"] == ""
         pabal.backup(source, tmp_path / "backup")

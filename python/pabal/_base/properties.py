@@ -167,6 +167,11 @@ def with_retention(
             "retention has no effect on a topic that is only compacted: to delete its old keys, "
             'also pass {"cleanup.policy": "compact,delete"}'
         )
+    if changes.get("cleanup.policy", policy) in ("", []):
+        raise ValueError(
+            "retention has no effect on a topic whose cleanup.policy is empty: also pass "
+            '{"cleanup.policy": "delete"}'
+        )
     return {**changes, **topic_properties(None, retention, compact=False)}
 
 

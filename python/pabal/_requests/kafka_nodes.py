@@ -45,7 +45,7 @@ def lacking_group_setting(client: Client, group: str, name: str) -> str | None:
         if configs.values(client, "group", [group], [name], broker=broker).found.get(group) == {}:
             return f"broker {broker}"
     failure = configs.alter_each(client, "group", {group: {name: ""}}, validate_only=True).errors
-    is_unknown = isinstance(failure.get(group), errors.InvalidConfigError)
+    is_unknown = "Unknown group config" in str(failure.get(group))
     return "the active controller" if is_unknown else None
 
 

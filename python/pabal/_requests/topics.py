@@ -181,9 +181,13 @@ def _settings_in(result: Message) -> dict[str, str]:
 
 
 def log_unused_retention(name: str, given: Mapping[str, str], actual: Mapping[str, str]) -> None:
-    """Log a warning if the caller has limited the retention of a topic that is only compacted."""
+    """Log a warning if the caller has limited the retention of a topic that deletes nothing."""
     policy = actual.get("cleanup.policy", given.get("cleanup.policy"))
-    if policy == "compact" and given.get("retention.ms", "-1") != "-1":
+    if given.get("retention.ms", "-1") == "-1":
+        return
+    if policy == "":
+        log_once(f"retention has no effect on topic {name}, whose cleanup.policy is empty")
+    elif policy == "compact":
         log_once(
             f"retention has no effect on topic {name}, which is only compacted: to delete its old "
             'keys, set cleanup.policy to "compact,delete"'

@@ -33,6 +33,8 @@ def check_replacement(options: Namespace, timeout: float) -> int:
         print("Do not replace a node now.")
     elif set(order) == set(survey.pabal):
         print("All nodes run pabal.")
+    elif findings:
+        print("If you accept the findings above, the next node can be replaced.")
     else:
         print("The next node can be replaced.")
     return status

@@ -90,7 +90,7 @@ def check(
     except errors.TopicAuthorizationFailedError as error:
         _log.warning("cannot check that topic %s has cleanup.policy=%s: %s", name, policy, error)
         return {}
-    if (actual := settings["cleanup.policy"]) != policy:
+    if (actual := settings["cleanup.policy"]) not in (policy, ""):
         _log.warning(
             "topic %s has cleanup.policy=%s, so the brokers will delete records that are still "
             "needed: set cleanup.policy=%s",

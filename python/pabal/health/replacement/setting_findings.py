@@ -14,6 +14,9 @@ __all__ = ["USE_A_LINK", "of_settings"]
 USE_A_LINK = "copy the topics to a new cluster with pabal link"
 
 _MECHANISMS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER")
+_STORE_SETTINGS = ("ssl.keystore.type", "ssl.truststore.type")
+_STORE_TYPES = ("JKS", "PKCS12", "PEM")
+_FUTURE_LIMIT = "log.message.timestamp.after.max.ms"  # Kafka 4 has lowered its default.
 _ADVICE: dict[Severity, str] = {
     "problem": f"Change this on Kafka first, or {USE_A_LINK}.",
     "warning": "Go on only if you can do without it.",
@@ -51,6 +54,16 @@ def _of_node(entries: Entries) -> _Verdicts:
         yield "problem", "the migration from ZooKeeper is not finished"
     yield from _of_entries("broker", entries)
     yield from _of_mechanisms(values)
+    for name, value in values.items():
+        if name.endswith(_STORE_SETTINGS) and value and value.upper() not in _STORE_TYPES:
+            yield "problem", f"{name} is {value}, but pabal reads only {named(_STORE_TYPES)}"
+    if (limit := entries.get(_FUTURE_LIMIT)) and limit.source == "default":
+        ours = str(config.BROKER[_FUTURE_LIMIT].default)
+        if limit.value != ours:
+            yield (
+                "warning",
+                f"pabal refuses timestamps over {ours} ms ahead unless {_FUTURE_LIMIT} is set",
+            )
     in_file = {
         name: value
         for name, value, source in _given(entries)
