@@ -54,7 +54,7 @@ SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
     sanitize-build check-all check-compilers check-wheels check-aarch64 check-databases check-seeds \
     check-faults check-exhaustive check-macos check-shop check-reports check-bare bench bench-short \
     bench-summary check-buckets lab sdist dist image check-image micromamba clean test-released \
-    image-libraries check-engines
+    image-libraries check-engines check-passage check-kubernetes
 
 demo: $(VENV)/.demo $(PRODUCT)
 	$(BIN)/pabal demo
@@ -128,7 +128,7 @@ sanitize-build: build/.system-clang
 
 check-all: demo lint wheel test-all sanitize check-seeds check-wheels check-databases check-aarch64 \
     check-exhaustive check-macos check-compilers check-faults check-shop check-reports check-bare \
-    check-buckets check-image check-engines test-released
+    check-buckets check-image check-engines check-passage check-kubernetes test-released
 
 check-exhaustive: databases $(VENV)/.test build/.tests
 	$(CTEST) build/release -L exhaustive
@@ -189,6 +189,16 @@ check-buckets: $(SERVERS)/seaweedfs-4 $(VENV)/.test $(VENV)/.installed
 # The jobs of docs/guides/spark-and-flink.md, while brokers are killed.
 check-engines: $(SPARK) $(VENV)/.test-short $(PRODUCT)
 	PABAL_SPARK_HOME=$(CURDIR)/$(SPARK)/pyspark $(PYTEST_WITH_EXHAUSTIVE) -n 0 tests/ecosystem/engines_test.py
+
+# Clusters of each release of Kafka that pabal replaces, one node at a time and back.
+check-passage: $(VENV)/.test $(VENV)/.installed
+	PABAL_PASSAGE=1 $(PYTEST_WITH_EXHAUSTIVE) -n 0 tests/passage
+
+# The manifest, on a control plane without machines.
+KUBERNETES = $(addprefix $(SERVERS)/,kubernetes-server-1.34 kubernetes-client-1.34 etcd-3)
+check-kubernetes: $(KUBERNETES) $(VENV)/.test $(VENV)/.installed
+	PABAL_KUBERNETES_PATH=$$(printf '%s/bin:' $(abspath $(KUBERNETES))) \
+	    $(PYTEST_WITH_EXHAUSTIVE) -n 0 tests/chaos/kubernetes_test.py
 
 # One test starts its own program again, which a process under qemu cannot do.
 check-aarch64: export GTEST_FILTER = -RocksStoreTest.a_killed_process_leaves_a_prefix_of_each_kind
