@@ -30,7 +30,9 @@ def chart_of(inquiry: Inquiry, shown: Candidate, partitions: int, period: float 
     model, keyed, chosen = inquiry.model, shown.keyed, shown.option(partitions)
     title = f"{shortened(key_name(chosen.key), 36)} in {counted(partitions, 'partition')}"
     verdict = "meets" if chosen.is_enough else "misses"
-    summary = f"{verdict} the goal; the advice is {counted(shown.pick.partitions, 'partition')}"
+    summary = f"{verdict} the goal"
+    if shown.pick.is_enough:
+        summary += f"; the advice is {counted(shown.pick.partitions, 'partition')}"
     curves = [candidate.options for candidate in inquiry.candidates]
     legend, y = _legend([key_name(options[0].key) for options in curves])
     waits = model.waits(keyed.hashes, partitions, model.goal.work)
@@ -43,7 +45,7 @@ def chart_of(inquiry: Inquiry, shown: Candidate, partitions: int, period: float 
         label(12, 22, title, 15, font_weight=600),
         label(_RIGHT, 22, summary, 13, text_anchor="end"),
         *legend,
-        moved(y + 40, *load.draw("Load of the busiest partition, after the growth")),
+        moved(y + 40, *load.draw("Average load of the busiest partition, after growth")),
         moved(y + 40, *late.draw("Late records, after the growth")),
         moved(y + 255, *_load(loads, (edges[1] - edges[0]) / SECOND)),
         moved(y + 410, *_lag(lags, moments)),

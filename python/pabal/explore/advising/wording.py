@@ -15,7 +15,7 @@ from pabal.explore.advising.model import SECOND, Goal, np
 from pabal.explore.advising.results import Columns, key_name, wait_text
 from pabal.partitioning.key_counts import key_text
 
-_HEADINGS = ("key", "partitions", "highest load", "on time", "longest wait", "remarks")
+_HEADINGS = ("key", "partitions", "average load", "on time", "longest wait", "remarks")
 # What one consumer in Python handles with ease.
 _CALLS_AT_ONCE, _CALLS_PER_SECOND = 16, 2000
 
@@ -61,11 +61,11 @@ def _decision(inquiry: Inquiry, best: Candidate) -> str:
     pick, live = best.pick, inquiry.writer.data.live
     caveats = "; ".join(_caveats(inquiry, pick.partitions))
     if pick.null_keys == len(inquiry.model.times):
-        choice = "Send records without keys, with"
+        choice = f'Send records without keys, with partitioner="{inquiry.writer.partitioner}" and'
     elif live and pick.key == live.key:
         choice = "Keep the present key with"
     elif best is inquiry.keyless:
-        choice = "If no order matters, use no key and"
+        choice = 'If no order matters, use no key, a producer with partitioner="round_robin", and'
     else:
         choice = f"Use the key {key_name(pick.key)} with"
     return (
@@ -97,7 +97,8 @@ def _outcome(goal: Goal, best: Candidate) -> str:
     figures = (
         f"With {_time(goal.work)} of work{growth}, {_share(pick.on_time)} of the records are "
         f"done within {_time(goal.max_wait)}, and the busiest partition runs at "
-        f"{percent(pick.load)} of its {capacity}{' and never catches up' * (pick.load > 1)}."
+        f"{percent(pick.load)} of its {capacity} on average"
+        f"{' and never catches up' * (pick.load > 1)}."
     )
     if not pick.is_enough:
         larger = (best.option(count) for count in best.counts if count > pick.partitions)
@@ -212,6 +213,7 @@ def _assumptions(inquiry: Inquiry) -> Iterator[str]:
     if goal.key_growth > 1:
         kind = "more keys, each as busy as today's"
     yield f"The table is for the time after the growth (growth=), which means {kind} (new_keys=)."
+    yield "The load is that of the busiest partition, averaged over all the time, pauses included."
     yield (
         f"Each partition has its own consumer, which takes {_time(goal.work)} for each record "
         f"(work=), and carries up to {size_text(round(goal.bandwidth))} a second (bandwidth=)."
