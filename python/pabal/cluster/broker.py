@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Literal, Protocol
 
@@ -72,6 +73,7 @@ class Broker(BrokerHandle):
         listeners: Listeners | None = None,
         after_kill: Callable[[int], None] = lambda _: None,
         disk_faults: _DiskFaults | None = None,
+        after_loss: Callable[[Broker], None] = lambda _: None,
     ) -> None:
         self._id = broker_id
         self._directory = directory
@@ -79,6 +81,7 @@ class Broker(BrokerHandle):
         self._start_run = start_run
         self._before_outage = before_outage
         self._after_kill = after_kill
+        self._after_loss = after_loss
         self._disk_faults = disk_faults
         self._is_controller = is_controller
         # With an empty directory the broker joins the existing quorum as an observer.
@@ -219,7 +222,18 @@ class Broker(BrokerHandle):
         timeout : timedelta or float
             How long the shutdown may take, in seconds, before `TimeoutError` is raised.
         """
-        limit = seconds(timeout, "timeout")
+        with self._reporting_loss():
+            self._stop(seconds(timeout, "timeout"))
+
+    @contextmanager
+    def _reporting_loss(self) -> Iterator[None]:
+        """Surround an outage that lasts, unlike that of a restart."""
+        was_serving = self.is_running and not self._is_paused
+        yield
+        if was_serving:
+            self._after_loss(self)
+
+    def _stop(self, limit: float) -> None:
         if self._is_paused:
             self.resume()
         run, self._run = self._run, None
@@ -235,6 +249,10 @@ class Broker(BrokerHandle):
 
         With ``isolation="process"`` the broker's process gets a SIGKILL.
         """
+        with self._reporting_loss():
+            self._kill()
+
+    def _kill(self) -> None:
         self._is_paused = False
         run, self._run = self._run, None
         if run is not None:
@@ -253,10 +271,11 @@ class Broker(BrokerHandle):
         RuntimeError
             If the broker is not running.
         """
-        self._before_outage()
-        self._live().pause()
-        self._is_paused = True
-        self._note("paused")
+        with self._reporting_loss():
+            self._before_outage()
+            self._live().pause()
+            self._is_paused = True
+            self._note("paused")
 
     def resume(self) -> None:
         """Let a paused broker continue. One that is not paused is left alone.
@@ -273,7 +292,7 @@ class Broker(BrokerHandle):
 
     def restart(self, *, timeout: Duration = 30.0) -> None:
         """Stop the broker if it is running, and start it on the same directory and port."""
-        self.stop(timeout=timeout)
+        self._stop(seconds(timeout, "timeout"))
         self.start(timeout=timeout)
 
     def lose_disk(self, *, timeout: Duration = 30.0) -> None:

@@ -66,7 +66,7 @@ class DiskFaults:
         _last_byte(broker, partition, offset)  # A wrong argument must not stop the broker.
         was_running = broker.is_running
         # A broker does not check the bytes that it has just written.
-        broker.stop(timeout=time_until(deadline))
+        broker._stop(time_until(deadline))
         try:
             _flip(*_last_byte(broker, partition, offset))
         finally:

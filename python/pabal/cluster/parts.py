@@ -167,10 +167,15 @@ class Parts(Backend):
             disk_faults=DiskFaults(self.admin, self.quorum, lambda: self.brokers),
             listeners=self.layout.reserve(index),
             after_kill=self.fault_table.file.forget_connections,
+            after_loss=self._report_loss,
         )
         self.brokers = (*self.brokers, broker)
         self.network.place(broker)
         return broker
+
+    def _report_loss(self, broker: Broker) -> None:
+        if not self.is_closed:
+            self.quorum.warn_of_lost_majority(broker, self.brokers)
 
     def _start_run(self, properties: Mapping[str, str], joins: bool) -> BrokerRun:
         """Start a broker without waiting for it."""
@@ -347,7 +352,7 @@ class Parts(Backend):
     def set_clock_back(self, advanced: float) -> None:
         """Restart the brokers on a new clock. A running broker's clock only moves forward."""
         for broker in self.brokers:
-            broker.kill()
+            broker._kill()
         self._world = _core.World()
         self.clock._set_back(self._world, advanced)
         start_brokers(self.brokers, _START_SECONDS)

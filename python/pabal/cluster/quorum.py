@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import NamedTuple
@@ -40,6 +41,7 @@ class MetadataQuorum:
     def __init__(self, admin: Callable[[], Client], *, has_dynamic_voters: bool) -> None:
         self._admin = admin
         self._has_dynamic_voters = has_dynamic_voters
+        self._last_voters: set[int] = set()  # As of the last `describe`.
 
     @property
     def has_dynamic_voters(self) -> bool:
@@ -60,6 +62,20 @@ class MetadataQuorum:
                 broker._config["controller.quorum.bootstrap.servers"] = servers
             elif len(brokers) > 1:
                 broker._config.setdefault("controller.quorum.voters", voters)
+
+    def warn_of_lost_majority(self, lost: Broker, brokers: Sequence[Broker]) -> None:
+        """Say so if the loss of this broker leaves the others without a majority of the voters."""
+        controllers = {broker.id for broker in brokers if broker.is_controller}
+        voters = self._last_voters if self._has_dynamic_voters else controllers
+        serving = {broker.id for broker in brokers if broker.is_running and not broker.is_paused}
+        majority = len(voters) // 2 + 1
+        if serving and lost.id in voters and len(serving & voters) == majority - 1:
+            logging.getLogger("pabal").warning(
+                "without broker %d, the controllers have no majority (%d of %d are needed): no "
+                "leader can be elected and writes stop until one returns%s",
+                *(lost.id, majority, len(voters)),
+                "; Cluster(brokers=3) survives the loss of one" if majority == len(voters) else "",
+            )
 
     def leader(self, timeout: float) -> int:
         """Id of the active controller; -1 if there is none, or no broker answers in time."""
@@ -85,6 +101,7 @@ class MetadataQuorum:
 
         def describe(left: float) -> bool:
             quorum = _requests.quorum.describe(self._admin().within(left))
+            self._last_voters = {voter.id for voter in quorum.voters}
             # A node that lost its disk is listed twice. The entry that fetched last counts.
             observers = sorted(
                 quorum.observers, key=lambda one: (bool(one.last_fetch), one.last_fetch)

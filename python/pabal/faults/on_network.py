@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Collection
 from itertools import product
 
@@ -80,6 +81,12 @@ def delay(
     receivers = everyone if other is None else _broker_ids(target, other)
     text = call_text("delay", delay, senders, receivers, one_way=one_way or None)
     row = {"senders": senders, "receivers": receivers, "is_one_way": bool(one_way)}
+    if all(sender == receiver for sender, receiver in product(senders, receivers)):
+        logging.getLogger("pabal").warning(
+            "%s has no effect: it slows the traffic between brokers, which takes two of them; "
+            "delay_clients() slows that of clients",
+            text,
+        )
     return target.fault_table.add("delay_brokers", text, {"delay": delay, **row})
 
 
