@@ -16,9 +16,10 @@ from pabal._base import ending
 from pabal._base.arguments import Connected, TopicName, either, is_address, named, topic_partition
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
-from pabal._base.local_clusters import Address, ClusterHandle, located
+from pabal._base.local_clusters import Address, ClusterHandle, is_connected_to, located
 from pabal._base.plurals import counted
 from pabal._base.positions import Bound, Position, bound, position_in
+from pabal._base.read_only import check_may_change
 from pabal._base.topic_changes import followers
 from pabal._client import consumer_calls as calls
 from pabal._client.client_config import CONSUMER, bootstrap_text, group_options, resolve
@@ -126,7 +127,10 @@ class Consumer(Connected):
         self._group: str | None = options["group_id"]
         if self._group == "":
             raise ValueError("group_id must not be empty; leave it out to read without a group")
+        if self._group is not None:
+            check_may_change(given, f"a consumer in group {self._group}")
         self._bootstrap = bootstrap_text(servers)
+        options["reports_creation"] = is_connected_to(self._bootstrap)
         listeners = {
             "assigned": on_assigned,
             "revoked": on_revoked,
@@ -309,6 +313,7 @@ class Consumer(Connected):
         Otherwise it begins at the first record, unless you have set ``auto_offset_reset``. Only
         yielded records count as read, also after a ``break``. A member of a group first waits for
         its partitions. With ``read_committed``, the end is before the first open transaction.
+        A consumer with ``group=`` commits what it has read, unless ``enable_auto_commit`` is off.
 
         Parameters
         ----------

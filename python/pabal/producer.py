@@ -24,6 +24,7 @@ from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address, located
 from pabal._base.notices import warn
 from pabal._base.plurals import counted
+from pabal._base.read_only import check_may_change
 from pabal._base.real_time import monotonic, time_until
 from pabal._base.topic_changes import followers
 from pabal._client.callbacks import CallbackThread
@@ -167,6 +168,7 @@ class Producer(Connected):
         self._on_commit: list[Callable[[], None]] = []  # Of the open transaction.
         self._max_block: float = options["max_block_ms"] / 1000
         self._is_overdue = False  # The last flush ran out of time.
+        check_may_change(given, "a producer")
         self._security = ClientSecurity(servers, given)
         options["credentials"] = self._security.credentials
         self._core = _core.Producer(self._bootstrap, options)

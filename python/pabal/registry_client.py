@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import copy
 import json
+import re
 import uuid
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
@@ -12,6 +14,7 @@ from urllib.parse import SplitResult, quote, urlsplit
 
 from pabal._base.arguments import items, text, whole
 from pabal._base.duration import Duration, seconds
+from pabal._base.read_only import refusal
 from pabal.errors import PabalError
 from pabal.http.client import HttpClient
 from pabal.http.settings import HttpSettings, checked
@@ -30,6 +33,10 @@ References = Mapping[str, tuple[str, int]]  # Subject and version, by the name t
 _MAX_RESPONSE_BYTES = 2**26
 # Like 5xx, these statuses say nothing about the schema.
 _UNAVAILABLE = (403, 408, 429)
+# The requests that change nothing. Look-ups and checks of compatibility are posted.
+_READING = re.compile(
+    r"GET /.*|POST /(compatibility/subjects/[^/]+/versions(/[\w-]+)?|subjects/[^/]+)"
+)
 
 
 class RegistryError(PabalError):
@@ -92,6 +99,8 @@ class RegistryClient:
     '"int"'
     ['cups-value']
     """
+
+    _is_read_only = False
 
     def __init__(
         self,
@@ -170,6 +179,8 @@ class RegistryClient:
     def request(self, method: str, path: str, body: object = None) -> Any:
         """Send any request of the REST interface, and return the JSON of its response."""
         path = f"/{path.removeprefix('/')}"  # Or it would become a part of the host name.
+        if self._is_read_only and not _READING.fullmatch(f"{method} {path.partition('?')[0]}"):
+            raise refusal(f"{method} {path} at the schema registry")
         data = None if body is None else json.dumps(body).encode()
         failures = []
         for address in self._addresses:
@@ -197,6 +208,13 @@ class RegistryClient:
         if status >= 500 or status in _UNAVAILABLE:
             raise ConnectionError(f"HTTP {status}: {message}")
         raise RegistryError(message, status, code)
+
+
+def read_only_client(registry: str | RegistryClient) -> RegistryClient:
+    """Return a client of the same registry that refuses to change it."""
+    client = RegistryClient(registry) if isinstance(registry, str) else copy.copy(registry)
+    client._is_read_only = True
+    return client
 
 
 def urls_of(registry: str | RegistryClient | None) -> str | None:

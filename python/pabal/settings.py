@@ -180,6 +180,9 @@ class SecuritySettings(TypedDict, total=False):
     ssl_enabled_protocols, ssl_cipher_suites : None
         Versions of TLS and cipher suites, separated by commas. None for TLS 1.2 and 1.3 with
         OpenSSL's suites.
+    read_only : False
+        Send only requests that change nothing, whatever the login allows; see
+        `pabal.Cluster.connect`. It is taken from neither the file nor the environment.
     """
 
     security_protocol: Annotated[
@@ -235,6 +238,7 @@ class SecuritySettings(TypedDict, total=False):
     enable_ssl_certificate_verification: Annotated[bool, Setting("bool", True)]
     ssl_enabled_protocols: _Text
     ssl_cipher_suites: _Text
+    read_only: Annotated[bool, Setting("bool", False)]
 
 
 class ClientSettings(SecuritySettings, total=False):

@@ -47,10 +47,13 @@ class OpenCluster(Protocol):
     """What the lower layers need of any cluster; see ``cluster/backend.py``."""
 
     owner: object  # The object that users hold.
+    is_closed: bool
     services: list[Callable[[], object]]  # Called when the cluster is closed.
 
     @property
     def registry(self) -> Any: ...
+    @property
+    def bootstrap_servers(self) -> str: ...
     def client_arguments(self, config: Mapping[str, object]) -> dict[str, Any]: ...
 
 
@@ -99,6 +102,14 @@ def backend_of(address: Address) -> OpenCluster | None:
     """Return the backend if the address is an open cluster, and otherwise None."""
     clusters: list[OpenCluster] = [*open_clusters, *connected_clusters]
     return next((one for one in clusters if one.owner is address), None)
+
+
+def is_connected_to(servers: str) -> bool:
+    """Return whether an open `pabal.Cluster.connect` has these bootstrap servers."""
+    return any(
+        not cluster.is_closed and cluster.bootstrap_servers == servers
+        for cluster in list(connected_clusters)
+    )
 
 
 def located(

@@ -14,6 +14,7 @@ from typing import Any
 
 from pabal import _core
 from pabal._base.properties import property_text, read_properties
+from pabal._base.read_only import refusal
 from pabal._client.client_config import SECURITY, bootstrap_protocol, checked_value
 
 __all__ = ["ClientSecurity", "broker_settings", "with_defaults"]
@@ -66,7 +67,7 @@ class ClientSecurity:
     Attributes
     ----------
     credentials : Credentials or None
-        None for ``PLAINTEXT``.
+        None for ``PLAINTEXT``, unless the client is read-only.
 
     Raises
     ------
@@ -85,9 +86,12 @@ class ClientSecurity:
         self.credentials: _core.Credentials | None = None
         self._stop: Callable[[], object] | None = None
         settings = _in_effect(_collected(servers, given))
-        if not settings:
+        is_read_only = given.get("read_only")
+        if not (settings or is_read_only):
             return
         self.credentials = _core.Credentials(_for_the_core(settings))
+        if is_read_only:
+            self.credentials.make_read_only()
         if settings.keys() & _CALLBACKS:
             from pabal._client.client_tokens import TokenRefresh
 
@@ -123,6 +127,8 @@ def with_defaults(given: Mapping[str, Any], defaults: Mapping[str, Any]) -> dict
     {'acks': 1, 'sasl_username': 'bob'}
     """
     settings = _among(given)
+    if defaults.get("read_only") and not settings.get("read_only", True):
+        raise refusal("read_only=False")
     _add_file(settings)
     _add_missing(settings, _among(defaults))
     others = {name: one for name, one in {**defaults, **given}.items() if name not in SECURITY}
@@ -146,6 +152,7 @@ def _collected(servers: object, given: Mapping[str, object]) -> _Settings:
     if settings.get("security_protocol") != "PLAINTEXT":
         _add_missing(settings, _parsed(os.environ, lambda name: f"PABAL_{name.upper()}"))
         _add_file(settings)
+    settings.pop("read_only", None)  # It is no part of the login.
     return settings
 
 
@@ -175,7 +182,7 @@ def _parsed(texts: Mapping[str, str], spelled: Callable[[str], str]) -> _Setting
     """The settings among properties or environment variables."""
     values: dict[str, object] = {}
     for name, setting in SECURITY.items():
-        text = texts.get(spelled(name))
+        text = None if name == "read_only" else texts.get(spelled(name))
         # An empty text counts as not set, except where Java gives it a meaning.
         if text is None or not text and spelled(name) != "ssl.endpoint.identification.algorithm":
             continue

@@ -97,6 +97,11 @@ class Client:
         return Client(address, self._client_id, credentials=self._credentials, timeout=self.left)
 
     @property
+    def is_read_only(self) -> bool:
+        """Whether the connections refuse the requests that change a cluster."""
+        return self._credentials is not None and self._credentials.is_read_only
+
+    @property
     def left(self) -> float:
         """The seconds that a request may take if it starts now."""
         return self.timeout if self._deadline is None else time_until(self._deadline)

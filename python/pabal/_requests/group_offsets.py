@@ -96,7 +96,8 @@ def read_each(client: Client, names: Collection[str]) -> dict[str, dict[TopicPar
     client = client.within()
     results = committed_of_each(client, names)
     found = results.all()
-    shares = starts_of_each(client, [one for one in found if not found[one]], results.brokers)
+    empty = [name for name in results.brokers if not found[name]]
+    shares = starts_of_each(client, empty, results.brokers)
     found |= shares.all(errors.UnsupportedVersionError)
     return {
         name: {partition: one.offset for partition, one in found[name].items() if one.offset >= 0}
@@ -169,7 +170,7 @@ def committed_of_each(
             yield group.get("groupId", own[0]), _checked(group, "DESCRIBE", name_of)
 
     results = ask(client, _FETCH, names, _all_of, parts, known=coordinators, split=singly_before(8))
-    return results.map(
+    return _with_absent_groups(results).map(
         lambda group: _in_order(
             (name_of(topic), one, _committed_in(one))
             for topic in group["topics"]
@@ -232,7 +233,8 @@ def starts_of_each(
         deletions = one.get("deletedCount", 0), one.get("deletedAt", -1)
         return GroupOffset(one["startOffset"], one["leaderEpoch"], one.get("lag", -1), *deletions)
 
-    return ask(client, _FETCH_STARTS, names, request, parts, known=coordinators).map(
+    results = ask(client, _FETCH_STARTS, names, request, parts, known=coordinators)
+    return _with_absent_groups(results).map(
         lambda group: _in_order(
             (topic["topicName"], one, start(one))
             for topic in group["topics"]
@@ -269,6 +271,15 @@ def _topics_of(
         if not 0 <= index < len(described[topic].partitions):
             raise errors.UnknownTopicOrPartitionError(f"there is no partition {topic}-{index}")
     return described
+
+
+def _with_absent_groups(results: Results[str, Message]) -> Results[str, Message]:
+    """Give no offsets to the groups for which there is no coordinator to ask, as it would."""
+    for group in results.errors.keys() - results.brokers.keys():
+        if isinstance(results.errors[group], errors.GroupIdNotFoundError):
+            del results.errors[group]
+            results.found[group] = {"topics": []}
+    return results
 
 
 def _all_of(names: list[str]) -> Message:

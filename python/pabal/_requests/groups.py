@@ -10,7 +10,7 @@ from pabal._base.record_codec import Cursor, Malformed, decode
 from pabal._requests import cluster, topics
 from pabal._requests.client import Client
 from pabal._requests.results import Message, Results
-from pabal._requests.routes import BROKER, GROUP_COORDINATOR, of_broker, of_group
+from pabal._requests.routes import GROUP_COORDINATOR, LIST_GROUPS, OFFSETS_TOPIC, of_group
 from pabal._requests.sending import Api, ask, send
 from pabal.descriptions import GroupDescription, GroupListing, GroupMember
 from pabal.errors import KafkaError
@@ -29,11 +29,9 @@ __all__ = [
     "target_assignment",
 ]
 
-OFFSETS_TOPIC = "__consumer_offsets"
 _LEAVE_EPOCH = -1
 _CLASSIC_MEMBER = 0
 
-_LIST = Api("ListGroups", "listing groups", "0.9", route=BROKER, explain=of_broker)
 _DELETE = Api(
     "DeleteGroups", "deleting groups", "1.1", "DELETE", GROUP_COORDINATOR, explain=of_group
 )
@@ -60,7 +58,7 @@ class MemberTarget(NamedTuple):
 
 def list_by_broker(client: Client, brokers: Iterable[int]) -> Results[int, list[GroupListing]]:
     """Return the groups that each broker coordinates. This does not create `OFFSETS_TOPIC`."""
-    return ask(client, _LIST, brokers, lambda _: {}).map(
+    return ask(client, LIST_GROUPS, brokers, lambda _: {}).map(
         lambda response: [
             GroupListing(
                 one["groupId"],

@@ -18,7 +18,9 @@ __all__ = [
     "BROKER",
     "GROUP_COORDINATOR",
     "LEADER",
+    "LIST_GROUPS",
     "MOVING",
+    "OFFSETS_TOPIC",
     "SHARE_COORDINATOR",
     "TRANSACTION_COORDINATOR",
     "ask_leaders",
@@ -29,6 +31,7 @@ __all__ = [
     "singly_before",
 ]
 
+OFFSETS_TOPIC = "__consumer_offsets"
 MOVING = (
     errors.CoordinatorNotAvailableError,
     errors.CoordinatorLoadInProgressError,
@@ -81,6 +84,26 @@ def _coordinators(
     return {key: one["nodeId"] for key, one in results.found.items()} | results.errors
 
 
+def _group_coordinators(
+    client: Client, groups: Collection[str], is_retry: bool
+) -> Mapping[str, int | KafkaError]:
+    """FindCoordinator creates `OFFSETS_TOPIC`, so a read-only client first needs proof of that."""
+    if client.is_read_only and groups:
+        _, _, brokers, [(code, *_)] = client.metadata([OFFSETS_TOPIC])
+        if code == errors.UnknownTopicOrPartitionError.code:
+            return {group: of_group(group, errors.GroupIdNotFoundError()) for group in groups}
+        if code == errors.TopicAuthorizationFailedError.code:
+            lists = ask(client, LIST_GROUPS, [broker for broker, *_ in brokers], lambda _: {})
+            if not any(response["groups"] for response in lists.found.values()):
+                lists.all()
+                unseen = errors.GroupAuthorizationFailedError
+                return {
+                    group: unseen(f"there is no group {group} that this user may see")
+                    for group in groups
+                }
+    return _coordinators(0, "DESCRIBE", client, groups, is_retry)
+
+
 def _leaders(
     client: Client, subjects: Collection[tuple[Any, ...]], _: bool
 ) -> dict[tuple[Any, ...], int | KafkaError]:
@@ -102,7 +125,7 @@ def _leaders(
 
 
 BROKER = Route(_given, (*MOVING, errors.NotControllerError), moves=False)
-GROUP_COORDINATOR = Route(partial(_coordinators, 0, "DESCRIBE"), MOVING)
+GROUP_COORDINATOR = Route(_group_coordinators, MOVING)
 TRANSACTION_COORDINATOR = Route(partial(_coordinators, 1, "DESCRIBE"), MOVING)
 SHARE_COORDINATOR = Route(partial(_coordinators, 2, "CLUSTER_ACTION"), MOVING)
 LEADER = Route(
@@ -122,6 +145,9 @@ LEADER = Route(
 def of_broker(broker: int, error: KafkaError) -> KafkaError:
     """Return the error with the broker's id."""
     return type(error)(f"broker {broker}: {error}")
+
+
+LIST_GROUPS = Api("ListGroups", "listing groups", "0.9", route=BROKER, explain=of_broker)
 
 
 def of_group(group: str, error: KafkaError) -> KafkaError:

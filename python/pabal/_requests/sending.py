@@ -7,8 +7,9 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from typing import Any, Generic, NamedTuple, TypeVar
 
-from pabal import errors
+from pabal import _core, errors
 from pabal._base.arguments import INT32
+from pabal._base.read_only import refusal
 from pabal._base.record_codec import Cursor, Malformed, decode, encode_pieces
 from pabal._requests.client import Client
 from pabal._requests.results import REFUSALS, Message, Results, error_in, failed_parts
@@ -144,6 +145,9 @@ def ask(
     """
     client = client.within()
     asked = list(subjects)
+    # The core would refuse it too, but as the error of each subject, which callers may pass over.
+    if asked and client.is_read_only and not _core.only_reads(APIS[api.name][0]):
+        raise refusal(f"{api.name} ({api.feature})")
     call = _Call(client, api, asked, request, parts, split)
     for attempt in attempts(client, lambda: call.throttled_seconds):
         if call.pending:
@@ -235,8 +239,8 @@ class _Call(Generic[K]):
             return subjects
         allowed = []
         for subject in subjects:
-            if refusal := refusals.get((self._api, _resource(subject))):
-                self.results.errors[subject] = refusal.with_traceback(None)
+            if refused := refusals.get((self._api, _resource(subject))):
+                self.results.errors[subject] = refused.with_traceback(None)
             else:
                 allowed.append(subject)
         return allowed

@@ -42,6 +42,8 @@ C = TypeVar("C", bound=Closable)
 class Backend(ABC):
     """The logins, services and admin connection of a cluster: `Parts` or a `Connection`."""
 
+    is_read_only = False
+
     def __init__(self, owner: object, registry: str | RegistryClient | None = None) -> None:
         self.owner = owner  # The object that users hold.
         self.is_closed = False

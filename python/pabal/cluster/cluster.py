@@ -148,6 +148,10 @@ class Cluster(BaseCluster):
         The result has the same topics, groups, clients, programs and users. It cannot inject faults
         or control brokers. Closing it closes its clients and services, and deletes nothing.
 
+        With ``read_only=True``, nothing that it hands out can change the cluster or the registry,
+        whatever the login allows. A call that would write, create a topic, join a group or commit
+        raises `pabal.errors.PolicyViolationError`.
+
         Parameters
         ----------
         bootstrap_servers : str, list of str or Cluster
@@ -159,7 +163,7 @@ class Cluster(BaseCluster):
         timeout : str, timedelta or float
             How long the first answer may take, in seconds.
         **login
-            The settings for TLS and SASL, such as ``username`` and ``password``.
+            The settings for TLS and SASL, such as ``username`` and ``password``, and ``read_only``.
 
         Raises
         ------
@@ -171,7 +175,8 @@ class Cluster(BaseCluster):
         >>> with Cluster.connect(cluster.bootstrap_servers) as connected:
         ...     connected.create_topic("orders").write(["tea"])
         1
-        >>> cluster.topic("orders").read().values
+        >>> with Cluster.connect(cluster.bootstrap_servers, read_only=True) as production:
+        ...     production.topic("orders").read().values
         ['tea']
         """
         return ConnectedCluster(Cluster, bootstrap_servers, login, client_id, registry, timeout)

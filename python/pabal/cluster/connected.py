@@ -107,7 +107,7 @@ class ConnectedCluster(BaseCluster):
         self._connection.exit_stack(ends_block=True).__exit__(kind, error, traceback)
 
     def __repr__(self) -> str:
-        state = " closed" if self.is_closed else ""
+        state = " read-only" * self._connection.is_read_only + " closed" * self.is_closed
         return f"<pabal.Cluster connected to {self.bootstrap_servers}{state}>"
 
     def _repr_html_(self) -> str:

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 from pabal import _requests
 from pabal._base.arguments import INT32, BrokerId, id_of, text, whole
 from pabal._base.local_clusters import OWN_CLIENT_ID, Address, located
+from pabal._base.read_only import check_may_change
 from pabal._base.real_time import time_until
 from pabal._client.client_config import SECURITY, bootstrap_protocol, bootstrap_text
 from pabal._client.client_security import broker_settings, with_defaults
@@ -42,9 +43,14 @@ class Connection(Backend):
         settings: Mapping[str, object],
         registry: str | RegistryClient | None,
     ) -> None:
+        servers, given = located(address, settings)
+        self.is_read_only = bool(given.get("read_only"))
+        if self.is_read_only and registry is not None:
+            from pabal.registry_client import read_only_client  # Slow to import.
+
+            registry = read_only_client(registry)
         super().__init__(owner, registry)
         self.passwords: dict[str, str] = {}  # Of the users that were added through it.
-        servers, given = located(address, settings)
         if protocol := bootstrap_protocol(servers):  # The addresses of single brokers lack it.
             given.setdefault("security_protocol", protocol)
         self._remote = RemoteCluster(servers, given)
@@ -97,6 +103,8 @@ class Connection(Backend):
         self, user: str | None = None, library: Library = "pabal", listener: str | None = None
     ) -> dict[str, Any]:
         arguments = self.client_arguments({}, user, listener)
+        if library != "pabal":
+            check_may_change(arguments, f"handing the login to {library}, which could write,")
         try:
             login = login_of(self.bootstrap_servers, _in_effect(arguments))
         except ValueError:
@@ -104,7 +112,10 @@ class Connection(Backend):
                 raise
             names = arguments.keys() & {"bootstrap_servers", *SECURITY}
             return Settings({name: arguments[name] for name in sorted(names)})
-        return settings_for(library, login)
+        settings = settings_for(library, login)
+        if self.is_read_only:
+            settings["read_only"] = True
+        return settings
 
     def client_arguments(
         self, config: Mapping[str, object], user: str | None = None, listener: str | None = None

@@ -21,7 +21,8 @@ _FIRST_SOURCE_NODE = 2**30
 def site_of(backend: Backend) -> Site:
     """Return how a link reaches the cluster."""
     if not isinstance(backend, Parts):
-        return Site(partial(backend.client_arguments, {}), backend.client_settings)
+        arguments = partial(backend.client_arguments, {})
+        return Site(arguments, backend.client_settings, is_read_only=backend.is_read_only)
     parts = backend
 
     def settings() -> dict[str, Any]:

@@ -63,7 +63,7 @@ class Logins:
         from pabal._client.client_config import SECURITY
         from pabal._client.client_security import with_defaults
 
-        has_own_login = bool(config.keys() & SECURITY.keys())
+        has_own_login = bool(config.keys() & (SECURITY.keys() - {"read_only"}))
         if user is not None or self._keyring is None or (listener and not has_own_login):
             return with_defaults(config, self.client_settings(user, listener=listener))
         if has_own_login:

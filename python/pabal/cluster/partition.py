@@ -49,31 +49,31 @@ class Partition(PartitionState):
     _topic: _Topic
 
     def read(self, where: Filter = None, **options: Unpack[ReadOptions]) -> Rows:
-        """Like `pabal.Topic.read`."""
+        """Like `pabal.Topic.read`. With ``group=``, it commits that group's offsets."""
         return self._topic.read(where, **self._own(options))
 
     def head(self, n: int = 5, where: Filter = None, **options: Unpack[ReadOptions]) -> Rows:
-        """Like `pabal.Topic.head`."""
+        """Like `pabal.Topic.head`. With ``group=``, it commits that group's offsets."""
         return self._topic.head(n, where, **self._own(options))
 
     def tail(self, n: int = 5, where: Filter = None, **options: Unpack[ReadOptions]) -> Rows:
-        """Like `pabal.Topic.tail`."""
+        """Like `pabal.Topic.tail`. It takes no ``group=``, and commits nothing."""
         return self._topic.tail(n, where, **self._own(options))
 
     def count(self, where: Filter = None, **options: Unpack[ReadOptions]) -> int:
-        """Like `pabal.Topic.count`."""
+        """Like `pabal.Topic.count`. It only looks at ``group=``, and commits nothing."""
         return self._topic.count(where, **self._own(options))
 
     def to_polars(self, where: Filter = None, **options: Unpack[FrameOptions]) -> polars.DataFrame:
-        """Like `pabal.Topic.to_polars`."""
+        """Like `pabal.Topic.to_polars`. With ``group=``, it commits that group's offsets."""
         return self._topic.to_polars(where, **self._own(options))
 
     def to_pandas(self, where: Filter = None, **options: Unpack[FrameOptions]) -> Any:
-        """Like `pabal.Topic.to_pandas`."""
+        """Like `pabal.Topic.to_pandas`. With ``group=``, it commits that group's offsets."""
         return self._topic.to_pandas(where, **self._own(options))
 
     def to_arrow(self, where: Filter = None, **options: Unpack[FrameOptions]) -> Any:
-        """Like `pabal.Topic.to_arrow`."""
+        """Like `pabal.Topic.to_arrow`. With ``group=``, it commits that group's offsets."""
         return self._topic.to_arrow(where, **self._own(options))
 
     def _own(self, options: ReadOptions) -> dict[str, Any]:

@@ -27,6 +27,7 @@ from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import OWN_CLIENT_ID, Address
 from pabal._base.notices import warn
+from pabal._base.read_only import check_may_change
 from pabal._base.real_time import since_1970
 from pabal._requests import Client
 from pabal.cluster.partition import Partition, partition_of
@@ -323,6 +324,7 @@ class Topic(TopicHandle):
         from pabal.tables import FileOptions, Rows, write_checks, writing
         from pabal.tables.chunks import Recipe
 
+        check_may_change(self._login(options), f"writing to {self._name}")
         timestamp = either(time=time, timestamp=timestamp)
         partitions = self.describe()  # A producer would create a deleted topic again.
         if key is None and keys is None:
@@ -355,6 +357,7 @@ class Topic(TopicHandle):
         """The records up to the present end, decoded, as a list that displays as a table.
 
         They are in order of offset within a partition, and of timestamp between partitions.
+        With ``group=``, it **commits** the offsets of that group, as a consumer would.
 
         Parameters
         ----------
@@ -380,6 +383,7 @@ class Topic(TopicHandle):
         """
         from pabal.tables import Rows
 
+        self._check_may_commit(options)
         scan = self._scan(where, options)
         rows = Rows(scan.rows())
         scan.commit()
@@ -387,6 +391,8 @@ class Topic(TopicHandle):
 
     def head(self, n: int = 5, where: Filter = None, **options: Unpack[ReadOptions]) -> Rows:
         """The first ``n`` records of `read`.
+
+        With ``group=``, it **commits** the offsets of that group.
 
         Examples
         --------
@@ -402,6 +408,7 @@ class Topic(TopicHandle):
         """The last ``n`` records, the newest at the end. It reads the partitions backwards.
 
         Records with the same timestamp, such as those of one `write`, are in order of partition.
+        It takes no ``group=``, and commits nothing.
 
         Examples
         --------
@@ -419,6 +426,7 @@ class Topic(TopicHandle):
         """The number of records that `read` would return; ``len(topic)`` counts all.
 
         It fetches the records, because compaction and transactions leave offsets without one.
+        With ``group=``, it counts what that group has not read, and commits nothing.
 
         Examples
         --------
@@ -433,6 +441,7 @@ class Topic(TopicHandle):
         """The records as a frame: partition, offset, timestamp, key and a column for each field.
 
         The rows are in order of partition and offset. It needs pyarrow.
+        With ``group=``, it **commits** the offsets of that group.
 
         Parameters
         ----------
@@ -469,8 +478,8 @@ class Topic(TopicHandle):
         """Like `to_polars`, as a lazy frame, which reads only what a query needs.
 
         Its columns are fixed now, and each query reads up to the end that the topic has then.
-        It takes neither ``limit``, ``group`` nor ``positions``. If the records declare their
-        columns, only a few values are parsed for that, or with ``sample=False`` all.
+        It takes neither ``limit``, ``group`` nor ``positions``, and commits nothing. If the records
+        declare their columns, only a few values are parsed for that, or with ``sample=False`` all.
 
         Examples
         --------
@@ -498,6 +507,8 @@ class Topic(TopicHandle):
     def to_pandas(self, where: Filter = None, **options: Unpack[FrameOptions]) -> Any:
         """Like `to_polars`, as a ``pandas.DataFrame``.
 
+        With ``group=``, it **commits** the offsets of that group.
+
         Examples
         --------
         >>> _ = producer.send("orders", b'{"cups": 2}').result()
@@ -510,6 +521,8 @@ class Topic(TopicHandle):
 
     def to_arrow(self, where: Filter = None, **options: Unpack[FrameOptions]) -> Any:
         """Like `to_polars`, as a ``pyarrow.Table``.
+
+        With ``group=``, it **commits** the offsets of that group.
 
         Examples
         --------
@@ -526,6 +539,7 @@ class Topic(TopicHandle):
         """Save the table of `to_arrow` as a Parquet file, without holding it in memory.
 
         An existing file is replaced only when the new one is complete.
+        With ``group=``, it **commits** the offsets of that group.
 
         Examples
         --------
@@ -543,6 +557,8 @@ class Topic(TopicHandle):
         self, path: str | PathLike[str], where: Filter = None, **options: Unpack[FrameOptions]
     ) -> None:
         """Like `to_parquet`, as a CSV file in UTF-8 with a header line.
+
+        With ``group=``, it **commits** the offsets of that group.
 
         Raises
         ------
@@ -625,6 +641,7 @@ class Topic(TopicHandle):
         """Wait until the topic has at least ``count`` records, and return all that it has.
 
         Records from before the call count too. They are decoded and ordered as by `read`.
+        It takes no ``group=``, and commits nothing.
 
         Parameters
         ----------
@@ -673,6 +690,7 @@ class Topic(TopicHandle):
         """Wait for exactly ``count`` records, and return them. It fails if there is another one.
 
         It also waits until no transaction is open in the topic, since that may add records.
+        It takes no ``group=``, and commits nothing.
 
         Parameters
         ----------
@@ -737,8 +755,14 @@ class Topic(TopicHandle):
             if isinstance(place, timedelta):
                 options[name] = place - ahead
 
+    def _check_may_commit(self, options: ReadOptions) -> None:
+        if (group := options.get("group")) is not None:
+            action = f"reading with group={named(group)!r}, which commits its offsets,"
+            check_may_change(self._login({}), action)
+
     @contextmanager
     def _frames(self, where: Filter, options: FrameOptions) -> Iterator[FrameReader]:
+        self._check_may_commit(options)
         reader, scan = self._frame_reader(where, options)
         yield reader
         scan.commit()
@@ -759,6 +783,7 @@ class Topic(TopicHandle):
         """The newest records that match a filter of `read`, as a list with a ``report``.
 
         `pabal.search.Search` lists the other options, such as ``order``, ``start`` and ``key``.
+        It takes no ``group=``, and commits nothing.
 
         Examples
         --------
@@ -783,6 +808,8 @@ class Topic(TopicHandle):
         self, group: str | Group | None = None, *, partitions: Iterable[int] | None = None
     ) -> Picture:
         """A picture of the records in the partitions, with the positions of a group.
+
+        It only looks at ``group=``, and commits nothing.
 
         Examples
         --------
@@ -824,6 +851,7 @@ class Topic(TopicHandle):
         """
         from pabal.tables.clearing import clear
 
+        check_may_change(self._login({}), f"clearing {self._name}")
         clear(self._admin(), self._name, seconds(timeout, "timeout"))
 
     def add_partitions(

@@ -20,6 +20,7 @@ from pabal._base.duration import Duration
 from pabal._base.ending import Stage, interrupted_by_sigterm, register, unregister
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address
+from pabal._base.read_only import check_may_change
 from pabal.connect.api import ConfigError, Connector, Sink
 from pabal.connect.config import catalog, fields
 from pabal.connect.config.definition import Definition, define
@@ -113,6 +114,7 @@ class Worker(Connectors):
         self._servers: list[HttpServer] = []
         self._serves_rest = False
         try:
+            check_may_change(self._clients.client_settings, "a worker")
             self._storage.create()
         except BaseException:
             super().close()

@@ -62,7 +62,7 @@ class Console(Connected):
     'http://127.0.0.1:.../#token=...'
     """
 
-    def __init__(
+    def __init__(  # type: ignore[misc]  # read_only is also among the settings.
         self,
         bootstrap_servers: Address = "localhost:9092",
         *,
@@ -80,11 +80,13 @@ class Console(Connected):
         if is_loopback(text(host, "host")) and public_url is None:
             public_url = hub_url()
         servers, settings = located(bootstrap_servers, config)
+        if flag(read_only, "read_only"):
+            settings["read_only"] = True
         source = Source(
             {"bootstrap_servers": servers, **settings},
             cluster=cluster,
             registry=registry,
-            read_only=flag(read_only, "read_only"),
+            read_only=settings.get("read_only", False),
         )
         self._site = Site(source)
         self._views = Views(self._site)

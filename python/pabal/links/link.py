@@ -240,7 +240,7 @@ class Link(Connected):
             site = None
             if source is not None or source_config is not None:
                 servers = source or session.link(self.name)["bootstrap.servers"]
-                site = Site.of_source(servers, source_config)
+                site = self._site_at(session, servers, source_config)
             elif not changes and acls is None:
                 raise TypeError("alter() needs something to change")
             way = None if site is None else source_settings(site.link_settings())
@@ -578,7 +578,13 @@ class Link(Connected):
             raise LinkError(
                 "the source is secured: give a client's settings for it as source_config"
             )
-        return Site.of_source(settings["bootstrap.servers"], config)
+        return self._site_at(session, settings["bootstrap.servers"], config)
+
+    def _site_at(self, session: Session, servers: object, config: Mapping[str, Any] | None) -> Site:
+        """Another login does not lift ``read_only``, whichever of the two clusters has it."""
+        was_read_only = self._source is not None and self._source.is_read_only
+        is_read_only = was_read_only or session.admin.is_read_only
+        return Site.of_source(servers, config, is_read_only=is_read_only)
 
     @contextmanager
     def _source_session(

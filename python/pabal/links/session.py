@@ -79,31 +79,39 @@ class Site:
     disturb : callable, optional
         Cuts (delay None) or delays the connections of its brokers to some ports, and returns what
         ends that. Only a `pabal.Cluster` has it.
+    is_read_only : bool
+        Whether its sessions are read-only, whatever the settings say.
     """
 
     settings: Callable[[], Mapping[str, Any]]
     link_settings: Callable[[], Mapping[str, Any]]
     disturb: Callable[[str, Collection[int], float | None], Callable[[], None]] | None = None
+    is_read_only: bool = False
 
     @classmethod
-    def of_source(cls, servers: object, config: Mapping[str, Any] | None) -> Site:
+    def of_source(
+        cls, servers: object, config: Mapping[str, Any] | None, *, is_read_only: bool = False
+    ) -> Site:
         """A source at these addresses, with a client's security settings."""
         if isinstance(servers, ClusterHandle):
+            is_read_only |= "read_only" in servers.client_settings()
             config = servers.client_settings() if config is None else config
             servers = servers.bootstrap_servers
         given = {} if config is None else {**mapping_of(config, "source_config")}
         given.pop("bootstrap_servers", None)
         resolve("source_config", SECURITY, given)
+        is_read_only |= given.pop("read_only", False)
         if not given and not bootstrap_protocol(servers):
             given["security_protocol"] = "PLAINTEXT"  # The environment's login is not for it.
         given["bootstrap_servers"] = servers
-        return cls(lambda: given, lambda: given)
+        return cls(lambda: given, lambda: given, is_read_only=is_read_only)
 
     @contextmanager
     def session(self, timeout: float) -> Iterator[Session]:
         """Connect for an operation that may take ``timeout`` seconds."""
+        restriction = {"read_only": True} if self.is_read_only else {}
         with ExitStack() as stack:
-            yield Session(self.settings(), timeout, stack)
+            yield Session({**self.settings(), **restriction}, timeout, stack)
 
 
 class Session:

@@ -24,7 +24,8 @@ from pabal._base.arguments import (
     whole,
 )
 from pabal._base.duration import Duration, seconds
-from pabal._base.local_clusters import Address, located, open_queues
+from pabal._base.local_clusters import Address, is_connected_to, located, open_queues
+from pabal._base.read_only import check_may_change
 from pabal._base.real_time import backoff, monotonic, time_until
 from pabal._client.client_config import QUEUE, bootstrap_text, resolve
 from pabal._client.client_security import ClientSecurity
@@ -109,6 +110,7 @@ class QueueClient:
         # The core's limit is for a frozen interpreter. It leaves time to wait for a turn.
         longest_hold = 2 * limit + (_LONGEST_OUTAGE if self.deserializes else 0)
         options = resolve("Queue", _NAMES, config)
+        check_may_change(config, f"a queue, which joins group {self.group},")
         self.spans = spans_of(tracing, self.bootstrap, options["client_id"], self.group)
         self._call_seconds: float = options["default_api_timeout_ms"] / 1000
         shared = {name: one for name, one in config.items() if name != "allow_auto_create_topics"}
@@ -116,6 +118,7 @@ class QueueClient:
         self._security = ClientSecurity(servers, config)
         options |= {
             "credentials": self._security.credentials,
+            "reports_creation": is_connected_to(self.bootstrap),
             "group_id": group,
             "topics": self.topics,
             "longest_hold_ms": longest_hold * 1000,

@@ -17,6 +17,7 @@ from pabal import _core, errors
 from pabal._base import ending
 from pabal._base.arguments import Connected
 from pabal._base.duration import Duration, seconds
+from pabal._base.read_only import check_may_change
 from pabal._base.real_time import attempts, monotonic, time_until
 from pabal._client.client_config import bootstrap_text
 from pabal._client.client_security import ClientSecurity
@@ -431,6 +432,7 @@ def start(
     for _ in attempts(deadline, 0.1, 1.0):
         try:
             with Clients(servers, settings) as clients:
+                check_may_change(clients.given, "running a stream program")
                 defined = planner(clients, failures)
             return _started(defined, failures, servers, settings, end)
         except errors.BrokerNotAvailableError as error:
