@@ -25,6 +25,9 @@ __all__ = ["Chunk", "Feed", "Taker"]
 
 T = TypeVar("T")
 
+# How long a run that stops at the end waits before it checks that its topics exist, and again.
+_TOPIC_CHECK_SECONDS = 3.0
+
 
 class Chunk(NamedTuple):
     """Records of one partition, in order, and their average size."""
@@ -57,7 +60,7 @@ class Feed:
         self._wait = _wait_as_greenlet if greenlets.are_threads() else _core.Consumer.wait
         self._holder = Holder()
         self._is_woken = False
-        self._had_partitions_at = monotonic()
+        self._had_partitions_at = self._had_topics_at = self._topics_checked_at = monotonic()
         self.deserialized = self._core.deserialized
         self.hold = poller.hold
         self.report = self._core.outages.report
@@ -128,6 +131,11 @@ class Feed:
             self._had_partitions_at = monotonic()
             return False
         lags, paused = self._poller.lags(), set(self._core.paused()) - self._poller.held
+        unfetched = {topic for topic, index in lags.keys() - paused if lags[topic, index] is None}
+        if unfetched or not lags:
+            self._check_topics(unfetched or self._poller.subscription.named_topics())
+        else:
+            self._had_topics_at = monotonic()
         if lags:
             self._had_partitions_at = monotonic()
         elif monotonic() > self._had_partitions_at + self._poller.call_seconds:
@@ -145,7 +153,26 @@ class Feed:
         except (errors.RetriableError, errors.BrokerNotAvailableError):
             return False
         positions = {row.partition: row.offset for row in handed_out(self._core)}
-        return all(positions.get(partition, -1) >= end for partition, end in ends.items())
+        if any(positions.get(partition, -1) < end for partition, end in ends.items()):
+            return False
+        if missing := self._run(self._poller.subscription.missing_topic()):
+            self.report(f"run(until_empty=True) has left out a topic: {missing}")
+        return True
+
+    def _check_topics(self, awaited: set[str]) -> None:
+        """Wait for missing topics only as long as any call would, since they may be misspelled."""
+        if monotonic() < self._topics_checked_at + _TOPIC_CHECK_SECONDS:
+            return
+        absence = self._run(self._poller.subscription.absence(awaited))
+        self._topics_checked_at, limit = monotonic(), self._poller.call_seconds
+        if absence is None:
+            self._had_topics_at = monotonic()
+        elif monotonic() < self._had_topics_at + limit:
+            self.report(f"run(until_empty=True) waits for up to {limit:g} s: {absence}")
+        else:
+            raise errors.UnknownTopicOrPartitionError(
+                f"run(until_empty=True) has waited for {limit:g} s: {absence}"
+            )
 
     def commit_finished(self, limit: float) -> None:
         """Commit the finished records, and wait for the coordinator."""

@@ -33,7 +33,9 @@ class Subscription:
         self._has_group: bool = options["group_id"] is not None
         self._is_classic: bool = options["group_protocol"] == "classic"
         self._may_fall_back: bool = options["may_fall_back"]
-        self._creates_topics: bool = options["allow_auto_create_topics"]
+        self._creates_silently: bool = options["allow_auto_create_topics"] and not (
+            options["read_only"] or options["reports_creation"]
+        )
         self._call_seconds: float = options["default_api_timeout_ms"] / 1000
         self._match_seconds: float = options["metadata_max_age_ms"] / 1000
         self._names: list[str] = []  # With a pattern: those that matched it last.
@@ -130,7 +132,7 @@ class Subscription:
 
         The brokers create a topic when a consumer names it, and do not report that they have.
         """
-        if not self._creates_topics or self._pattern is not None:
+        if not self._creates_silently or self._pattern is not None:
             return
         if suspects := empty.intersection(self._names) - self._spell_checked:
             self._spell_checked |= suspects
@@ -150,8 +152,26 @@ class Subscription:
         existing = yield from self._existing()
         if existing is None or unassigned <= existing:
             return None
-        topic = min(unassigned - existing)
-        return f"there is no topic {topic}{did_you_mean(topic, existing)}"
+        return _no_topic(min(unassigned - existing), existing)
+
+    def absence(self, awaited: set[str]) -> Steps[str | None]:
+        """Say why there is nothing to read, if no awaited topic exists, or none has the pattern."""
+        existing = yield from self._existing()
+        if existing is None:
+            return None
+        if awaited:
+            # Internal topics are not listed.
+            if any(topic in existing or topic.startswith("__") for topic in awaited):
+                return None
+            return _no_topic(min(awaited), existing)
+        if self._pattern is None or any(map(self._may_match, existing)):
+            return None
+        return f"no topic matches {getattr(self._pattern, 'pattern', self._pattern)!r}"
+
+    def _may_match(self, topic: str) -> bool:
+        pattern = self._pattern
+        is_re2_match = isinstance(pattern, str) and _core.matches_topic_pattern(pattern, topic)
+        return is_re2_match or self.includes(topic)
 
     def _existing(self) -> Steps[set[str] | None]:
         try:
@@ -208,6 +228,10 @@ class Subscription:
         names = sorted(filter(compiled.fullmatch, (yield from answer(self._core.topics()))))
         self._next_match = monotonic() + self._match_seconds
         return names
+
+
+def _no_topic(topic: str, existing: set[str]) -> str:
+    return f"there is no topic {topic}{did_you_mean(topic, existing)}"
 
 
 def _for_brokers(pattern: str | re.Pattern[str]) -> str:
