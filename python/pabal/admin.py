@@ -318,7 +318,7 @@ class Admin:
             warnings.warn(loss, RuntimeWarning, stacklevel=2)
 
     def list_topics(self, *, internal: bool = False, timeout: Duration | None = None) -> list[str]:
-        """Return the names of all topics; with ``internal``, also of the cluster's own.
+        """Return the topics that this login may see; with ``internal``, also the cluster's own.
 
         Examples
         --------
@@ -545,7 +545,7 @@ class Admin:
         return {partition: starts[partition] for partition in offsets}
 
     def list_groups(self, *, timeout: Duration | None = None) -> list[GroupListing]:
-        """Return all groups of the cluster.
+        """Return the groups that this login may see.
 
         Warns
         -----

@@ -14,7 +14,7 @@ from pabal._requests.results import Message
 from pabal._requests.sending import Api, send
 from pabal.acls import UNKNOWN, WORDS, Acl, AclFilter, principal_of
 from pabal.descriptions import DelegationToken, Quota
-from pabal.errors import ResourceNotFoundError
+from pabal.errors import KafkaError, ResourceNotFoundError, SecurityDisabledError
 
 # The number of each mechanism in the protocol, and its hash function.
 MECHANISMS = {"SCRAM-SHA-256": (1, "sha256"), "SCRAM-SHA-512": (2, "sha512")}
@@ -61,6 +61,15 @@ def describe_acls(client: Client, matching: Acl | AclFilter | None) -> list[Acl]
     request = _acl_filter(AclFilter() if matching is None else matching)
     resources = send(client, _DESCRIBE_ACLS, request)["resources"]
     return sorted(acl_of(resource | one) for resource in resources for one in resource["acls"])
+
+
+def may_hide(client: Client) -> bool:
+    """Return whether lists may lack topics and groups: an authorizer omits them without a word."""
+    try:
+        describe_acls(client, AclFilter(resource_type="cluster"))
+    except KafkaError as error:
+        return not isinstance(error, SecurityDisabledError)
+    return True
 
 
 def delete_acls(client: Client, matching: Acl | AclFilter | Iterable[Acl | AclFilter]) -> list[Acl]:

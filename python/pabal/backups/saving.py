@@ -86,9 +86,12 @@ def _add_contents(manifest: Manifest, source: Source, copies: LogCopies) -> Mani
             source.refresh()
             unmatched = source.selection.unmatched(source.selected)
             if unmatched and not any(map(source.selection.names_topic, source.selected)):
-                raise BackupError(f"no topic of the cluster matches {names_of(unmatched)}")
+                raise BackupError(
+                    f"no topic of the cluster matches {names_of(unmatched)}, of those that this "
+                    "user may see"
+                )
             if source.selection.excludes and not source.selected:
-                raise BackupError("all topics of the cluster are excluded")
+                raise BackupError("all topics that this user may see are excluded")
             settings = _topic_settings(source)
             copies.follow_metadata(_starts(source, settings, since))
             copies.catch_up(_tombstone_seconds(settings))
@@ -245,6 +248,8 @@ def _add_access(manifest: Manifest, source: Source) -> None:
     manifest.acls.extend(map(asdict, read("ACLs", security.describe_acls)))
     for quota in read("quotas", security.describe_quotas):
         manifest.quotas.append(SavedQuota(quota.entity, quota.limits))
+    if security.may_hide(source.client):
+        manifest.remarks.notes.append("only the topics and groups that this user may see are saved")
     tokens = read("delegation tokens", security.describe_tokens)
     changed = _readable(manifest, "the settings of brokers", _broker_settings, source)
     for what, names in (

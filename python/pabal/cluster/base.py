@@ -381,7 +381,7 @@ class BaseCluster(Connected):
         return self._topic(described.name, described.id)
 
     def topics(self) -> dict[str, Topic]:
-        """All topics by name, except for internal ones."""
+        """The topics that this login may see, by name, except for internal ones."""
         listing = self._backend.admin().topic_ids().items()
         return {name: self._topic(name, topic_id) for name, topic_id in listing}
 
@@ -399,7 +399,7 @@ class BaseCluster(Connected):
         return group_of(self._backend.admin, group_id)
 
     def groups(self) -> dict[str, Group]:
-        """All groups by id."""
+        """The groups that this login may see, by id."""
         listed = _requests.groups.list_all(self._backend.admin())
         return {one.id: self.group(one.id) for one in listed}
 

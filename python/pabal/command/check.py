@@ -39,14 +39,20 @@ def _check(options: Namespace) -> int:
 
 
 def _check_health(options: Namespace, wait: float) -> int:
+    from pabal._requests.security import may_hide
+    from pabal.admin import client_of
+    from pabal.health.finding import SCOPE
     from pabal.health.findings import check_cluster
 
     with administrator(options) as admin:
         findings = check_cluster(admin, wait)
+        is_partial = not options.json and may_hide(client_of(admin).within(wait))
     if options.json:
         print_json([one._asdict() for one in findings])
     else:
         print_findings(findings)
         if not exit_status(findings, strict=True):
             print("Nothing needs attention.")
+        if is_partial:
+            print(SCOPE)
     return exit_status(findings, strict=options.strict)

@@ -10,12 +10,22 @@ from pabal._base.plurals import counted
 from pabal.descriptions import TopicPartition
 from pabal.health.internal_names import internal_among
 
-__all__ = ["SEVERITIES", "Finding", "Severity", "named", "partitions_text", "summed", "unchecked"]
+__all__ = [
+    "SCOPE",
+    "SEVERITIES",
+    "Finding",
+    "Severity",
+    "named",
+    "partitions_text",
+    "summed",
+    "unchecked",
+]
 
 Severity = Literal["problem", "warning", "unchecked", "note"]
 Kind = Literal["broker", "topic", "group", "transaction", "link", "quorum", "cluster"]
 
 SEVERITIES: tuple[Severity, ...] = ("problem", "warning", "unchecked", "note")
+SCOPE = "Only the topics and groups that this user may see were checked."
 _NAMED = 3
 
 

@@ -92,6 +92,10 @@ class Coverage:
                 yield Problem(f"topic {name}: the copy was deleted here; resume it, or exclude it")
         if self.inventory.as_of is None:
             return
+        access = self.inventory.access
+        has_authorizer = access.acls is not None or "ACLs" in access.unknown
+        if has_authorizer:
+            yield Note("the link covers only the topics and groups that its user may see")
         pattern = self.settings.get("topics") or ""
         own = self.found.topics_of(self.link, (*COPY_STATES, *MOVED_STATES))
         if own or any(map(self._is_wanted, self.inventory.topics)):
@@ -102,7 +106,7 @@ class Coverage:
             yield Problem(
                 f"no topic of the source matches {pattern!r}{but}; it has {listed(others, ', ')}"
             )
-        elif self.inventory.access.acls is None and "ACLs" not in self.inventory.access.unknown:
+        elif not has_authorizer:
             yield Note("the source has no topics yet")
         else:
             yield Problem("the source has no topics, or none that the link's user may describe")

@@ -209,7 +209,9 @@ def promote(
     found = await_sync(session, link, chosen)
     began = monotonic()
     if not found.topics_of(link, (*COPY_STATES, *MOVED_STATES)):
-        raise LinkError(f"link {link} has no copies: no topic of the source matches its patterns")
+        raise LinkError(
+            f"link {link} has no copies: no topic that its user may see matches its patterns"
+        )
     with ExitStack() as seals:
         if writers_stopped or source is None:
             found = check_quiet(session, link, chosen, found)

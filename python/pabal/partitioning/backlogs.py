@@ -11,6 +11,7 @@ from pabal import _requests
 from pabal._client.partitioners import partitions_for
 from pabal._client.placement import Rule
 from pabal._requests import Client
+from pabal.errors import GroupAuthorizationFailedError
 from pabal.partitioning.key_counts import key_text
 from pabal.partitioning.sampling import newest_share
 from pabal.tables.options import ReadOptions
@@ -103,10 +104,16 @@ def positions_of(client: Client, scan: Scan) -> dict[str, dict[int, int]]:
     topic, ranges = scan.topic, scan.ranges
     # A share group has no order to lose.
     groups = [group for group in _requests.groups.list_all(client) if group.type != "share"]
-    commits = _requests.group_offsets.read_each(client, [group.id for group in groups])
+    results = _requests.group_offsets.committed_of_each(client, [group.id for group in groups])
+    # The right to describe the cluster lists all groups, also those that this user may not see.
+    commits = results.all(GroupAuthorizationFailedError)
     positions = {}
-    for group in groups:
-        own = {index: at for (name, index), at in commits[group.id].items() if name == topic}
+    for group in (group for group in groups if group.id in commits):
+        own = {
+            index: commit.offset
+            for (name, index), commit in commits[group.id].items()
+            if name == topic and commit.offset >= 0
+        }
         if own or (group.state != "Empty" and _is_assigned(client, group.id, topic)):
             positions[group.id] = {
                 index: max(span.start, own.get(index, 0)) for index, span in ranges.items()

@@ -59,6 +59,7 @@ class Examination:
         The keys that would get another partition than they get now.
     backlogs : tuple of Backlog
         For each group that reads the topic, the unread records that newer ones could overtake.
+        Brokers leave out the groups that this user may not describe.
     hot_keys : dict of bytes to dict
         Like `split_keys`, the keys that alone have more than a partition's even share.
     """
@@ -140,11 +141,12 @@ class Examination:
             if backlog.records or not backlog.is_exact
         ]
         if not rows:
-            return [moves, "No group has unread records of these keys now."]
+            return [moves, "No group that this user may see has unread records of these keys now."]
         return [
             moves,
             "To keep their order, stop the producers and let these groups catch up first:",
             text_table(("group", "unread records that move", "with keys such as"), rows),
+            "Only the groups that this user may see were checked.",
         ]
 
 

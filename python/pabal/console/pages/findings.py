@@ -11,7 +11,7 @@ from pabal.console.markup.parts import Tone, badge, duration_text, link, muted
 from pabal.console.page_request import Visit, address
 from pabal.console.readings import subjects
 from pabal.console.watch import Seen
-from pabal.health.finding import Finding, unchecked
+from pabal.health.finding import SCOPE, Finding, unchecked
 from pabal.health.findings import findings_of
 
 __all__ = ["OLD_SECONDS", "finding_list", "findings_panel"]
@@ -62,6 +62,7 @@ def _findings(visit: Visit) -> Child:
     return [
         head,
         bool(notes) and finding_list(notes),
+        muted(f"{SCOPE} "),
         pending and muted(f"Still checking {pending}…"),
         age > OLD_SECONDS and muted(f" The oldest check was {duration_text(age)} ago."),
         bool(skipped) and tag("details", tag("summary", summary), finding_list(skipped)),

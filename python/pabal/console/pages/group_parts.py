@@ -203,7 +203,13 @@ def groups_of_topic(visit: Visit, topic: str) -> Element:
         columns = group_columns(visit, groups, topic)
         return [
             incomplete(groups),
-            table(visit, "groups", readers, columns, if_empty="No group reads this topic."),
+            table(
+                visit,
+                "groups",
+                readers,
+                columns,
+                if_empty="No group that this user may see reads this topic.",
+            ),
             legend(lags.values()),
             lag_charts(histories) if any(histories.values()) else None,
         ]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pabal._client.placement import Rule
 from pabal.admin import client_of
 from pabal.console.markup.elements import Child
-from pabal.console.markup.parts import empty, link, notice
+from pabal.console.markup.parts import empty, link, muted, notice
 from pabal.console.markup.tables import Column, table
 from pabal.console.page_request import Visit, address
 from pabal.console.pages.key_parts import Asked
@@ -48,7 +48,8 @@ def at_risk(visit: Visit, asked: Asked, after: Rule) -> Child:
         return empty("Reading the groups…")
     behind = [backlog for backlog in seen.value if backlog.records or not backlog.is_exact]
     if not behind:
-        return notice("good", "No group has unread records of the keys that move.")
+        words = "No group that this user may see has unread records of the keys that move."
+        return notice("good", words)
     columns: list[Column[Backlog]] = [
         Column("Group", cell=lambda row: link(row.group, address("groups", row.group))),
         Column("Keys such as", cell=lambda row: ", ".join(row.keys)),
@@ -57,4 +58,5 @@ def at_risk(visit: Visit, asked: Asked, after: Rule) -> Child:
     return [
         notice("warn", "To keep the order, stop the producers and let these groups catch up."),
         table(visit, "groups at risk", behind, columns, if_empty=None),
+        muted("Only the groups that this user may see were checked."),
     ]

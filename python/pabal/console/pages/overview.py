@@ -59,7 +59,7 @@ def _cluster(visit: Visit) -> Child:
         counts["Writes"] = writes.show(rate_text)
     traffic = partial(_traffic, visit, layout)
     drawn = picture(layout, out, buttons, traffic, with_internal="internal" in visit.query)
-    none = None if layout.topics else empty("There are no topics yet.")
+    none = None if layout.topics else empty("There are no topics that this user may see.")
     return [figures(counts), active_faults(visit), drawn, none]
 
 

@@ -74,7 +74,9 @@ def _open(visit: Visit) -> Child:
             "transactions",
             known.open,
             columns,
-            if_empty="No open transaction was found." if known.unknown else "None is open.",
+            if_empty="No open transaction was found."
+            if known.unknown
+            else "None is open. That covers the ids and topics that this user may see.",
         ),
         any(one.description is None for one in known.open) and muted(unlisted),
     ]

@@ -1,0 +1,60 @@
+"""A statement about all groups or topics says that it is about those that the login may see."""
+
+import pytest
+
+import pabal
+from console.viewer import Viewer
+from pabal import explore
+from pabal.command.cli import main
+
+
+@pytest.fixture(scope="module")
+def owner():
+    with pabal.Cluster(security=pabal.Security(users=["reader", "monitor"])) as cluster:
+        cluster.create_topic("orders", 3).write([{"id": n} for n in range(30)], key="id")
+        cluster.create_topic("salaries")
+        cluster.group("billing").reset("orders", to="earliest")
+        for user in ("reader", "monitor"):
+            cluster.allow(user, "read", "describe_configs", topic="orders")
+        cluster.allow("monitor", "describe", cluster=True)  # It lists groups that it cannot read.
+        yield cluster
+
+
+@pytest.fixture
+def limited(owner):
+    with pabal.Cluster.connect(**owner.client_settings("reader"), read_only=True) as cluster:
+        yield cluster
+
+
+@pytest.mark.parametrize("user", ["reader", "monitor"])
+def test_an_examination(owner, user):
+    with pabal.Cluster.connect(**owner.client_settings(user)) as cluster:
+        found = explore.examine(cluster.topic("orders"), partitions=6)
+    assert "No group that this user may see has unread records" in str(found)
+
+
+def test_the_check(owner, capsys):
+    login = str(owner.client_properties("reader"))
+    main(["cluster", "check", "-b", owner.bootstrap_servers, "--command-config", login])
+    assert "Only the topics and groups that this user may see" in capsys.readouterr().out
+
+
+def test_the_console(limited):
+    viewer = Viewer(limited.console())
+    viewer.page("#/", "Only the topics and groups that this user may see")
+    viewer.page("#/topics/orders", "No group that this user may see")
+
+
+@pytest.mark.filterwarnings("ignore::RuntimeWarning")
+def test_a_backup(limited, tmp_path):
+    report = pabal.backup(limited, tmp_path)
+    assert (report.topics, report.groups) == (("orders",), ())
+    assert "only the topics and groups that this user may see are saved" in report.notes
+
+
+@pytest.mark.filterwarnings("ignore::RuntimeWarning")
+def test_a_link(limited):
+    with pabal.Cluster() as tokyo:
+        link = tokyo.link(limited, groups=".*")
+        for report in (link.status(patience=30), link.verify(), link.fail_over(dry_run=True)):
+            assert "only the topics and groups that its user may see" in str(report)
