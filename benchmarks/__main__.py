@@ -16,7 +16,7 @@ TABLES = (
     *("start", "data_path", "replication", "latency", "durability", "partitions"),
     *("many_leaders", "failover", "groups", "group_scale", "clients", "simulator"),
     *("security", "lake", "change_capture", "verify", "faults", "waits", "balancing"),
-    *("services", "roll"),
+    *("services", "roll", "replacing"),
 )
 # Modules with a function run(options) that prints a table.
 TABLES_WITH_OPTIONS = {
