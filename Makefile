@@ -54,7 +54,7 @@ SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
     sanitize-build check-all check-compilers check-wheels check-aarch64 check-databases check-seeds \
     check-faults check-exhaustive check-macos check-shop check-reports check-bare bench bench-short \
     bench-summary check-buckets lab sdist dist image check-image micromamba clean test-released \
-    image-libraries check-engines check-passage check-kubernetes
+    image-libraries check-engines check-passage check-kubernetes promtool
 
 demo: $(VENV)/.demo $(PRODUCT)
 	$(BIN)/pabal demo
@@ -70,7 +70,8 @@ test: $(VENV)/.test-short $(PRODUCT)
 
 # SUITE=long leaves out the tests of `make test`.
 test-all: SUITE = all
-test-all: databases browser $(VENV)/.test build/.tests
+test-all: export PATH := $(PATH):$(CURDIR)/build/promtool/usr/bin
+test-all: databases browser promtool $(VENV)/.test build/.tests
 	$(CTEST) build/release -LE exhaustive
 	$(PYTEST) --suite=$(SUITE) $(PYTEST_FLAGS)
 
@@ -257,6 +258,13 @@ databases: build/.system
 browser: build/.system
 	@sh cmake/system_packages.sh --packages chromium || \
 	    echo "pabal: going on; the tests of the console that need Chromium will be SKIPPED" >&2
+
+# Debian 12 has it in a package that would start a server, so the package is only unpacked.
+promtool: build/.system
+	@command -v promtool >/dev/null || (mkdir -p build/promtool && cd build/promtool && \
+	    (apt-get download -qq promtool || apt-get download -qq prometheus) && \
+	    dpkg -x *.deb .) 2>/dev/null || \
+	    echo "pabal: going on; the tests of the alerts that need promtool will be SKIPPED" >&2
 
 micromamba:
 	@command -v micromamba >/dev/null || \
