@@ -25,16 +25,22 @@ Sends* last_sends = nullptr;
 // The end of a callback wakes no thread, so a wait for it polls.
 constexpr Duration callback_pause = Duration::milliseconds(1);
 
-// Returns true if it is known which errors of the delivery have reached the program's callbacks.
-bool is_settled(const client::Delivery& delivery) {
-    return delivery.done.load(std::memory_order_acquire) &&
-           (delivery.open_callback_count == 0 || !delivery.has_failures());
+// Returns true if it is known which errors of these records reach the program's callbacks.
+bool is_settled(const embedded::BulkDelivery::Run& run) {
+    const client::Delivery& delivery = *run.delivery;
+    if (!delivery.done.load(std::memory_order_acquire)) return false;
+    if (delivery.open_callback_count == 0 || !delivery.has_failures()) return true;
+    for (std::uint32_t index = run.first; index < run.first + run.count; ++index) {
+        if (delivery.outcome(index).error && !delivery.was_raised(index)) return false;
+    }
+    return true;
 }
 
-bool wait_until_settled(const client::Delivery& delivery, Instant deadline) {
+bool wait_until_settled(const embedded::BulkDelivery::Run& run, Instant deadline) {
+    const client::Delivery& delivery = *run.delivery;
     if (!in_time(embedded::wait_for(delivery, deadline, block_until_change))) return false;
     client::RecordAccumulator& records = *delivery.accumulator;
-    while (!is_settled(delivery)) {
+    while (!is_settled(run)) {
         if (embedded::Producer::now() >= deadline) return false;
         const std::uint64_t seen = records.changes(records.lock());
         if (!block_until_change(records, seen, callback_pause)) throw py::error_already_set();
@@ -46,14 +52,14 @@ bool wait_until_settled(const client::Delivery& delivery, Instant deadline) {
 
 bool Sends::wait(Instant deadline, std::size_t count) {
     // A copy, because other threads may add records during the wait.
-    std::vector<std::shared_ptr<client::Delivery>> pending;
+    std::vector<embedded::BulkDelivery::Run> pending;
     for (const auto& run : records_.runs()) {
-        if (run.position >= count || is_settled(*run.delivery)) continue;
+        if (run.position >= count || is_settled(run)) continue;
         embedded::hurry(*run.delivery);
-        pending.push_back(run.delivery);
+        pending.push_back(run);
     }
-    for (const auto& delivery : pending) {
-        if (!wait_until_settled(*delivery, deadline)) return false;
+    for (const auto& run : pending) {
+        if (!wait_until_settled(run, deadline)) return false;
     }
     awaited_count_ = std::max(awaited_count_, count);
     return true;
@@ -81,7 +87,7 @@ void Sends::sweep(std::size_t kept_count) {
         const client::Delivery& delivery = *run.delivery;
         if (!delivery.done.load(std::memory_order_acquire)) return false;
         if (!delivery.has_failures()) return true;
-        if (run.position >= awaited_count_ && !is_settled(delivery)) return false;
+        if (run.position >= awaited_count_ && !is_settled(run)) return false;
         if (kept_count > 0) {
             --kept_count;
             return false;

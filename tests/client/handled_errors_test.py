@@ -134,6 +134,18 @@ def test_a_commit_waits_for_the_callback_of_a_failed_send(cluster, orders, bills
         producer.close()
 
 
+def test_a_callback_that_has_asked_holds_up_no_commit(cluster, orders, bills):
+    is_closed, producer = threading.Event(), cluster.producer(linger_ms=3_600_000)
+    with cluster.consumer(orders, group=orders) as consumer:
+        next(consumer.read())
+        sent = producer.send(bills, LARGE)
+        sent.add_done_callback(lambda done: done.exception() and is_closed.wait(PATIENCE))
+    is_closed.set()
+    assert committed(cluster, orders) == 1
+    with pytest.raises(MessageTooLargeError):
+        producer.close()
+
+
 def test_an_error_that_ends_the_work_is_not_handled(cluster, orders, bills):
     consumer = cluster.consumer(orders, group=orders, auto_commit_interval_ms=3_600_000)
     with pytest.raises(MessageTooLargeError), consumer, cluster.producer() as producer:
