@@ -177,11 +177,21 @@ def test_a_commit_waits_for_a_renewal_under_way(cluster, way):
 
 def test_a_recent_commit_is_not_repeated_and_an_observer_commits_nothing(cluster):
     with reader(cluster, is_member=False) as observer:
-        assert observer.committed(FIRST).offset == 0
+        assert len(read(observer, 6)) == 6
+        observer.assign([FIRST])
     with reader(cluster) as consumer:
         assert len(read(consumer, 6)) == 6
         consumer.commit()
     assert len(cluster.requests("OffsetCommit")) == 1
+
+
+def test_renewals_that_keep_failing_are_reported(cluster, caplog):
+    with reader(cluster) as consumer:
+        assert len(read(consumer, 6)) == 6
+        cluster.fail("OffsetCommit", error="GroupAuthorizationFailed", times=3)
+        for count in (0, 0, 1):
+            pass_time(cluster, consumer, 1)
+            assert caplog.text.count("cannot be renewed") == count
 
 
 def test_offsets_that_expired_under_a_reader_return(cluster):

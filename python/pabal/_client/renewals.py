@@ -26,6 +26,7 @@ _INTERVAL_SECONDS = 120.0
 _FRESH_SECONDS = 10.0  # So recent a commit is not repeated.
 # Kafka's default retention. An offset that is gone sooner was deleted on purpose.
 _RETENTION_SECONDS = 7 * 86_400.0
+_FAILURES_TO_WARN = 3  # In a row. A single one is normal during a rebalance.
 
 
 class _Renewal(NamedTuple):
@@ -47,6 +48,8 @@ class Renewals:
         self._timeout = timeout
         self._has_group = has_group
         self._has_polled = False
+        self._has_joined = False
+        self._failure_count = 0
         self._first = self._next = _now() + _INTERVAL_SECONDS
         self._lock = threading.RLock()
         self._committed_at: dict[Partition, float] = {}
@@ -67,6 +70,7 @@ class Renewals:
 
     def note_assignment(self) -> None:
         """Make up for a renewal that has come while the consumer lacked its partitions."""
+        self._has_joined = True
         self._next = self._first
 
     def note_commit(self, partitions: Iterable[Partition]) -> None:
@@ -77,6 +81,8 @@ class Renewals:
         """Renew the offsets of partitions that the consumer gives up, and wait briefly."""
         if not (self._has_group and self._has_polled and (partitions or self.unassigned)):
             return
+        if not (self._is_owner() or _now() >= self._first):
+            return  # A brief look at another program's group writes nothing.
         deadline = monotonic() + min(limit, ending.BRIEF)
         while (left := time_until(deadline)) and not self._begin(partitions):
             yield min(left, LONGEST_WAIT)
@@ -99,6 +105,9 @@ class Renewals:
         finally:
             with self._lock:
                 self._transaction_count -= 1
+
+    def _is_owner(self) -> bool:
+        return self._has_joined or bool(self._committed_at)
 
     def _begin(self, partitions: Iterable[Partition]) -> bool:
         """Return False if the renewal has to wait for another one, or for a transaction."""
@@ -124,8 +133,12 @@ class Renewals:
             try:
                 renewal.call.result()
             except errors.KafkaError as error:  # The next renewal tries again.
-                logging.getLogger("pabal.client").info("offsets were not renewed: %s", error)
+                self._failure_count += 1
+                if self._failure_count % _FAILURES_TO_WARN == 0 and self._is_owner():
+                    message = "offsets of quiet partitions cannot be renewed, and may expire: %s"
+                    logging.getLogger("pabal").warning(message, error)
             else:
+                self._failure_count = 0
                 for partition in renewal.partitions:
                     committed_at = self._committed_at.get(partition, renewal.began_at)
                     self._committed_at[partition] = max(committed_at, renewal.began_at)
