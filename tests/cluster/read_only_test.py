@@ -316,6 +316,8 @@ def test_a_link_changes_neither_cluster():
                 change()
         with refused():
             link.promote(source_config={"security_protocol": "PLAINTEXT"})
+        with refused():
+            tokyo.links()["source"].promote()
         assert state_of(seoul) == before
         assert tokyo.topic("orders").config["pabal.link.state"] == "copying"
 

@@ -27,16 +27,17 @@ def limited(owner):
 
 
 @pytest.mark.parametrize("user", ["reader", "monitor"])
-def test_an_examination(owner, user):
+def test_an_examination(owner, user, caplog):
     with pabal.Cluster.connect(**owner.client_settings(user)) as cluster:
         found = explore.examine(cluster.topic("orders"), partitions=6)
     assert "No group that this user may see has unread records" in str(found)
+    assert ("may not describe them: billing" in caplog.text) == (user == "monitor")
 
 
 def test_the_check(owner, capsys):
     login = str(owner.client_properties("reader"))
     main(["cluster", "check", "-b", owner.bootstrap_servers, "--command-config", login])
-    assert "Only the topics and groups that this user may see" in capsys.readouterr().out
+    assert "Only the topics and groups that this user may see" in capsys.readouterr().err
 
 
 def test_the_console(limited):

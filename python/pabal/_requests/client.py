@@ -39,6 +39,8 @@ class Client:
     ----------
     versions : dict
         The version that was last used for each broker and API.
+    proven_topics : set of str
+        The internal topics that a read-only client knows to exist.
     silent : dict of int to KafkaError, or None
         In a view without retries, the brokers that have failed to answer.
     refusals : dict or None
@@ -65,6 +67,7 @@ class Client:
         self._client_id, self._credentials = client_id, credentials
         self.timeout = timeout
         self.versions: dict[tuple[int, str], int] = {}
+        self.proven_topics: set[str] = set()
         self.silent: dict[int, KafkaError] | None = None
         self.refusals: Refusals | None = None
         self.is_patient = self.is_unattended = False

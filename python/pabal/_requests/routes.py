@@ -88,11 +88,11 @@ def _group_coordinators(
     client: Client, groups: Collection[str], is_retry: bool
 ) -> Mapping[str, int | KafkaError]:
     """FindCoordinator creates `OFFSETS_TOPIC`, so a read-only client first needs proof of that."""
-    if client.is_read_only and groups:
+    if client.is_read_only and groups and OFFSETS_TOPIC not in client.proven_topics:
         _, _, brokers, [(code, *_)] = client.metadata([OFFSETS_TOPIC])
         if code == errors.UnknownTopicOrPartitionError.code:
             return {group: of_group(group, errors.GroupIdNotFoundError()) for group in groups}
-        if code == errors.TopicAuthorizationFailedError.code:
+        if code:  # This user may not describe the topic, but any group proves it.
             lists = ask(client, LIST_GROUPS, [broker for broker, *_ in brokers], lambda _: {})
             if not any(response["groups"] for response in lists.found.values()):
                 lists.all()
@@ -101,6 +101,7 @@ def _group_coordinators(
                     group: unseen(f"there is no group {group} that this user may see")
                     for group in groups
                 }
+        client.proven_topics.add(OFFSETS_TOPIC)
     return _coordinators(0, "DESCRIBE", client, groups, is_retry)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from argparse import Namespace
 
 from pabal.command.connection import administrator
@@ -46,13 +47,13 @@ def _check_health(options: Namespace, wait: float) -> int:
 
     with administrator(options) as admin:
         findings = check_cluster(admin, wait)
-        is_partial = not options.json and may_hide(client_of(admin).within(wait))
+        is_partial = may_hide(client_of(admin).within(wait))
     if options.json:
         print_json([one._asdict() for one in findings])
     else:
         print_findings(findings)
         if not exit_status(findings, strict=True):
             print("Nothing needs attention.")
-        if is_partial:
-            print(SCOPE)
+    if is_partial:
+        print(SCOPE, file=sys.stderr)
     return exit_status(findings, strict=options.strict)

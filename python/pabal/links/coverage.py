@@ -81,7 +81,7 @@ class Coverage:
         remarks += self.of_groups(is_switching=False)
         if self.inventory.as_of and (self._expected or self._contested):
             remarks += self.access().remarks()
-        return remarks
+        return [*remarks, *self.of_scope()]
 
     def of_topics(self) -> Iterator[Remark]:
         """The topics that the link should copy by its pattern, but does not."""
@@ -92,10 +92,6 @@ class Coverage:
                 yield Problem(f"topic {name}: the copy was deleted here; resume it, or exclude it")
         if self.inventory.as_of is None:
             return
-        access = self.inventory.access
-        has_authorizer = access.acls is not None or "ACLs" in access.unknown
-        if has_authorizer:
-            yield Note("the link covers only the topics and groups that its user may see")
         pattern = self.settings.get("topics") or ""
         own = self.found.topics_of(self.link, (*COPY_STATES, *MOVED_STATES))
         if own or any(map(self._is_wanted, self.inventory.topics)):
@@ -106,10 +102,20 @@ class Coverage:
             yield Problem(
                 f"no topic of the source matches {pattern!r}{but}; it has {listed(others, ', ')}"
             )
-        elif not has_authorizer:
+        elif not self._may_hide:
             yield Note("the source has no topics yet")
         else:
             yield Problem("the source has no topics, or none that the link's user may describe")
+
+    @property
+    def _may_hide(self) -> bool:
+        access = self.inventory.access
+        return access.acls is not None or "ACLs" in access.unknown
+
+    def of_scope(self) -> Iterator[Remark]:
+        """The source's authorizer leaves topics and groups out of its lists without a word."""
+        if self.inventory.as_of and self._may_hide:
+            yield Note("the link covers only the topics and groups that its user may see")
 
     def _is_wanted(self, topic: str) -> bool:
         is_named, is_excluded = (

@@ -44,6 +44,7 @@ def _of_topics_and_groups(switch: Switch, coverage: Coverage) -> Iterator[Remark
     yield from coverage.of_groups(is_switching=True)
     if not switch.is_planned and (groups := coverage.copied_groups()):
         yield Note(f"{named('group', groups)} may read again what was read since the last copy")
+    yield from coverage.of_scope()
 
 
 def _of_access(switch: Switch, coverage: Coverage) -> Iterator[Remark]:

@@ -64,6 +64,8 @@ _PATIENCE = 1.0
 _PROBE_SECONDS = 3.0
 
 _log = logging.getLogger("pabal")
+# Whether this process made a link from a read-only connection, by its cluster's id and its name.
+_has_read_only_source: dict[tuple[str, str], bool] = {}
 
 
 def create_link(
@@ -91,6 +93,7 @@ def create_link(
         if acls is not None:
             _choose_acls(session, name, follows=flag(acls, "acls"))
         session.alter_link(name, {"cluster.id": found.sources(name)[0].text("cluster.id")})
+        _has_read_only_source[session.cluster_id, name] = source.is_read_only
     return Link(name, home, source)
 
 
@@ -583,6 +586,7 @@ class Link(Connected):
     def _site_at(self, session: Session, servers: object, config: Mapping[str, Any] | None) -> Site:
         """Another login does not lift ``read_only``, whichever of the two clusters has it."""
         was_read_only = self._source is not None and self._source.is_read_only
+        was_read_only |= _has_read_only_source.get((session.cluster_id, self.name), False)
         is_read_only = was_read_only or session.admin.is_read_only
         return Site.of_source(servers, config, is_read_only=is_read_only)
 

@@ -8,6 +8,7 @@ from contextlib import closing
 from typing import NamedTuple
 
 from pabal import _requests
+from pabal._base.notices import log_once
 from pabal._client.partitioners import partitions_for
 from pabal._client.placement import Rule
 from pabal._requests import Client
@@ -107,6 +108,8 @@ def positions_of(client: Client, scan: Scan) -> dict[str, dict[int, int]]:
     results = _requests.group_offsets.committed_of_each(client, [group.id for group in groups])
     # The right to describe the cluster lists all groups, also those that this user may not see.
     commits = results.all(GroupAuthorizationFailedError)
+    if hidden := ", ".join(sorted(results.errors)):
+        log_once(f"these groups are not checked, because this user may not describe them: {hidden}")
     positions = {}
     for group in (group for group in groups if group.id in commits):
         own = {
