@@ -174,7 +174,7 @@ def call_every_method(owner, other, folder, unsupported=()):
 
 
 def test_no_method_sends_a_request_that_changes_something(cluster, tmp_path):
-    with pabal.Cluster(security=pabal.Security()) as owner:
+    with pabal.Cluster(security=pabal.Security(tls=False)) as owner:
         call_every_method(owner, cluster, tmp_path)
         sent = set(owner.requests(client_id="notebook").names)
     assert {"Fetch", "OffsetFetch", "DescribeAcls"} <= sent
@@ -211,7 +211,7 @@ def look_at_groups_before_the_first(owner, folder):
 
 
 def test_no_internal_topic_is_created(tmp_path):
-    with pabal.Cluster(security=pabal.Security(users=["alice"])) as owner:
+    with pabal.Cluster(security=pabal.Security(tls=False, users=["alice"])) as owner:
         look_at_groups_before_the_first(owner, tmp_path)
         owner.allow("alice", "consume", topic="tips", group="billing")
         before = state_of(owner)

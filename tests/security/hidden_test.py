@@ -10,7 +10,7 @@ from pabal.command.cli import main
 
 @pytest.fixture(scope="module")
 def owner():
-    with pabal.Cluster(security=pabal.Security(users=["reader", "monitor"])) as cluster:
+    with pabal.Cluster(security=pabal.Security(tls=False, users=["reader", "monitor"])) as cluster:
         cluster.create_topic("orders", 3).write([{"id": n} for n in range(30)], key="id")
         cluster.create_topic("salaries")
         cluster.group("billing").reset("orders", to="earliest")
