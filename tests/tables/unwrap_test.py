@@ -7,6 +7,7 @@ from datetime import date, datetime
 
 import pytest
 
+from pabal._base.notices import log_once
 from pabal.registry_client import RegistryClient
 from pabal.rows.unwrapping import Unwrapper
 from pabal.serializers import SerializationError
@@ -28,7 +29,7 @@ def with_schema(schema, value):
 
 
 def change(operation, **row):
-    return {"before": None, "after": row or None, "source": {}, "op": operation}
+    return {"before": None, "after": row or None, "source": {"connector": "x"}, "op": operation}
 
 
 @pytest.fixture
@@ -78,7 +79,8 @@ def test_a_value_that_cannot_be_known_is_named(filled, caplog):
         assert topic.read(latest=True, unwrap=True).values == [{"n": 2}]
     assert topic.to_polars(unwrap=True)["big"].to_list() == ["old", None, None]
     assert "'big' of changes is null where" in caplog.text
-    assert topic.count(latest=True) == 1
+    assert topic.count(latest=True) == topic.count("n > 1", latest=True, unwrap=True) == 1
+    assert topic.to_polars(latest=True, unwrap=True, columns=["n"]).rows() == [(2,)]
 
 
 def test_a_record_that_is_no_change_is_refused_or_counted(filled):
@@ -100,10 +102,35 @@ def test_other_records_stay_as_they_are(filled):
     assert topic.read(latest=True, unwrap=True).values == topic.read(latest=True).values == values
 
 
-def test_the_text_null_is_no_delete_without_a_sign_of_debezium(filled):
-    topic = filled("null", "null", keys=["1", '{"id":2}'])
-    assert topic.read(latest=True).keys == ["1"]
+@pytest.mark.parametrize(
+    "value",
+    [
+        "null",
+        {"id": 2, "__deleted": True},
+        {"schema": {"type": "object"}, "payload": None},
+        {"schema": None, "payload": None},
+        change("d") | {"source": {"app": "audit"}},
+    ],
+)
+def test_what_only_looks_like_a_delete_is_one_on_request(filled, value, caplog):
+    log_once.cache_clear()
+    topic = filled(value, keys=['{"id":2}'])
+    assert topic.read(latest=True).values == [value]
+    assert "only with unwrap=True" in caplog.text
     assert topic.count(latest=True, unwrap=True) == 0
+
+
+def test_records_can_be_read_as_they_are_stored(filled):
+    delete = change("d") | {"before": '{"as":"in MongoDB"}'}
+    topic = filled(change("c", big="old"), change("u", big=UNAVAILABLE), delete, keys="aab")
+    stored = topic.read(value_deserializer="bytes").values
+    assert topic.read(latest=True, value_deserializer="bytes").values == stored[1:2]
+    assert topic.read(latest=True, unwrap=False).values == topic.read(since=1).values
+
+
+def test_a_truncation_is_named(filled):
+    with pytest.raises(SerializationError, match="the table was truncated"):
+        filled(change("c", n=1), change("t"), keys=["1", None]).count(latest=True, unwrap=True)
 
 
 def test_a_key_is_found_by_its_typed_value(filled):

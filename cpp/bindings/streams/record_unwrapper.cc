@@ -143,7 +143,8 @@ private:
             text->remove_prefix(prefix.size());
             *text = text->substr(0, text->ends_with('}') ? text->size() - 1 : 0);
         } else if (text->substr(0, 20).find(R"("payload")") != text->npos) {
-            return declining_;  // The schema may follow the payload.
+            // The schema may follow the payload.
+            if (is_requested_ || text->find(R"("struct")") != text->npos) return declining_;
         }
         const auto describe = [&] { return plan_for(record, part->name, prefix); };
         return part->plans.of(*record.slice->batch, record.parts, describe, prefix);

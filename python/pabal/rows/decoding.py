@@ -38,6 +38,7 @@ PLACEHOLDERS = (
 _TRACES = [text.encode() for text in (UNAVAILABLE, UNAVAILABLE_BYTES, _UNAVAILABLE_UUID, "[95,")]
 _PLACEHOLDER = re.compile(b"|".join(map(re.escape, _TRACES)))
 DELETED = "__deleted"  # The field in which ExtractNewRecordState marks a delete.
+CONNECTOR_HEADER = "__debezium.context.connectorName"  # Of newer versions.
 _DEBEZIUM_OPERATIONS = {"r": "snapshot", "c": "insert", "u": "update", "d": "delete"}
 
 
@@ -168,6 +169,19 @@ def is_envelope(fields: Iterable[str]) -> bool:
     """Return whether these names include those of JsonConverter's or of Debezium's envelope."""
     names = set(fields)
     return names >= {"schema", "payload"} or names >= {"after", "source", "op"}
+
+
+def is_from_connect(document: Any, headers: Iterable[tuple[str, bytes | None]]) -> bool:
+    """Return whether a record is from Kafka Connect or Debezium, and not only shaped like that."""
+    if has_schema(document) and (document["schema"] or {}).get("type") == "struct":
+        return True
+    if CONNECTOR_HEADER in dict(headers):
+        return True
+    if is_debezium(document):
+        return "connector" in document["source"]
+    row = document if isinstance(document, dict) else {}
+    is_marked = row.get(DELETED) in ("true", "false")
+    return is_marked or any(value in PLACEHOLDERS for value in row.values())
 
 
 def is_from_source(document: Any, headers: Mapping[str, bytes | None]) -> bool:

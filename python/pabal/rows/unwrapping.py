@@ -9,20 +9,23 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from enum import IntEnum
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from pabal import _core
+from pabal._base.notices import log_once
 from pabal.records import Record
 from pabal.registry_client import RegistryClient, RegistryError
 from pabal.rows import changes
 from pabal.rows.changes import Change, Headers, Message
 from pabal.rows.connect_json import Schema, field_types, has_schema, logical_columns, row_schema
 from pabal.rows.decoding import (
+    CONNECTOR_HEADER,
     DELETED,
     PLACEHOLDERS,
     apply_delete_mark,
     decode,
     is_debezium,
+    is_from_connect,
     unwrapped,
 )
 from pabal.rows.json_values import from_json, to_json, to_text
@@ -55,8 +58,8 @@ class Unwrapper:
     """Unwraps the records of one reader. Those without an envelope or a mark stay as they are.
 
     ``refuse`` is called for each malformed record, which is then left out. Without it, such
-    records stay too. Unless it ``is_requested`` by the user, keys stay, and so does a JSON null
-    that may be a text.
+    records stay too. Unless it ``is_requested`` by the user, keys stay, and so do the records of
+    other producers that only look like changes.
     """
 
     def __init__(
@@ -68,11 +71,18 @@ class Unwrapper:
     ) -> None:
         self._translator = Translator(registry)
         self._refuse = refuse
+        self._is_requested = is_requested
         # A bound method would form a cycle through the core, which is never collected.
-        planner = _Planner(self._translator, is_strict=refuse is not None)
+        planner = _Planner(
+            self._translator, is_strict=refuse is not None, is_requested=is_requested
+        )
         placeholders = list(map(to_json, PLACEHOLDERS))
         self._core = _core.RecordUnwrapper(
-            _HEADERS, placeholders, planner.plan, is_requested, registry is not None
+            [*_HEADERS, CONNECTOR_HEADER],
+            placeholders,
+            planner.plan,
+            is_requested,
+            registry is not None,
         )
 
     def __call__(self, records: _core.RecordList) -> _core.RecordList:
@@ -115,6 +125,11 @@ class Unwrapper:
             document = from_json(value or b"")
         except ValueError:
             return None
+        if not self._is_requested:
+            if not _is_certain(record, document):
+                return None
+            if debezium_operation(document) == "d":  # MongoDB's old row is text, and so no row.
+                return Change(None, operation="delete")
         if not isinstance(document, dict):
             return Change(None, operation="delete") if value == b"null" else None
         change = decode(None, value, headers)
@@ -126,7 +141,8 @@ class Unwrapper:
 class _Planner:
     """Unless ``is_strict``, it leaves the errors of the registry to whatever decodes the values."""
 
-    def __init__(self, translator: Translator, *, is_strict: bool) -> None:
+    def __init__(self, translator: Translator, *, is_strict: bool, is_requested: bool) -> None:
+        self._is_requested = is_requested
         self._translator = translator
         self._ignored = () if is_strict else (OSError, RegistryError, ImportError)
         self._failure_count = 0
@@ -135,7 +151,8 @@ class _Planner:
         """Return what to do with all records that have this schema and these `_HEADERS`."""
         try:
             if prefix:
-                if not has_schema(document := from_json(prefix + b"null}")):
+                is_envelope = has_schema(document := from_json(prefix + b"null}"))
+                if not (is_envelope and (self._is_requested or _is_certain(record, document))):
                     return _Plan(_Action.KEEP)
                 schema = document["schema"]
                 return _plan_for(schema, part, record.headers) if schema else _Plan(_Action.DECLINE)
@@ -143,12 +160,20 @@ class _Planner:
                 return _Plan(_Action.KEEP)
             if framed(record, part):
                 return self._registry_plan(record)
-            return _plan_for({}, part, record.headers)
+            return self._bare_plan(record)
         except self._ignored:
             self._failure_count += 1
             return _Plan(_Action.KEEP)
         except _MALFORMED:
             return _Plan(_Action.DECLINE)
+
+    def _bare_plan(self, record: Record) -> _Plan:
+        value = record.value or b""
+        if self._is_requested or _is_certain(record, document := from_json(value)):
+            return _plan_for({}, "value", record.headers)
+        # A value that happens to be like a mark says nothing about the next record.
+        is_chance = (b"__de" in value or b"[95," in value) and not _looks_like_change(document)
+        return _Plan(_Action.DECLINE if is_chance else _Action.KEEP)
 
     def _registry_plan(self, record: Record) -> _Plan:
         translator, value, frame = self._translator, record.value or b"", framed(record, "value")
@@ -183,6 +208,28 @@ def _plan_for(schema: Schema, part: Part, headers: Headers) -> _Plan:
     is_exact = declared.keys() == types.keys() and "variant" not in declared.values()
     is_row = _is_own(headers) and is_exact and changes.UNCHANGED not in named
     return _Plan(_Action.READ_ROW, logical) if is_row else _Plan(_Action.DECLINE)
+
+
+def _is_certain(record: Record, document: object) -> bool:
+    """Return whether a record is a change without doubt, and log a doubt."""
+    is_certain = is_from_connect(document, record.headers)
+    if not is_certain and _looks_like_change(document):
+        log_once(
+            f"some records of {record.topic} look like Debezium's, but may be another producer's: "
+            "latest=True applies their deletes only with unwrap=True"
+        )
+    return is_certain
+
+
+def _looks_like_change(document: object) -> bool:
+    is_marked = isinstance(document, dict) and DELETED in document
+    return document is None or is_marked or is_debezium(document) or has_schema(document)
+
+
+def debezium_operation(document: Any) -> str | None:
+    """Return the field ``op`` of Debezium's envelope, which may be within JsonConverter's."""
+    payload = document["payload"] if has_schema(document) else document
+    return payload["op"] if is_debezium(payload) else None
 
 
 def _is_own(headers: Headers) -> bool:

@@ -17,8 +17,7 @@ def log_envelopes(topic: str, columns: Iterable[str]) -> None:
     if is_envelope(columns):
         log_once(
             f"the records of {topic} are in envelopes of Debezium or JsonConverter: unwrap=True "
-            "gives the table's rows with their types, for SQL as scan_polars(unwrap=True); "
-            "unwrap=False keeps the envelopes"
+            "gives the table's rows with their types, for SQL as scan_polars(unwrap=True)"
         )
 
 

@@ -84,6 +84,7 @@ class RowDecoder:
         self.fields = fields
         self._key = options.get("key")
         self.unwraps = flag(options.get("unwrap", False), "unwrap")
+        self.ignores_envelopes = "unwrap" in options and not self.unwraps
         self.misfits = Misfits(options.get("on_error", "raise"))
         self._chosen: dict[Part, Deserializer | None] = {
             "key": deserializer_of(options.get("key_deserializer"), "key_deserializer"),

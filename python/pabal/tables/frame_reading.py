@@ -97,6 +97,8 @@ class FrameReader:
         names = list(METADATA * self._has_metadata if columns is None else columns)
         names += [] if self._where is None else self._where.meta.root_names()
         self._needs_keys = "key" in [name.lstrip("_") for name in names]
+        if columns and isinstance(self._scan, Scan):
+            self._scan.columns = {name.removeprefix("value.") for name in names}
         if columns is not None:
             self._fields.select({*names, *(name.removeprefix("value.") for name in names)})
 

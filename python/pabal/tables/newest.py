@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Generator
 from contextlib import closing, suppress
-from itertools import chain
 
 from pabal import _core
 from pabal._base.notices import warn
@@ -19,7 +18,7 @@ from pabal.rows.keys import KeyValues, Recipe, parsed_key, row_identity
 from pabal.rows.layout import DESCRIBING, FRAME, Layout
 from pabal.rows.python_data import as_data
 from pabal.rows.registry_formats import SCHEMA_IDS
-from pabal.rows.unwrapping import Unwrapper
+from pabal.rows.unwrapping import Unwrapper, debezium_operation
 from pabal.search.declarations import layout_if_valid
 from pabal.serializers import SerializationError
 from pabal.tables.decoding import RowDecoder, text_or_bytes
@@ -33,6 +32,10 @@ _AMBIGUOUS = (
     "name different fields: replace or delete a row with the spelling that it has"
 )
 _NO_KEY = "is null, so latest=True cannot tell which record it replaces"
+_TRUNCATED = (
+    "is null, because the table was truncated: latest=True keeps the earlier rows unless since= "
+    "is a later time"
+)
 
 
 def newest_records(read: Read, decoder: RowDecoder) -> _core.NewestRecords:
@@ -43,14 +46,23 @@ def newest_records(read: Read, decoder: RowDecoder) -> _core.NewestRecords:
         newest = _core.NewestRecords(_HEADERS, keys.identifier)
         decoder.misfits.clear()
         with closing(read()) as lists:
-            keyless = (newest.add(records, unwrap(records)) for records in lists)
-            for record in chain.from_iterable(keyless):
-                decoder.misfits.add(record.topic, record.partition, record.offset, "key", _NO_KEY)
+            for records in lists:
+                changes = records if decoder.ignores_envelopes else unwrap(records)
+                for record in newest.add(records, changes):
+                    _refuse_keyless(record, decoder)
         if not keys.revise():
             decoder.misfits.report()
             if values.is_ambiguous:
                 warn(_AMBIGUOUS)
             return newest
+
+
+def _refuse_keyless(record: Record, decoder: RowDecoder) -> None:
+    reason = _NO_KEY
+    with suppress(ValueError):
+        if b'"t"' in (value := record.value or b"") and debezium_operation(from_json(value)) == "t":
+            reason = _TRUNCATED
+    decoder.misfits.add(record.topic, record.partition, record.offset, "key", reason)
 
 
 def _identity(record: Record) -> bytes | None:

@@ -57,7 +57,7 @@ class ReadOptions(TypedDict, total=False):
         large values that it leaves out from earlier ones. A filter applies to these records.
     unwrap : bool
         Reads the records of Debezium and JsonConverter as the rows of their table, with its types.
-        A delete becomes a tombstone.
+        A delete becomes a tombstone. With ``unwrap=False``, ``latest`` takes records as they are.
     limit : int
         The most records to return.
     isolation_level : "read_committed" or "read_uncommitted"

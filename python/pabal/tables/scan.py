@@ -13,7 +13,7 @@ from typing import Any
 
 from pabal._base.arguments import INT32, LOG_START, flag, items, whole
 from pabal._base.duration import seconds
-from pabal._base.notices import warn
+from pabal._base.notices import log_once, warn
 from pabal._base.plurals import counted
 from pabal._base.positions import ALL_TIMES, bounds, times_between
 from pabal._core import OffsetSet, RecordList
@@ -32,7 +32,7 @@ from pabal.tables.decoding import RowDecoder
 from pabal.tables.newest import newest_records
 from pabal.tables.options import Condition, ReadOptions, check_options
 from pabal.tables.row import Row
-from pabal.tables.unchanged_values import UnchangedValues
+from pabal.tables.unchanged_values import History, UnchangedValues
 
 _BATCH_RECORDS = 16_384
 _BATCH_BYTES = 16 << 20
@@ -48,6 +48,8 @@ class Scan:
     ----------
     fields : set of str
         The names that the filter or the chosen columns ask for.
+    columns : set of str or None
+        The fields that the result has; None for all.
     ranges : dict of int to range
         The offsets in each partition.
     offsets : OffsetSet or None
@@ -75,6 +77,7 @@ class Scan:
         self.options = options
         self.where: Condition | Term = where
         self.fields = fields_in(None if callable(where) else where)
+        self.columns: set[str] | None = None
         self.ranges: dict[int, range] = {}
         self.offsets: OffsetSet | None = None
         self.rest: dict[int, int] = {}
@@ -162,8 +165,7 @@ class Scan:
         may_skip = self.options.get("on_error", "raise") != "raise"
         if callable(self.where) or may_skip:
             return sum(1 for _ in self.rows())
-        if self._is_latest and self.where is None and self.offsets is None:
-            self.offsets = self._latest_offsets(needs_values=False)
+        self.columns = set()
         count = 0
         with closing(self._chosen()) as lists:
             for records in lists:
@@ -220,7 +222,7 @@ class Scan:
             log_limits(first, lacks_deletes=self._lacks_deletes)
         return records
 
-    def _latest_offsets(self, *, needs_values: bool = True) -> OffsetSet:
+    def _latest_offsets(self) -> OffsetSet:
         decoder = self.decoder()
 
         def read() -> Generator[RecordList, None, None]:
@@ -232,16 +234,24 @@ class Scan:
         newest = newest_records(read, decoder)
         offsets, tie_count = newest.result()
         self._lacks_deletes = not newest.has_deletes
-        if needs_values and (histories := newest.histories(offsets)):
-            read_at = partial(self._pass, Sieve())
-            self._unchanged = UnchangedValues(histories, read_at, decoder.registry)
-            self._warn(*self._unchanged.notes())
+        if self.columns != set() or self.where is not None:
+            self._restore_values(newest.histories(offsets), decoder)
         if tie_count:
             self._warn(
                 f"for {counted(tie_count, 'key')}, the last records in two partitions have the "
                 "same timestamp; latest=True takes that of the higher partition"
             )
         return offsets
+
+    def _restore_values(self, histories: list[History], decoder: RowDecoder) -> None:
+        if not histories:
+            return
+        if decoder.ignores_envelopes or (decoder.has_deserializer("value") and not decoder.unwraps):
+            log_once(f"some updates in {self.topic} omit large values: unwrap=True restores them")
+            return
+        self._unchanged = UnchangedValues(histories, partial(self._pass, Sieve()), decoder.registry)
+        used = None if self.columns is None or callable(self.where) else self.columns | self.fields
+        self._warn(*self._unchanged.notes(None if used and used & {"payload", "after"} else used))
 
     def _pass(
         self,

@@ -6,7 +6,7 @@ A completed record keeps its format, so that it is read like any other.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Container, Iterable, Sequence
 from contextlib import suppress
 from io import BytesIO
 from typing import Any
@@ -57,12 +57,13 @@ class UnchangedValues:
         found = (self._completed.get((record.partition, record.offset)) for record in records)
         return replaced(records, {index: message for index, message in enumerate(found) if message})
 
-    def notes(self) -> list[str]:
-        """Return a sentence for each column that stays unknown in some rows."""
+    def notes(self, used: Container[str] | None) -> list[str]:
+        """Return a sentence for each used column that stays unknown; None stands for all."""
         return [
             f"{name!r} is unknown in {counted(count, 'row')}: the last change leaves this large "
             "value out, and no earlier record of its key within the range has it"
             for name, count in self._unknown.items()
+            if used is None or name in used
         ]
 
     def _version(self, record: Record, earlier: _Version | None) -> _Version | None:

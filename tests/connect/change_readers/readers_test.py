@@ -191,9 +191,10 @@ def test_the_own_source_with_each_converter(shop, converter, form):
     is_typed = (form, converter) != ("debezium", "json")
     names = list(rows[0]) if is_typed else UNTYPED
     assert topic.count(latest=True) == len(rows)
-    for unwrap in {True, form == "debezium"}:
-        for frame in frames(topic, latest=True, unwrap=unwrap):
+    for options in [LATEST] if form == "debezium" else [LATEST, {"latest": True}]:
+        has_envelope = converter == "json_with_schema" and "unwrap" not in options
+        for frame in frames(topic, **options):
             assert by_id(frame, names) == by_id(rows, names)
-            assert ("payload" in frame[0]) == (converter == "json_with_schema" and not unwrap)
+            assert ("payload" in frame[0]) == has_envelope
         if is_typed:
-            assert_filters_agree(topic, rows, latest=True, unwrap=unwrap)
+            assert_filters_agree(topic, rows, **options)

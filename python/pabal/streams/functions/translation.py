@@ -11,7 +11,7 @@ from pabal import _core
 from pabal._base.notices import log_once
 from pabal.rows import changes
 from pabal.rows.column_types import Field, Type
-from pabal.rows.decoding import DELETED, apply_delete_mark, decode
+from pabal.rows.decoding import DELETED, apply_delete_mark, decode, is_from_connect
 from pabal.rows.row_types import row_type, untyped
 from pabal.rows.translation import Translator
 from pabal.serializers import Deserializer
@@ -98,6 +98,8 @@ class Translation:
     def _unless_marked_deleted(self, value: bytes, headers: changes.Headers) -> bytes | None:
         """A table whose class lacks the mark could not tell a deleted row from the others."""
         change = decode(None, value, headers)
+        if not is_from_connect(change.row, headers):
+            return value
         if change.operation is None and apply_delete_mark(change) and change.row is None:
             if self.class_fields is None:
                 log_once(
