@@ -10,6 +10,9 @@
 namespace pabal::runtime {
 namespace {
 
+// A disk that takes longer has stopped, which also blocks work that is not measured.
+constexpr Duration longest_slow_trial = Duration::seconds(15);
+
 // Records wait for a chain of syncs and fetches, whose length differs between brokers that are
 // equally slow. Returns the wait for one step, which the controller can compare.
 Duration wait_per_step(Duration of_records, Duration of_trial) {
@@ -90,7 +93,7 @@ void CommitWaits::check_directory(const std::string& path, bool is_on_probation)
     const bool delays_records = of_records + of_records > interval_;
     // Most topics commit without a sync, so a slow trial alone is no reason to hand over.
     part->without_trials.checked(of_records, delays_records, intervals_);
-    part->is_only_trial = !part->without_trials.is_stalled() && of_trial < hung_anyway;
+    part->is_only_trial = !part->without_trials.is_stalled() && of_trial < longest_slow_trial;
     // To return, it has to be fast enough for records, which wait for several syncs.
     const Duration tolerated =
         is_on_probation ? Duration::nanoseconds(interval_.to_nanoseconds() / 4) : patience_;
