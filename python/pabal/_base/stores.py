@@ -25,7 +25,7 @@ _S3_SECONDS, _LONGEST_SECONDS = 120.0, 86_400.0
 _STATUS = re.compile(r"status(?: code:)? (\d{3}) [A-Z<]")
 _PASSING_STATUS = re.compile(r"408|409|429|5(?!01)\d\d")
 _PASSING_TEXT = re.compile(r"HTTP error|<Code>(RequestTimeout|InternalError|SlowDown)<")
-_NO_CHECKSUMS = re.compile(r"(?is)status(?: code:)? (?:501 |400 .*x-amz-[\w-]*checksum)")
+_WRONG_CHECKSUM = re.compile("BadDigest|Mismatch")
 
 
 class StoreBusyError(OSError):
@@ -216,7 +216,7 @@ class S3Store(Store):
         try:
             self._client().put(name, content, mode="create")
         except self._errors.BaseError as error:
-            if not _NO_CHECKSUMS.search(str(error)):
+            if not _may_lack_checksums(str(error)):
                 raise
             # Some stores lack the header. The request's signature still covers the content.
             self._client(with_checksums=False).put(name, content, mode="create")
@@ -236,6 +236,12 @@ class S3Store(Store):
             if isinstance(error, FileNotFoundError):
                 raise FileNotFoundError(message) from None
             raise (StoreBusyError if _may_pass(reason) else OSError)(message) from None
+
+
+def _may_lack_checksums(reason: str) -> bool:
+    status = _STATUS.search(reason)
+    is_refused = status is not None and status[1] in ("400", "501") and not _may_pass(reason)
+    return is_refused and not _WRONG_CHECKSUM.search(reason)
 
 
 def _may_pass(reason: str) -> bool:

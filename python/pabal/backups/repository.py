@@ -21,7 +21,7 @@ from pabal._base.real_time import answer_seconds, backoff, monotonic, time_until
 from pabal._base.stores import LocalStore, Store, StoreBusyError
 from pabal.backups.manifest import Chunk, Manifest, NewerFormatError, decoded, encoded
 from pabal.backups.reports import BackupError, DamageError
-from pabal.backups.transfers import Budget, Transfers
+from pabal.backups.transfers import Budget, Transfers, Window
 from pabal.display import progress_line
 
 T = TypeVar("T")
@@ -47,6 +47,8 @@ class Repository:
         self._timeout = timeout
         self._abandoned = Event()
         self._line = Lock()
+        self._window = Window(timeout / 8)  # Half the time that a first attempt gets.
+        self._outages: dict[str, list[str]] = {"read": [], "write": []}
 
     def transfers(self) -> Transfers[Any]:
         """Return threads for several requests at once."""
@@ -167,7 +169,7 @@ class Repository:
         def create(store: Store) -> bool:  # A request that is repeated finds its own object.
             return store.create(name, *pieces) or store.read(name) == b"".join(pieces)
 
-        return self._request(create, sum(map(len, pieces)))
+        return self._request(create, sum(map(len, pieces)), "write")
 
     def _read(self, name: str, size_bytes: int = 0) -> bytes:
         def read(store: Store) -> bytes:
@@ -181,33 +183,40 @@ class Repository:
     def _damage(self, name: str, reason: object) -> BackupError:
         return DamageError(f"{self.path}/{name} is damaged: {reason}")
 
-    def _request(self, request: Callable[[Store], T], size_bytes: int = 0) -> T:
+    def _request(self, request: Callable[[Store], T], size_bytes: int = 0, kind: str = "read") -> T:
         """Repeat a request while its failure may pass, as a client does with brokers.
 
-        A time-out covers a whole transfer, so it allows for the others that may share the line.
-        Transfers that exceed it all the same are repeated one at a time.
+        Transfers that time out are repeated one at a time, since the line may have become slow.
+        If one meets an outage, the waiting ones of its kind fail too, instead of each in turn.
         """
-        shared_bytes = min(size_bytes * _BUCKET_BUDGET.request_count, _BUCKET_BUDGET.size_bytes)
-        stretch = max(max(size_bytes, shared_bytes) / _BYTES_PER_TIMEOUT, 1)
-        deadline, has_line = monotonic() + self._timeout, False
+        outages = self._outages[kind] if size_bytes else []
+        known_count, has_line = len(outages), False
+        stretch, reason = max(size_bytes / _BYTES_PER_TIMEOUT, 1), "the run was interrupted"
         with ExitStack() as stack:
+            if size_bytes and not self._is_folder:
+                stack.enter_context(self._window.admit(size_bytes))
+            deadline, pause = monotonic() + self._timeout, 0.0
             for failures in count(1):
+                if self._abandoned.wait(pause):
+                    break
+                if len(outages) > known_count:
+                    reason = outages[-1]
+                    break
                 began, limit = monotonic(), answer_seconds(self._timeout, deadline) * stretch
                 try:
                     return request(self._store.within(limit))
                 except OSError as error:
-                    reason, may_pass = str(error), isinstance(error, StoreBusyError)
+                    reason = str(error)
+                    if not isinstance(error, StoreBusyError):
+                        break
                 ended, pause = monotonic(), backoff(failures, 0.1, min(self._timeout / 8, 5))
                 deadline += (ended - began) * (1 - 1 / stretch)
-                if not may_pass or pause >= time_until(deadline):
+                if pause >= time_until(deadline):
+                    outages.append(reason)
                     break
                 if size_bytes and ended - began >= limit and not has_line:
                     has_line = stack.enter_context(self._line)
                     deadline += monotonic() - ended
-                if self._abandoned.wait(pause):
-                    break
-            if has_line:  # Those that wait for the line would fail one after the other.
-                self._abandoned.set()
         if refusal := re.search(r"403 Forbidden(?:.*<Code>(\w+)</Code>)?", reason):
             reason = (
                 f"the store refuses access ({refusal[1] or 403}); check the access key, its "

@@ -5,12 +5,17 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import contextmanager
 from functools import partial
-from threading import Event
+from threading import Condition, Event
 from typing import Generic, NamedTuple, TypeVar
+
+from pabal._base.real_time import monotonic
 
 K = TypeVar("K")
 T = TypeVar("T")
+
+_FIRST_WINDOW_BYTES = 256 << 10
 
 
 class Budget(NamedTuple):
@@ -18,6 +23,38 @@ class Budget(NamedTuple):
 
     request_count: int
     size_bytes: int
+
+
+class Window:
+    """Admits as many bytes at once as the network has been seen to carry in ``seconds``.
+
+    A time-out covers a whole transfer, so too many of them on a slow line would all fail.
+    """
+
+    def __init__(self, seconds: float) -> None:
+        self._seconds = seconds
+        self._size_bytes: float = _FIRST_WINDOW_BYTES
+        self._admitted: list[int] = []
+        self._changed = Condition()
+
+    @contextmanager
+    def admit(self, size_bytes: int) -> Iterator[None]:
+        """Wait until a transfer fits or is alone, and learn from the time that it takes."""
+        with self._changed:
+            while self._admitted and sum(self._admitted) + size_bytes > self._size_bytes:
+                self._changed.wait()
+            self._admitted.append(size_bytes)
+        began = monotonic()
+        try:
+            yield
+        finally:
+            with self._changed:
+                used_share = max(monotonic() - began, 1e-6) / self._seconds
+                carried = size_bytes * len(self._admitted) / used_share
+                # A small, quick transfer shows the latency rather than the bandwidth.
+                self._size_bytes = carried if used_share > 1 else max(carried, self._size_bytes)
+                self._admitted.remove(size_bytes)
+                self._changed.notify_all()
 
 
 class Transfers(Generic[T]):
