@@ -71,3 +71,13 @@ def test_a_broker_that_does_not_return_counts_as_down(cluster):
         killed_before(cluster.broker(1), "DescribeLogDirs", returns=False),
     ):
         assert plan_balance(admin).moves == ()
+
+
+def test_neither_a_bystander_nor_a_stopped_cluster_is_awaited(cluster):
+    with pabal.Admin(cluster, default_api_timeout_ms=3_600_000) as admin:
+        plan = plan_balance(admin, exclude="orders")
+        cluster.broker(1).stop()
+        plan.run()
+        cluster.broker(0).stop()
+        with pytest.raises(pabal.errors.BrokerNotAvailableError):
+            plan_balance(admin)

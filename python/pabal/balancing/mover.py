@@ -13,7 +13,7 @@ from pabal import _requests, errors
 from pabal._base.plurals import counted
 from pabal._base.real_time import attempts, backoff, is_true_by, monotonic
 from pabal._requests import Client
-from pabal.balancing.state import replica_sizes
+from pabal.balancing.state import await_brokers, replica_sizes
 from pabal.balancing.throttles import Throttles
 from pabal.descriptions import Reassignment, TopicPartition
 from pabal.display import size_text
@@ -86,8 +86,11 @@ class Mover:
         self._fast_measurements = 0
         self._warned: set[object] = set()
 
-    def run(self, deadline: float, show: Callable[[Progress], object]) -> None:
-        """Return when all have ended. After any exception, its own are cancelled."""
+    def run(
+        self, deadline: float, show: Callable[[Progress], object], impatient: Client | None = None
+    ) -> None:
+        """Return when all have ended. After any exception, ``impatient`` cancels its own."""
+        cleaner = self._admin
         is_heir = self._throttles.take_over()
         if is_heir:
             self._warn("killed", "an earlier run was killed; all throttle rates end with this one")
@@ -97,13 +100,16 @@ class Mover:
             self._running = _requests.replicas.reassignments(self._admin)
             self._limit(self._running)
             self._move_all(deadline, show)
-            self._throttles.await_brokers(deadline)
+            moves = self._moves.values()
+            involved = {broker for move in moves for broker in (*move.before, *move.after)}
+            await_brokers(self._admin, involved & self._throttles.limited, deadline)
         except BaseException:
+            cleaner = impatient or self._admin
             # Otherwise they would go on without their throttle.
-            cancel_running(self._admin, self._running if is_heir else self._started)
+            cancel_running(cleaner, self._running if is_heir else self._started)
             raise
         finally:
-            self._throttles.restore()
+            self._throttles.restore(cleaner)
 
     def _move_all(self, deadline: float, show: Callable[[Progress], object]) -> None:
         total_bytes = sum(move.copied_bytes for move in self._moves.values())

@@ -18,7 +18,13 @@ from pabal._requests import Client
 from pabal.balancing.mover import Move, Mover, Progress, cancel_running, elect_preferred
 from pabal.balancing.planner import plan_replicas
 from pabal.balancing.scope import Factors, Scope, Topics
-from pabal.balancing.state import CORDON, ClusterState, await_brokers, read_state
+from pabal.balancing.state import (
+    CORDON,
+    ClusterState,
+    await_brokers,
+    outlasting_restarts,
+    read_state,
+)
 from pabal.balancing.throttles import Throttles
 from pabal.descriptions import TopicPartition
 from pabal.display import html_table, progress_line, size_text, text_table
@@ -91,7 +97,7 @@ class Plan:
         }
         self._scope = Scope.of(only, exclude, self._factors, is_removal=bool(self._leaving))
         with connect() as connected:
-            admin = _client_of(connected)
+            admin = outlasting_restarts(_client_of(connected))
             self._state = read_state(admin)
             self._scope.check(self._state)
             left_out = self._scope.left_out(self._state)
@@ -142,8 +148,10 @@ class Plan:
             self._connect() as connected,
             _bar() if progress is None else nullcontext(progress) as show,
         ):
-            admin = _client_of(connected)
-            running = [broker.id for broker in self._state.brokers.values() if broker.is_up]
+            impatient = _client_of(connected)
+            admin = outlasting_restarts(impatient, deadline)
+            needed = set(self._leaving).union(*(move.adding for move in self.moves))
+            running = [broker for broker in needed if self._state.brokers[broker].is_up]
             await_brokers(admin, running, deadline)
             state = read_state(admin)
             moves = self._still_due(state)
@@ -152,9 +160,9 @@ class Plan:
             with ExitStack() as undo:
                 for broker in self._leaving:
                     if broker in state.brokers and state.brokers[broker].is_up:
-                        _cordon(admin, str(broker), undo)
+                        _cordon(admin, str(broker), undo, impatient)
                 while True:
-                    Mover(admin, moves, rate).run(deadline, show)
+                    Mover(admin, moves, rate).run(deadline, show, impatient)
                     state = _settled(admin, moves)
                     left_out = self._scope.left_out(state)
                     # A topic may have been created on a leaving broker before its cordon.
@@ -297,7 +305,7 @@ def cancel_moves(admin: Admin) -> int:
 def _client_of(admin: Admin) -> Client:
     from pabal.admin import client_of  # Slow to import.
 
-    return client_of(admin).unattended()  # Each request outlasts the restart of a broker.
+    return client_of(admin)
 
 
 def _replicas_of(state: ClusterState) -> dict[TopicPartition, tuple[int, ...]]:
@@ -352,12 +360,12 @@ def _settled(admin: Client, moves: Sequence[Move]) -> ClusterState:
     raise PabalError("somebody else has moved partitions in the meantime: plan again")
 
 
-def _cordon(admin: Client, broker: str, undo: ExitStack) -> None:
+def _cordon(admin: Client, broker: str, undo: ExitStack, impatient: Client) -> None:
     """Keep new partitions off a broker, if it has the setting: Kafka does from 4.3 on."""
     if entry := _requests.configs.describe(admin, "broker", broker, [CORDON]).get(CORDON):
         earlier = entry.value if entry.source == "broker" else None
         _requests.configs.alter(admin, "broker", broker, {CORDON: "*"})
-        undo.callback(_requests.configs.alter, admin, "broker", broker, {CORDON: earlier})
+        undo.callback(_requests.configs.alter, impatient, "broker", broker, {CORDON: earlier})
 
 
 @contextmanager

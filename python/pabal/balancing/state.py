@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 from pabal import _requests
-from pabal._base.real_time import attempts, monotonic
+from pabal._base.real_time import attempts, monotonic, time_until
 from pabal._requests import Client
 from pabal._requests.sending import UNREACHABLE
 from pabal.descriptions import LogDir, TopicPartition
@@ -17,11 +18,13 @@ __all__ = [
     "Directory",
     "PartitionPlace",
     "await_brokers",
+    "outlasting_restarts",
     "read_state",
     "replica_sizes",
 ]
 
 CORDON = "cordoned.log.dirs"
+_RESTART_SECONDS = 10.0
 
 
 class Directory(NamedTuple):
@@ -61,10 +64,19 @@ class ClusterState(NamedTuple):
     partitions: dict[TopicPartition, PartitionPlace]
 
 
+def outlasting_restarts(admin: Client, deadline: float = math.inf) -> Client:
+    """Return a view whose requests wait for a broker. Raise at once if the cluster is down."""
+    admin.patient(admin.timeout).metadata([])
+    view = admin.unattended()
+    view.timeout = min(admin.timeout, max(time_until(deadline), _RESTART_SECONDS))
+    return view
+
+
 def await_brokers(admin: Client, brokers: Iterable[int], deadline: float) -> None:
-    """Give brokers that were running the time of one request to return from a restart."""
+    """Give brokers that were running a moment to return from a restart."""
     awaited = set(brokers)
-    for _ in attempts(min(monotonic() + admin.timeout, deadline), 0.005, 0.25):
+    patience = min(_RESTART_SECONDS, time_until(deadline) / 2)
+    for _ in attempts(monotonic() + patience, 0.005, 0.25):
         if not awaited or awaited.issubset(_requests.cluster.running_brokers(admin)):
             return
 

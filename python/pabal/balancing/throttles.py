@@ -13,7 +13,6 @@ from contextlib import suppress
 from pabal import _requests, errors
 from pabal._base.arguments import INT32
 from pabal._requests import Client
-from pabal.balancing.state import await_brokers
 from pabal.descriptions import Reassignment, TopicPartition
 
 __all__ = ["LISTS", "RATES", "Throttles"]
@@ -32,7 +31,7 @@ class Throttles:
         self._admin = admin
         self._topics: dict[str, _Settings] = {}  # The earlier values.
         self._brokers: dict[str, _Settings] = {}
-        self._limited: set[int] = set()  # The brokers that were running when they got the rate.
+        self.limited: set[int] = set()  # The brokers that were running when they got the rate.
         self._rate: int | None = None
 
     def take_over(self) -> bool:
@@ -69,23 +68,20 @@ class Throttles:
         if entries and rate != self._rate:  # After the marks, so that no rate is without one.
             self._rate = rate
             for broker in self._running_brokers():
-                self._limited.add(int(broker))
+                self.limited.add(int(broker))
                 if broker not in self._brokers:
                     self._brokers[broker] = self._own("broker", broker, RATES)
                 _requests.configs.alter(
                     self._admin, "broker", broker, dict.fromkeys(RATES, str(rate))
                 )
 
-    def await_brokers(self, deadline: float) -> None:
-        """Wait for throttled brokers that are restarting, which `restore` would have to skip."""
-        await_brokers(self._admin, self._limited, deadline)
-
-    def restore(self) -> None:
+    def restore(self, admin: Client | None = None) -> None:
         """Put the earlier values back. If a broker is down, one mark stays for the next run."""
-        running = self._running_brokers() if self._brokers else []
-        for broker in running:
+        admin = admin or self._admin
+        running = _requests.cluster.running_brokers(admin) if self._brokers else []
+        for broker in map(str, running):
             if broker in self._brokers:
-                _requests.configs.alter(self._admin, "broker", broker, self._brokers.pop(broker))
+                _requests.configs.alter(admin, "broker", broker, self._brokers.pop(broker))
         if self._brokers:
             down = ", ".join(self._brokers)
             message = f"broker {down} is down and keeps its throttle: balance again when it is back"
@@ -95,7 +91,7 @@ class Throttles:
             if self._brokers and number == 0 and earlier[LISTS[0]] != "*":
                 changes[LISTS[0]] = _marked(earlier[LISTS[0]], [])
             with suppress(errors.UnknownTopicOrPartitionError):
-                _requests.configs.alter(self._admin, "topic", topic, changes)
+                _requests.configs.alter(admin, "topic", topic, changes)
         self._topics, self._brokers, self._rate = {}, {}, None
 
     def rates(self) -> dict[str, str]:
