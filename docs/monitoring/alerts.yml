@@ -248,12 +248,15 @@ groups:
 
       - alert: PabalGroupStuck
         # One partition is enough. A slow group that still commits is not stuck.
+        # The ranges bridge a failed scrape or a change of the coordinator.
         expr: |
           sum by (job, consumergroup, topic) (
-            pabal:consumergroup_lag > 0
-            and pabal:consumergroup_lag offset 10m > 0
-            and max by (job, consumergroup, topic, partition) (pabal_consumergroup_current_offset{job="pabal"})
-              == max by (job, consumergroup, topic, partition) (pabal_consumergroup_current_offset{job="pabal"} offset 10m)
+            last_over_time(pabal:consumergroup_lag[2m]) > 0
+            and last_over_time(pabal:consumergroup_lag[2m] offset 10m) > 0
+            and max by (job, consumergroup, topic, partition)
+                (last_over_time(pabal_consumergroup_current_offset{job="pabal"}[2m]))
+              == max by (job, consumergroup, topic, partition)
+                (last_over_time(pabal_consumergroup_current_offset{job="pabal"}[2m] offset 10m))
           )
         labels:
           severity: warning

@@ -60,6 +60,7 @@ CASES = {
     "one of two": (partition("5x30", "9x30") | partition("0+1x30", "0+1x30", index=1), 4, True),
     "new broker": (BEFORE_MOVE | partition("_x16 5x9", "_x16 9x9", broker="b"), 4, True),
     "two leaders": (partition("5x30", "7x30") | partition("9x30", "9x30", broker="b"), 0, False),
+    "failed scrape": (partition("5x9 stale 5x19", "9x30"), 4, True),
     "deleted": (partition("5x17 stale", "9x30"), None, False),
 }
 
