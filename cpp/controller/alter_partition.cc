@@ -6,6 +6,7 @@
 #include "controller/brokers.h"
 #include "controller/partition_change.h"
 #include "metadata/cluster_image.h"
+#include "metadata/image_records.h"
 
 namespace pabal::controller {
 namespace {
@@ -53,6 +54,20 @@ ErrorCode judge(const RequestedPartition& requested, const Replicas& isr, Broker
     return ErrorCode::none;
 }
 
+// Each node counts partition epochs for itself, and pabal 0.3 did not count a ClearElrRecord. If
+// the leader's epoch differs, this returns the whole partition with a later one, on which all nodes
+// then agree. For a leader that merely lags, the record changes nothing.
+std::optional<metadata::Record> restated(const TopicId& topic, const RequestedPartition& requested,
+                                         BrokerId leader, PartitionImage partition) {
+    PartitionEpoch epoch = requested.partition_epoch;
+    if (leader != partition.leader || requested.leader_epoch != partition.leader_epoch ||
+        epoch == partition.partition_epoch || epoch > PartitionEpoch(INT32_MAX / 2))
+        return std::nullopt;
+    ++epoch;
+    partition.partition_epoch = std::max(partition.partition_epoch, epoch);
+    return metadata::partition_record(topic, requested.partition_index, partition);
+}
+
 }  // namespace
 
 Outcome<wire::AlterPartitionResponse> alter_partition(const wire::AlterPartitionRequest& request,
@@ -86,7 +101,12 @@ Outcome<wire::AlterPartitionResponse> alter_partition(const wire::AlterPartition
                     isr.push_back(state.broker_id);
             }
             response.error_code = judge(requested, isr, request.broker_id, *partition, image);
-            if (response.error_code != ErrorCode::none) continue;
+            if (response.error_code != ErrorCode::none) {
+                auto record = restated(topic->id, requested, request.broker_id, *partition);
+                if (record && changed.insert(partition).second)
+                    outcome.records.push_back(std::move(*record));
+                continue;
+            }
             if (changed.contains(partition)) {
                 response.error_code = ErrorCode::invalid_request;
                 continue;
