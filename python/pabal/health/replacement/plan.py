@@ -19,6 +19,7 @@ __all__ = ["RELEASES", "obstacles_in", "order_of"]
 RELEASES = {21: "3.9", 25: "4.0", 27: "4.1", 29: "4.2", 30: "4.3", 33: "4.4"}
 
 _METADATA = "metadata.version"
+_GROUP_FEATURE_LEVEL = 22  # 4.0-IV0. Below it, pabal serves KIP-848 whatever group.version says.
 
 
 def order_of(layout: Layout) -> list[int]:
@@ -68,6 +69,10 @@ def _of_features(survey: Survey) -> Iterator[Finding]:
             text = f"The cluster has {name} {level}; pabal knows the levels {lowest} to {highest}."
             advice = f"Change the level with kafka-features, or {USE_A_LINK}."
             yield Finding("problem", "feature", text, advice, "cluster")
+        elif name == _METADATA and level < _GROUP_FEATURE_LEVEL:
+            text = f"With {name} below 4.0, pabal serves KIP-848 groups, which Kafka does not."
+            advice = 'While you may go back, give pabal\'s consumers group_protocol="classic".'
+            yield Finding("warning", "group-protocol", text, advice, "cluster")
 
 
 def _of_replicas(survey: Survey) -> Iterator[Finding]:
