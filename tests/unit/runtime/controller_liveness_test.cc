@@ -37,6 +37,7 @@ public:
         for (const metadata::SupportedFeature& feature : metadata::supported_features())
             request.features.push_back(
                 {std::string(feature.name), feature.versions.min, feature.versions.max});
+        request.features.push_back({std::string(metadata::pabal_feature.name), 0, 1});
         request.log_dirs.emplace_back(uuid(directory));
         return run<wire::BrokerRegistrationResponse>(
             [&] { return controller().answer(request, 4, CallContext()); });

@@ -259,9 +259,10 @@ TEST(TransactionRecords, invalid_records_are_rejected) {
     EXPECT_TRUE(shard.replay(known, Moment()).ok());
     EXPECT_FALSE(shard.replay({known.key, Bytes::copy_of("?")}, Moment()).ok());
     EXPECT_FALSE(shard.replay({Bytes::copy_of("?"), known.value}, Moment()).ok());
-    // Unknown types of records are skipped.
+    // Unknown types of records are reported, so that the coordinator keeps them.
     const std::uint8_t other[] = {0, 9, 1, 2};
-    EXPECT_TRUE(shard.replay({Bytes::copy_of(ByteView(other)), known.value}, Moment()).ok());
+    EXPECT_EQ(shard.replay({Bytes::copy_of(ByteView(other)), known.value}, Moment()).error().code,
+              ErrorCode::unsupported_version);
     EXPECT_EQ(shard.transactional_id_count(), 1u);
 }
 
