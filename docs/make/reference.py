@@ -206,8 +206,8 @@ def _broker_settings() -> Iterator[str]:
     by_consequence: dict[str, list[str]] = {}
     for _, name, consequence in known:
         by_consequence.setdefault(consequence, []).append(name)
-    cells = ((_code(names), text) for text, names in by_consequence.items() if text)
-    yield _table(("Setting", "Consequence"), cells)
+    cells = ((text, _code(names)) for text, names in by_consequence.items() if text)
+    yield _table(("Consequence", "Settings"), cells)
     yield "The others only tune Kafka, and share one line of the log."
     for title in scopes:
         scope = title.lower().removesuffix("s")
