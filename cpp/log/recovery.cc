@@ -604,6 +604,8 @@ IoResult<bool> Recovery::scan_segment(std::size_t index, std::int64_t position) 
                           scanner.batch().max_timestamp().milliseconds, scanner.position(),
                           static_cast<std::int64_t>(scanner.batch().size())});
     }
+    // The scan accepts any offset within a gap, so readers must still compare the checksums.
+    if (!segment.checksums().runs().empty()) segment.forget_recent();
     log_.unflushed_bytes += segment.size() - position;
     if (scanner.stop() == BatchScanner::Stop::end) return true;
 

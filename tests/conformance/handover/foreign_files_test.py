@@ -43,11 +43,23 @@ def test_a_copy_of_a_formerly_compacted_log_keeps_its_records(broker, crashes):
         (broker.log_dir / ".kafka_cleanshutdown").unlink()
         checkpoint.write_bytes(before_the_records)
 
+    def is_in_kafkas_checkpoints():
+        return any("orders" in file.read_text() for file in broker.log_dir.glob("*-checkpoint"))
+
     for _ in range(2):
         with broker.replaced_by_pabal() as server, connect(broker) as wire:
             assert read(wire, "orders") == expected
+            eventually(lambda: not is_in_kafkas_checkpoints(), "they are not imported", PATIENCE)
             server.kill()
         (broker.log_dir / "pabal-boot").unlink(missing_ok=True)  # As after a reboot.
+
+    if crashes:  # The scan has listed the gaps, so a batch that moves into one is noticed.
+        (segment,) = broker.log_dir.glob("orders-0/*.log")
+        segment.write_bytes((2).to_bytes(8, "big") + segment.read_bytes()[8:])
+        wanted = [{"topic": "orders", "partitions": [{"partition_max_bytes": 1 << 20}]}]
+        with broker.replaced_by_pabal(), connect(broker) as wire:
+            response = wire.ask("fetch", 6, replica_id=-1, topics=wanted)
+        assert not response["responses"][0]["partitions"][0]["records"]
 
 
 def test_only_the_folders_of_deleted_partitions_are_removed(broker):
