@@ -116,3 +116,10 @@ def test_the_check_only_reads_and_waits_for_every_node(capsys):
         cluster.broker(first).stop()
         assert main(command) == 1
         assert "Do not replace a node now." in capsys.readouterr().out
+
+
+def test_a_level_at_which_only_pabal_has_the_consumer_protocol_gets_a_warning(survey):
+    survey.features[0].finalized["metadata.version"] = 22
+    assert obstacles_in(survey) == []
+    survey.features[0].finalized["metadata.version"] = 21
+    assert only_finding(survey).startswith("warning: With metadata.version below 4.0")
