@@ -107,7 +107,7 @@ void Controller::take_waits(const wire::BrokerHeartbeatRequest& request) {
     const BrokerImage* broker = state_->head.broker(id);
     if (broker->fenced && !request.want_fence && !sick.is_suspended(id)) {
         const Duration delay = std::min(balance_delay, balance_interval(config_));
-        state_->next_balance = std::max(state_->next_balance, ports_.clock.now() + delay);
+        state_->balance_held_until = ports_.clock.now() + delay;
     }
     if (!sick.is_suspended(id)) return;
     // A stalled node cannot apply what it decides. The next controller will suspend its broker.
@@ -149,7 +149,9 @@ void Controller::tick() {
             now + Duration::milliseconds(config_.integer("unclean.leader.election.interval.ms"));
         elect_uncleanly();
     }
-    if (now < state_->next_balance) return;
+    // A broker that keeps returning holds the balancing up for one interval at most.
+    const Instant latest = state_->next_balance + balance_interval(config_);
+    if (now < std::clamp(state_->balance_held_until, state_->next_balance, latest)) return;
     state_->next_balance = now + balance_interval(config_);
     if (!metadata::ConfigView(config_, state_->head).broker_boolean("auto.leader.rebalance.enable"))
         return;

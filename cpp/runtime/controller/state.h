@@ -49,6 +49,7 @@ struct Controller::State {
     io::TimerId tick_timer = 0;
     io::TimerId token_timer = 0;
     Instant next_balance;  // Of leaderships to preferred replicas.
+    Instant balance_held_until;  // After a broker's return.
     Instant next_unclean_election;
     std::map<BrokerId, io::Gate*> probing;  // Opened to end the attempt to connect.
     io::Condition idle;  // Notified when the file is written or an attempt has ended.
