@@ -22,6 +22,15 @@ bool lists_address(const wire::MetadataResponse& response, const io::Address& ad
     });
 }
 
+std::vector<io::Address> addresses_except(const std::map<BrokerId, io::Address>& addresses,
+                                          const io::Address& excluded) {
+    std::vector<io::Address> others;
+    for (const auto& [id, address] : addresses) {
+        if (address != excluded) others.push_back(address);
+    }
+    return others;
+}
+
 void update_topic(const wire::MetadataResponse::MetadataResponseTopic& update,
                   Brokers::Topic* topic) {
     topic->name = *update.name;
@@ -160,10 +169,7 @@ Result<std::shared_ptr<Channel>> Brokers::adopt(Dialer::Opened opened) {
 // Asks another broker whether a silent one still belongs to the cluster. A broker that hangs cannot
 // close its connections, but the controller fences it. One that is only slow stays listed.
 io::Task<void> Brokers::check_on(io::Address silent) {
-    std::vector<io::Address> others;
-    for (const auto& [id, address] : addresses_) {
-        if (address != silent) others.push_back(address);
-    }
+    const std::vector<io::Address> others = addresses_except(addresses_, silent);
     if (closed_ || others.empty() || clock_->now() < next_check_) co_return;
     const Instant deadline = clock_->now() + check_timeout;
     next_check_ = deadline;
@@ -227,11 +233,20 @@ io::Task<Result<std::shared_ptr<Channel>>> Brokers::channel(BrokerId broker, Pur
         found->second->address() == address->second) {
         co_return found->second;
     }
+    const bool has_worked = found != channels_.end();
     Dialer::Attempt attempt{address->second, deadline, broker};
     // The broker may have left since the last metadata, which the caller renews after a failure.
-    attempt.is_quick = (purpose == Purpose::data || found != channels_.end()) &&
+    attempt.is_quick = (purpose == Purpose::data || has_worked) &&
                        addresses_.size() > 1 && !options_.outages->of(broker, clock_->now());
-    auto connection = co_await dialer_.dial(std::move(attempt));
+    auto connection = co_await dialer_.dial(attempt);
+    if (has_worked && !connection.ok() && rpc::is_login_failure(connection.error().code)) {
+        // If other brokers accept the login, this address has probably passed to another server.
+        std::vector<io::Address> others = addresses_except(addresses_, attempt.address);
+        if (others.empty()) co_return connection.error();
+        auto witness = co_await dialer_.dial_any(std::move(others), deadline, true);
+        if (witness.ok())
+            co_return Error{ErrorCode::broker_not_available, connection.error().message};
+    }
     auto opened = adopt(std::move(connection));
     if (!opened.ok()) co_return opened;
     auto& place = channels_[key];

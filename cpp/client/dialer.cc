@@ -39,6 +39,10 @@ io::Task<Dialer::Opened> Dialer::dial_any(std::vector<io::Address> addresses, In
         Round round;
         round.is_quick = is_first;
         auto opened = co_await try_each(&addresses, attempt, &round);
+        if (opened.ok() && !round.foreign.empty())
+            options_.outages->events().warn(
+                io::text(round.foreign.front()) +
+                " leads to another cluster; this client stays with its own, which still answers");
         if (opened.ok() || closed_) co_return opened;
         const auto followed = std::ranges::find_if(
             round.foreign, [this](const io::Address& address) { return follow(address); });
@@ -58,6 +62,7 @@ io::Task<Dialer::Opened> Dialer::try_each(const std::vector<io::Address>* addres
                                           Attempt attempt, Round* round) {
     const Instant deadline = attempt.deadline;
     std::string failures;
+    std::optional<Error> refused_login;
     ErrorCode code = ErrorCode::broker_not_available;
     for (const io::Address& address : *addresses) {
         const bool is_last = &address == &addresses->back();
@@ -68,14 +73,19 @@ io::Task<Dialer::Opened> Dialer::try_each(const std::vector<io::Address>* addres
         if (opened.ok()) co_return opened;
         const Error error = opened.error();
         if (rpc::is_login_failure(error.code)) {
-            *round = Round();  // A refused login is not retried.
-            co_return error;
+            refused_login = error;
+            // After a first contact, it may be a server of another cluster that refuses.
+            if (!options_.home->id()) break;
         }
         if (error.code == ErrorCode::unsupported_version) code = error.code;
         if (error.code == ErrorCode::inconsistent_cluster_id &&
             std::ranges::count(options_.bootstrap, address) > 0)
             round->foreign.push_back(address);
         failures += (failures.empty() ? "" : "; ") + error.message;
+    }
+    if (refused_login) {
+        *round = Round();  // No further round follows.
+        co_return *refused_login;
     }
     co_return Error{code, "cannot connect to any broker: " + failures};
 }

@@ -1,13 +1,19 @@
 #include "client/home_cluster.h"
 
+#include <cctype>
+
 #include "metadata/ip_address.h"
 #include "rpc/identity.h"
 
 namespace pabal::client {
 namespace {
 
-bool may_be_stale(const std::string& host) {
-    return !host.empty() && host != "localhost" && metadata::parse_ip_address(host).empty();
+bool may_be_stale(std::string host) {
+    for (char& letter : host)
+        letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
+    if (host.ends_with('.')) host.pop_back();
+    const bool is_local = host.empty() || host == "localhost" || host.ends_with(".localhost");
+    return !is_local && metadata::parse_ip_address(host).empty();
 }
 
 }  // namespace
@@ -19,7 +25,7 @@ std::optional<std::string> HomeCluster::id() const {
 
 void HomeCluster::set(std::string id) {
     const std::lock_guard lock(mutex_);
-    if (!id_ || !id.empty()) id_ = std::move(id);
+    if (!id_ || (!id.empty() && !is_pinned_)) id_ = std::move(id);
 }
 
 void HomeCluster::pin(std::string id) {
@@ -54,6 +60,8 @@ bool HomeCluster::follow(const io::Address& address, Instant now) {
 
 void HomeCluster::confirm(BrokerId broker, const io::Address& address) {
     const std::lock_guard lock(mutex_);
+    // A port forward that stands for all brokers may have moved to this one.
+    std::erase_if(confirmed_, [&](const auto& entry) { return entry.second == address; });
     confirmed_[broker] = address;
 }
 

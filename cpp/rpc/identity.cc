@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "base/probe.h"
 #include "wire/fetch.h"
 #include "wire/metadata.h"
 
@@ -61,7 +62,7 @@ io::Task<Result<ReachedBroker>> identify(Connection* connection, Identity expect
 }
 
 io::Task<Status> verify_broker(Connection* connection, Identity expected, Instant deadline) {
-    if (expected.cluster_id.empty()) co_return Status();
+    if (expected.cluster_id.empty() || SABOTAGED("peer-is-not-checked")) co_return Status();
     auto reached = co_await identify(connection, expected, deadline);
     if (!reached.ok()) co_return reached.error();
     if (reached->cluster_id != expected.cluster_id)

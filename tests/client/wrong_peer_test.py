@@ -38,10 +38,25 @@ def test_a_producer_waits_for_the_right_broker(brokers, other, heir, was_connect
         producer.send("orders", "before", partition=0 if was_connected else 1).result()
         forward.move(wrong)
         sent = producer.send("orders", "during", partition=0)
-        other.wait_until(lambda: wrong in forward.targets_reached, timeout=PATIENCE)
+        forward.await_connection()
         forward.target = brokers[0].address
         assert sent.result(PATIENCE).offset == int(was_connected)
     assert other.topic("orders").read().values == []
+
+
+def test_a_login_that_only_the_wrong_server_demands_fails_no_record(brokers):
+    forward = brokers[0].forward
+    with (
+        pabal.Cluster(security=pabal.Security(tls=False, users=["till"])) as secured,
+        pabal.Producer(brokers[1].address) as producer,
+    ):
+        producer.send("orders", "before", partition=0).result()
+        forward.move(secured.bootstrap_servers)
+        sent = producer.send("orders", "during", partition=0)
+        # One attempt takes two connections: the second asks why the first was closed.
+        secured.wait_until(lambda: forward.targets_reached.count(forward.target) > 2)
+        forward.target = brokers[0].address
+        assert sent.result(PATIENCE).offset == 1
 
 
 def test_a_consumer_reads_nothing_of_another_cluster(brokers, other):
@@ -60,7 +75,7 @@ def test_a_consumer_reads_nothing_of_another_cluster(brokers, other):
         assert [record.value for record in consumer.poll(PATIENCE)] == [b"own"]
 
 
-def test_an_admin_stays_while_its_cluster_answers(brokers, other):
+def test_an_admin_stays_while_its_cluster_answers(brokers, other, caplog):
     with pabal.Admin([broker.forward.address for broker in brokers]) as admin:
         admin.list_topics()
         brokers[0].forward.move(brokers[0].address)
@@ -68,6 +83,7 @@ def test_an_admin_stays_while_its_cluster_answers(brokers, other):
         admin.delete_topic("orders")
     with other.admin() as admin:
         assert admin.list_topics() == ["orders"]
+    assert "this client stays with its own" in caplog.text
 
 
 def test_only_a_bootstrap_address_is_followed(brokers, other):

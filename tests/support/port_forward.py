@@ -18,6 +18,7 @@ class PortForward(ThreadingTCPServer):
         self.address = f"127.0.0.1:{self.server_address[1]}"
         self.target = target  # Of new connections.
         self.targets_reached: list[str] = []
+        self._connected = threading.Condition()
         self._generation = 0
         threading.Thread(target=self.serve_forever, args=(0.02,)).start()
 
@@ -25,6 +26,11 @@ class PortForward(ThreadingTCPServer):
         """Changes the target, and ends the open connections."""
         self.target = target
         self._generation += 1
+
+    def await_connection(self) -> None:
+        """Waits until a connection has reached the present target."""
+        with self._connected:
+            assert self._connected.wait_for(lambda: self.target in self.targets_reached, 60)
 
     def finish_request(self, request: Any, _address: Any) -> None:
         generation, target = self._generation, self.target
@@ -34,7 +40,9 @@ class PortForward(ThreadingTCPServer):
             socket.create_connection((host, int(port))) as server,
             selectors.DefaultSelector() as selector,
         ):
-            self.targets_reached.append(target)
+            with self._connected:
+                self.targets_reached.append(target)
+                self._connected.notify_all()
             selector.register(request, selectors.EVENT_READ, server)
             selector.register(server, selectors.EVENT_READ, request)
             while generation == self._generation:

@@ -20,7 +20,7 @@ protected:
 };
 
 TEST_F(HomeClusterTest, an_address_without_dns_is_followed_at_once) {
-    for (const std::string host : {"localhost", "192.0.2.1", "::1"}) {
+    for (const std::string host : {"localhost", "Kafka.LOCALHOST.", "192.0.2.1", "::1"}) {
         EXPECT_TRUE(moves(host, "behind " + host, 0));
         EXPECT_EQ(home_.id(), "behind " + host);
     }
