@@ -65,6 +65,7 @@ def test_harmless_and_hidden_settings_are_no_obstacle(survey):
         ({"authorizer.class.name": "com.example.Ldap"}, "problem: Node 0: authorizer.class.name"),
         ({"inter.broker.listener.name": "OTHER"}, "problem: Node 0: inter.broker.listener.name"),
         ({"ssl.keystore.type": "BCFKS"}, "problem: Node 0: ssl.keystore.type is BCFKS"),
+        ({"log.cleaner.enable": "false"}, "warning: Node 0: the cleaner is off"),
         ({"metric.reporters": "com.example.Cruise"}, "warning: Node 0: metric.reporters"),
         ({"vendor.tier.enable": None}, "warning: Node 0: There is no broker setting"),
         (

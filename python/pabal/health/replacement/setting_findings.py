@@ -52,6 +52,8 @@ def _of_node(entries: Entries) -> _Verdicts:
     values = {name: entry.value or "" for name, entry in entries.items()}
     if values.get("zookeeper.metadata.migration.enable") == "true":
         yield "problem", "the migration from ZooKeeper is not finished"
+    if values.get("log.cleaner.enable") == "false" or values.get("log.cleaner.threads") == "0":
+        yield "warning", "the cleaner is off, but pabal applies retention to compact,delete topics"
     yield from _of_entries("broker", entries)
     yield from _of_mechanisms(values)
     for name, value in values.items():
