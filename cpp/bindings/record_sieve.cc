@@ -57,7 +57,7 @@ RecordList RecordSieve::among(const RecordList& records) {
     return std::move(run.taken);
 }
 
-void RecordSieve::sift(const client::FetchedSlice& slice, Run* run) {
+[[gnu::flatten]] void RecordSieve::sift(const client::FetchedSlice& slice, Run* run) {
     const std::string_view records = as_text({slice.batch->records.data(), slice.end});
     std::size_t uncopied = slice.begin;  // From here on, all records were taken.
     std::int32_t taken_count = 0;

@@ -116,12 +116,18 @@ std::string_view debezium_operation(std::string_view json) {
 
 }  // namespace
 
-bool may_have_debezium_mark(std::string_view text) {
+[[gnu::flatten]] bool may_have_debezium_mark(std::string_view text) {
     // A search is fastest if the first character is rare. The placeholder may be text, base64, a
     // list of its bytes, or a UUID.
     const auto has = [&](std::string_view mark) { return text.find(mark) != text.npos; };
-    return has("__de") || has("X19kZWJleml1") ||
-           (has("[") && (has("[95,95,") || has("[95, 95,") || has("[\"b68a35a7-")));
+    if (has("__de") && (has("__deleted") || has("__debezium_unavailable"))) return true;
+    for (auto at = text.find('['); at != text.npos; at = text.find('[', at + 1)) {
+        const std::string_view items = text.substr(at + 1);
+        if (items.starts_with("95,95,100,101,") || items.starts_with("95, 95, 100, 101,") ||
+            items.starts_with("\"b68a35a7-"))
+            return true;
+    }
+    return has("X19kZWJleml1");
 }
 
 std::string_view schema_prefix(std::string_view text) {

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <cstring>
 #include <map>
 #include <optional>
@@ -38,7 +39,11 @@ void for_each_pair(const RecordList& records, const RecordList& changes, Visit v
     for (const client::FetchedSlice& slice : records.slices()) {
         for (client::RecordCursor cursor(slice), beside(*other); !cursor.at_end();) {
             const SlicedRecord record = next_sliced(slice, &cursor);
-            visit(record, slice.batch == other->batch ? record : next_sliced(*other, &beside));
+            if (slice.batch == other->batch) {
+                visit(record, record);
+            } else {
+                visit(record, next_sliced(*other, &beside));
+            }
         }
         ++other;
     }
@@ -56,6 +61,7 @@ public:
         RecordList keyless;
         columns::Arena identities;
         arrivals_.clear();
+        last_headers_ = last_unchanged_ = {};
         for_each_pair(records, changes, [&](const auto& record, const auto& change) {
             const client::RecordParts& parts = record.parts;
             const std::string_view key = text_of_part(parts.key, parts.key_size);
@@ -144,7 +150,7 @@ private:
         std::string_view key;
         std::uint64_t hashed;
         Version version;
-        std::string_view headers;
+        std::string_view unchanged;  // The header.
     };
 
     static Version version_at(std::string_view versions, std::size_t at) {
@@ -171,29 +177,34 @@ private:
     void arrive(std::string_view key, const SlicedRecord& record) {
         const Version version{record.parts.timestamp, record.parts.offset,
                               record.slice->batch->partition.value(), record.parts.value_size};
-        arrivals_.push_back({key, streams::SlotTable::hash(key), version, headers_of(record)});
+        if (const std::string_view headers = headers_of(record); headers != last_headers_) {
+            last_headers_ = headers;
+            last_unchanged_ = streams::unchanged_header(headers);
+        }
+        arrivals_.push_back({key, streams::SlotTable::hash(key), version, last_unchanged_});
         has_deletes_ |= version.value_size < 0;
     }
 
     void note(const Arrival& arrival) {
-        const auto& [key, hashed, version, headers] = arrival;
+        const auto& [key, hashed, version, unchanged] = arrival;
         streams::Slot* slot = keys_.find(key, hashed);
         if (slot == nullptr) slot = keys_.add(key, hashed, sizeof version);
-        versions_ = slot->value();
+        const std::string_view known = slot->value();
         std::size_t at = 0;
-        while (at < versions_.size() && version_at(versions_, at).partition != version.partition)
+        while (at < known.size() && version_at(known, at).partition != version.partition)
             at += sizeof version;
-        if (!histories_.empty() || headers.find("unchanged") != headers.npos)
-            note_history(arrival, std::string_view(versions_).substr(at));
-        if (at == versions_.size()) versions_.resize(at + sizeof version);
-        std::memcpy(&versions_[at], &version, sizeof version);
-        keys_.set_value(slot, versions_);
+        if (!histories_.empty() || !unchanged.empty()) note_history(arrival, known.substr(at));
+        const auto bytes = std::bit_cast<std::array<char, sizeof version>>(version);
+        std::string_view versions(bytes.data(), bytes.size());
+        if (at > 0 || known.size() > sizeof version)  // The key is in other partitions too.
+            versions = versions_.assign(known).replace(at, sizeof version, versions);
+        keys_.set_value(slot, versions);
     }
 
     // `previous` begins with the version that the arrival replaces, if there is one.
     void note_history(const Arrival& arrival, std::string_view previous) {
         const std::pair<int, std::string> row(arrival.version.partition, arrival.key);
-        const std::string_view unchanged = streams::unchanged_header(arrival.headers);
+        const std::string_view unchanged = arrival.unchanged;
         if (unchanged.empty() || arrival.version.value_size < 0) {
             histories_.erase(row);
             return;
@@ -211,6 +222,9 @@ private:
     py::object describe_;
     streams::SlotTable keys_;
     std::vector<Arrival> arrivals_;
+    // Most records have exactly the headers of the one before.
+    std::string_view last_headers_;
+    std::string_view last_unchanged_;
     std::string versions_;
     std::map<std::pair<int, std::string>, History> histories_;  // By partition and key.
     bool has_deletes_ = false;

@@ -104,6 +104,11 @@ public:
             const auto all = as_text({slice.batch->records.data(), slice.end}).substr(slice.begin);
             may_have_marks_ = columns::may_have_debezium_mark(all);
             may_have_id_headers_ = has_registry_ && all.find("__value_schema_id") != all.npos;
+            if (!is_requested_ && is_plain(slice)) {
+                unwrapped.append(slice);
+                index += slice.record_count;
+                continue;
+            }
             unwrapped.append(rewritten(slice, [&](const SlicedRecord& record) {
                 RecordContent content;
                 const Outcome outcome =
@@ -133,6 +138,17 @@ private:
         Descriptions<Plan> plans;
         std::string last_prefix;  // Comparing a schema is much faster than parsing it.
     };
+
+    // Returns true if no value needs a closer look.
+    [[gnu::flatten]] bool is_plain(const client::FetchedSlice& slice) const {
+        if (may_have_marks_ || may_have_id_headers_) return false;
+        for (client::RecordCursor cursor(slice); !cursor.at_end();) {
+            const client::RecordParts parts = cursor.next();
+            const std::string_view text = text_of_part(parts.value, parts.value_size);
+            if (text == "null" || begins_like_envelope(text, values_)) return false;
+        }
+        return true;
+    }
 
     // Returns the plan for a key or value, and reduces `text` to its payload.
     const Plan& open(const SlicedRecord& record, Part* part, std::string_view* text) {
