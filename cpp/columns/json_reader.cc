@@ -98,13 +98,13 @@ bool begins_number(char c) {
 }
 
 // Returns the unit that a number seems to have if milliseconds give this time; null if they fit.
-const char* likelier_unit(std::int64_t timestamp) {
+const char* likelier_unit(std::int64_t timestamp, bool is_used) {
     // The seconds of the years 2001 to 2286 land in January to April 1970.
     if (timestamp >= 1'000'000'000'000 && timestamp < 10'000'000'000'000) return "seconds";
     // The years 1 to 9999, with some days to spare for time zones and the Julian calendar.
-    const bool is_usual = timestamp > -719'166 * microseconds_per_day &&
-                          timestamp < 2'932'898 * microseconds_per_day;
-    return is_usual ? nullptr : "microseconds";
+    const bool is_usual =
+        timestamp > -719'166 * microseconds_per_day && timestamp < 2'932'898 * microseconds_per_day;
+    return is_usual || !is_used ? nullptr : "microseconds";
 }
 
 std::optional<double> real_of(const JsonNumber& number) {
@@ -304,7 +304,9 @@ bool JsonReader::read_number(const Node& node) {
     } else {
         const auto value = integer_of(number, node.kind);
         if (!value) return reject_number(node, number);
-        if (const char* unit = node.kind == Kind::timestamp ? likelier_unit(*value) : nullptr) {
+        const char* const unit =
+            node.kind == Kind::timestamp ? likelier_unit(*value, node.column != nullptr) : nullptr;
+        if (unit != nullptr) {
             return reject(node, excerpt_of(number.text) + ", which looks like " + unit +
                                     ": declare the field as a number and "
                                     "convert it with from_epoch");

@@ -187,7 +187,9 @@ private:
         if (source_.is_table && source_.format == columns::Format::json) {
             // Without schemas, nothing else shows that ExtractNewRecordState has written a record.
             const std::string_view value = rows.columns.back()->texts[row];
-            if (value == "null" || columns::may_have_debezium_mark(value)) return true;
+            if (columns::may_have_debezium_mark(value)) return true;
+            const std::string_view headers = rows.columns[meta::headers]->texts[row];
+            if (value == "null" && headers.find("__debezium.") != headers.npos) return true;
         }
         if (!source_.key.empty() && looks_foreign(rows.columns[meta::key]->texts[row])) return true;
         if (source_.translation == Source::Translation::foreign) return false;

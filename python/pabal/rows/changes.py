@@ -7,7 +7,7 @@ an insert, and so is any update in a table without a key. Everything else is in 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Container, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
@@ -111,10 +111,15 @@ class Change:
         fields["row_key"] = self.row_key and [rename(name) for name in self.row_key]
         return replace(self, unchanged=[rename(name) for name in self.unchanged], **fields)
 
+    def infer_update(self, needed: Container[str]) -> None:
+        """Name the operation if a needed column is left out, which the core otherwise ignores."""
+        if self.operation is None and any(name in needed for name in self.unchanged):
+            self.operation = "update"
+
     def encoded(self, headers: Headers = ()) -> Message:
         """Return this change as a change record, which keeps the other ``headers``."""
-        # ExtractNewRecordState drops the operation, without which UNCHANGED would be ignored.
-        operation = self.operation or ("update" if self.unchanged else None)
+        # With neither an operation nor types, `decode` would ignore UNCHANGED.
+        operation = self.operation or ("update" if self.unchanged and not self.types else None)
         own = {
             OPERATION: operation,
             KEY_COLUMNS: self.has_named_key and self.key_fields() and to_json(list(self.key)),

@@ -31,8 +31,10 @@ _COUNTED = {
     "io.debezium.time.MicroTimestamp": ("timestamp", 10**3),
     "io.debezium.time.NanoTimestamp": ("timestamp", 1),
 }
-# With time.precision.mode=isostring. These end in Z, although they have no time zone.
-_ISO = {f"io.debezium.time.Iso{kind}": kind.lower() for kind in ("Date", "Time", "Timestamp")}
+# With time.precision.mode=isostring. These end in Z, although they have no time zone. They stay
+# text unless a reader `reads_iso`, because the tables of sinks and programs are keyed by that text.
+ISO_PREFIX = "io.debezium.time.Iso"
+_ISO = {ISO_PREFIX + kind: kind.lower() for kind in ("Date", "Time", "Timestamp")}
 # What Debezium sends for PostgreSQL's infinity and -infinity, by the unit; None for ISO 8601.
 _ENDS = 9223372036825200000, -9223372036832400000
 _INFINITIES: dict[int | None, list[tuple[object, object]]] = {
@@ -50,7 +52,6 @@ UNAVAILABLE_NUMBERS = list(UNAVAILABLE.encode())  # The same for an array of int
 # The encodings that the core reads; see cpp/columns/envelope_reader.h.
 _SHORTCUTS = (DECIMAL, _VARIABLE_DECIMAL, "date", "time", "timestamp", "iso")
 _BY_NAME = {
-    **_ISO,
     **{name: kind for name, (kind, _) in _COUNTED.items()},
     _VARIABLE_DECIMAL: "decimal",
     "io.debezium.time.ZonedTimestamp": "timestamptz",
@@ -85,9 +86,9 @@ def row_schema(schema: Schema) -> Schema:
     return fields["after"] if fields.keys() >= {"after", "source", "op"} else schema
 
 
-def field_types(schema: Schema) -> dict[str, str]:
+def field_types(schema: Schema, reads_iso: bool = False) -> dict[str, str]:
     """Return the `type_of` each field of a struct."""
-    return {name: type_of(field) for name, field in fields_of(schema).items()}
+    return {name: type_of(field, reads_iso) for name, field in fields_of(schema).items()}
 
 
 def logical_columns(schema: Schema) -> list[tuple[str, int, int]] | None:
@@ -130,7 +131,7 @@ def column_of(schema: Schema) -> Type:
     return type_named(type_of(schema))
 
 
-def type_of(schema: Schema) -> str:
+def type_of(schema: Schema, reads_iso: bool = False) -> str:
     """Return the name of the type that `column_of` returns."""
     name = schema.get("name", "")
     if name == DECIMAL:
@@ -138,12 +139,14 @@ def type_of(schema: Schema) -> str:
         kind = f"decimal({parameters.get('connect.decimal.precision')},{parameters['scale']})"
         return kind if is_type(kind) else "decimal"
     if schema["type"] == "array":
-        item = type_of(schema["items"])
+        item = type_of(schema["items"], reads_iso)
         return item if item == "variant" else f"{item}[]"
+    if reads_iso and name in _ISO:
+        return _ISO[name]
     return _BY_NAME.get(name) or _BY_TYPE.get(schema["type"], "variant")
 
 
-def plain_value(value: Any, schema: Schema) -> Any:
+def plain_value(value: Any, schema: Schema, reads_iso: bool = False) -> Any:
     """Return ``value`` with decimals as exact text and times as ISO 8601.
 
     Examples
@@ -156,16 +159,36 @@ def plain_value(value: Any, schema: Schema) -> Any:
         return _decimal(value, int(schema["parameters"]["scale"]))
     if name in _COUNTED and isinstance(value, int):
         return _infinity(value, _COUNTED[name][1]) or iso_time(value, *_COUNTED[name])
-    if name in _ISO and isinstance(value, str):
-        return _infinity(value, None) or value.removesuffix("Z")
+    if reads_iso and name in _ISO and isinstance(value, str):
+        return _local_time(value)
     if isinstance(value, dict):
         if name == _VARIABLE_DECIMAL:
             return _decimal(value["value"], value["scale"])
         fields, default = fields_of(schema), schema.get("values", {})
-        return {key: plain_value(item, fields.get(key) or default) for key, item in value.items()}
+        return {
+            key: plain_value(item, fields.get(key) or default, reads_iso)
+            for key, item in value.items()
+        }
     if isinstance(value, list) and value != UNAVAILABLE_NUMBERS:
-        return [plain_value(item, schema.get("items", {})) for item in value]
+        return [plain_value(item, schema.get("items", {}), reads_iso) for item in value]
     return value
+
+
+def with_iso_times(value: Any, wanted: Type) -> Any:
+    """Return ``value`` with Debezium's ISO texts as times where ``wanted`` has no time zone."""
+    if isinstance(value, dict) and wanted.kind == "structure":
+        present = (field for field in wanted.fields if field.name in value)
+        return value | {
+            field.name: with_iso_times(value[field.name], field.type) for field in present
+        }
+    if isinstance(value, list) and wanted.kind == "list":
+        return [with_iso_times(item, wanted.item) for item in value]
+    is_local = wanted.kind in ("date", "time") or wanted.form == "local"
+    return _local_time(value) if is_local and isinstance(value, str) else value
+
+
+def _local_time(text: str) -> str:
+    return _infinity(text, None) or text.removesuffix("Z")
 
 
 def _infinity(value: object, unit: int | None) -> str | None:

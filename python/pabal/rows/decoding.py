@@ -52,10 +52,12 @@ def decode(
     headers: Iterable[tuple[str, bytes | None]] = (),
     *,
     lazy_key: bool = False,
+    reads_iso: bool = False,
 ) -> Change:
     """Return the change in a record, or raise a `ValueError` that says why there is none.
 
-    With ``lazy_key``, only the key of a delete is read.
+    With ``lazy_key``, only the key of a delete is read. With ``reads_iso``, Debezium's ISO times
+    in the value are times instead of text.
 
     Examples
     --------
@@ -67,7 +69,7 @@ def decode(
     named = dict(headers)
     layout = layout_of(named)
     try:
-        change = _change(document, named, layout.type_names)
+        change = _change(document, named, layout.type_names, reads_iso)
         change.layout = layout
         row = change.row if layout.columns and not layout.is_complete else None
         if row and not layout.columns.keys() <= row.keys():
@@ -120,13 +122,14 @@ def restore_variants(row: Row, declared: Mapping[str, str], written: Mapping[str
 
 
 def _change(
-    document: Any, headers: Mapping[str, bytes | None], declared: Mapping[str, str]
+    document: Any, headers: Mapping[str, bytes | None], declared: Mapping[str, str], reads_iso: bool
 ) -> Change:
     if (operation := headers.get(changes.OPERATION)) not in OPERATIONS:
         operation = None  # Other producers have headers of this name too.
     # A table may have the columns of an envelope.
     is_bare = not has_schema(document) or "payload" in declared and not document["schema"]
-    change = Change(_as_row(document)) if operation and is_bare else _foreign_record(document)
+    is_own = operation and is_bare
+    change = Change(_as_row(document)) if is_own else _foreign_record(document, reads_iso)
     if declared and not change.envelope:
         if change.row and change.types:
             restore_variants(change.row, declared, change.types)
@@ -199,8 +202,8 @@ def table_of(document: Any, headers: Mapping[str, bytes | None]) -> str:
     return (headers.get(changes.TABLE) or b"").decode(errors="replace")
 
 
-def _foreign_record(document: object) -> Change:
-    payload, schema = unwrapped(document)
+def _foreign_record(document: object, reads_iso: bool) -> Change:
+    payload, schema = unwrapped(document, reads_iso)
     change = Change(_as_row(payload), had_schema=payload is not document)
     if is_debezium(payload):
         if payload["op"] not in _DEBEZIUM_OPERATIONS:
@@ -213,7 +216,7 @@ def _foreign_record(document: object) -> Change:
             raise ValueError(f"Debezium's {change.operation} has no row in the field after")
         schema = fields_of(schema).get("after", {})
     if schema:
-        change.types = field_types(schema)
+        change.types = field_types(schema, reads_iso)
     return change
 
 
@@ -266,9 +269,9 @@ def key_text(key: bytes) -> str:
     return key.decode(errors="backslashreplace")
 
 
-def unwrapped(document: Any) -> tuple[Any, Schema]:
+def unwrapped(document: Any, reads_iso: bool = False) -> tuple[Any, Schema]:
     """Return the payload and the schema of JsonConverter's envelope, and other data as it is."""
     if not has_schema(document):
         return document, {}
     schema = document["schema"] or {}
-    return plain_value(document["payload"], schema), schema
+    return plain_value(document["payload"], schema, reads_iso), schema

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from datetime import datetime
 from functools import cached_property
 from types import SimpleNamespace
@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING, Any
 
 from pabal.registry_client import RegistryClient, RegistryError
 from pabal.rows.changes import COLUMNS, Headers, Message, encode_columns, with_headers
-from pabal.rows.column_types import Type
+from pabal.rows.column_types import Schema, Type
+from pabal.rows.connect_json import ISO_PREFIX, with_iso_times
 from pabal.rows.decoding import decode, table_of
 from pabal.rows.json_values import to_json, to_text
 from pabal.rows.layout import layout_of
@@ -34,6 +35,10 @@ class Translator:
         The schema registry, for Avro, Protobuf and JSON Schema.
     key_deserializer : callable, optional
         From the bytes of a key to a value, dict, tuple or Protobuf message.
+    row_fields, key_fields : tuple of Field, optional
+        What the reader expects. Debezium's ISO times stay text unless these ask for a time.
+    needed : set of str, optional
+        The columns whose values the reader uses. A row that omits one is marked as an update.
 
     Examples
     --------
@@ -45,9 +50,15 @@ class Translator:
         self,
         registry: str | RegistryClient | None = None,
         key_deserializer: Callable[[bytes], Any] | None = None,
+        row_fields: Schema = (),
+        key_fields: Schema = (),
+        needed: Container[str] = (),
     ) -> None:
         self.registry = registry
         self._key_deserializer = key_deserializer
+        self._row_type = Type("structure", row_fields)
+        self._key_type = Type("structure", key_fields)
+        self._needed = needed
 
     def __call__(self, key: bytes | None, value: bytes | None, headers: Headers = ()) -> Message:
         value, headers = self.json_value(value, headers)
@@ -56,6 +67,13 @@ class Translator:
         elif key is not None and self.has_schema(key, headers, "key"):
             key, headers = self._as_json(key, headers, "key")
         change = decode(key, value, headers)
+        change.infer_update(self._needed)
+        if value and ISO_PREFIX.encode() in value:
+            change.row = with_iso_times(change.row, self._row_type)
+        if key and (fields := self._key_type.fields) and ISO_PREFIX.encode() in key:
+            change.key = with_iso_times(
+                change.key, self._key_type if change.key_fields() else fields[0].type
+            )
         new_key, value, headers = change.encoded(headers)
         # Other keys stay as they are: they need not be text.
         return new_key if key and key[:1] == b"{" else key, value, headers

@@ -111,11 +111,12 @@ class Unwrapper:
         key = record.key
         with suppress(*_MALFORMED):
             if has_schema(document := from_json(key or b"")):
-                payload, _ = unwrapped(document)
+                payload, _ = unwrapped(document, reads_iso=True)
                 key = None if payload is None else to_text(payload).encode()
         if (change := self._foreign_change(record)) is None:
             return key, record.value, record.headers
         change.key = key  # Without one, the old row has to identify a change.
+        change.infer_update(change.unchanged)
         _, value, headers = change.encoded(record.headers)
         return key, value, changes.with_headers(headers, {SCHEMA_IDS["value"]: None})
 
@@ -132,7 +133,7 @@ class Unwrapper:
                 return Change(None, operation="delete")
         if not isinstance(document, dict):
             return Change(None, operation="delete") if value == b"null" else None
-        change = decode(None, value, headers)
+        change = decode(None, value, headers, reads_iso=True)
         if change.operation is None and (apply_delete_mark(change) or change.unchanged):
             return change
         return change if change.envelope or change.had_schema else None
@@ -199,7 +200,7 @@ def _plan_for(schema: Schema, part: Part, headers: Headers) -> _Plan:
         return _Plan(_Action.DECLINE)
     if part == "key":
         return _Plan(_Action.READ_ROW, logical)
-    types, named = field_types(row), dict(headers)
+    types, named = field_types(row, reads_iso=True), dict(headers)
     if named.keys().isdisjoint(_HEADERS):
         if row is schema:
             types.pop(DELETED, None)

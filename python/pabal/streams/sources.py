@@ -143,6 +143,7 @@ class Reading:
             known if found.columns else None,
             _class_fields(self.kind),
             is_key_given=self.key is not None,
+            row_fields=rows.schema,
         )
         which = "new_columns" if translation.reads_values else "foreign"
         return rows, {
@@ -204,6 +205,7 @@ def _is_keyless(found: TopicTypes) -> bool:
 
 def key_options(key: Schema, names_key: bool, translation: Translation) -> dict[str, Any]:
     """Return the options of a source whose records have keys with these columns."""
+    translation = replace(translation, key_fields=key)
     is_used = bool(key) or translation.reads_values
     return {
         "key": key,
@@ -221,7 +223,9 @@ def following_its_table(step: Step, used: frozenset[str], describe: Describe | N
     translation: Translation | None = step.options.get("translator")
     if translation is None or not translation.reads_values:
         return step
-    translation = replace(translation, is_table=step.shape.is_table)
+    is_table = step.shape.is_table
+    needed = frozenset(field.name for field in step.shape.schema) if is_table else used
+    translation = replace(translation, is_table=is_table, needed=needed)
     if translation.known_columns is not None:
         known = replace(translation.known_columns, used=used)
         translation = replace(translation, known_columns=known)

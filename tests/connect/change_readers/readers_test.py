@@ -132,7 +132,7 @@ def test_envelopes_stay_by_default_and_a_program_agrees(debezium, mode, caplog):
     driver = pabal.streams.TestDriver(program)
     records = topic.read(value_deserializer="bytes")
     for record in records:
-        driver.send("orders", record.value, key=record.key)
+        driver.send("orders", record.value, key=record.key, headers=dict(record.headers))
     table, keys = driver.table("orders"), set(records.keys)
     assert by_id(table[key] for key in keys if key in table) == expected
 

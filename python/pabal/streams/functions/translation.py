@@ -10,8 +10,9 @@ from typing import TYPE_CHECKING
 from pabal import _core
 from pabal._base.notices import log_once
 from pabal.rows import changes
-from pabal.rows.column_types import Field, Type
-from pabal.rows.decoding import DELETED, apply_delete_mark, decode, is_from_connect
+from pabal.rows.column_types import Field, Schema, Type
+from pabal.rows.decoding import CONNECTOR_HEADER, DELETED, decode
+from pabal.rows.json_values import to_text
 from pabal.rows.row_types import row_type, untyped
 from pabal.rows.translation import Translator
 from pabal.serializers import Deserializer
@@ -43,6 +44,9 @@ class Translation:
     is_key_given: bool = False  # By the argument `key`.
     key_order: KeyOrder | None = None  # Only for a table in several partitions of a cluster.
     is_table: bool = field(default=False, repr=False)  # Only in a plan.
+    needed: frozenset[str] = field(default=frozenset(), repr=False)  # Only in a plan.
+    row_fields: Schema = field(default=(), repr=False)
+    key_fields: Schema = field(default=(), repr=False)
 
     columns = (Field("value", Type("bytes")),)
     record_columns = RECORD_COLUMNS
@@ -64,7 +68,9 @@ class Translation:
 
     @cached_property
     def _translator(self) -> Translator:
-        return Translator(self.registry, self.key_deserializer)
+        return Translator(
+            self.registry, self.key_deserializer, self.row_fields, self.key_fields, self.needed
+        )
 
     def _record(self, value: bytes | None, context: Context) -> dict[str, bytes | None] | None:
         message: changes.Message | None
@@ -79,11 +85,11 @@ class Translation:
         key, value, headers = message
         return dict(zip(_PARTS, (key, value, _core.encode_headers(headers)), strict=True))
 
-    def _change(self, value: bytes | None, context: Context) -> changes.Message | None:
-        table = partial(self._translator.table, value, context.headers)
-        key, value, headers = self._translator(context.key, value, context.headers)
+    def _change(self, stored: bytes | None, context: Context) -> changes.Message | None:
+        table = partial(self._translator.table, stored, context.headers)
+        key, value, headers = self._translator(context.key, stored, context.headers)
         if self.is_table and value and DELETED.encode() in value:
-            value = self._unless_marked_deleted(value, headers)
+            value = None if self._is_marked_delete(stored, context.headers) else value
         known, given = self.known_columns, dict(context.headers).get(changes.COLUMNS)
         # The engine reads records by itself while their header comes back as it was.
         if given and (known is None or known.is_own_format):
@@ -95,17 +101,20 @@ class Translation:
             return message
         return known.followed(message, context.partition or 0, context.offset or 0)
 
-    def _unless_marked_deleted(self, value: bytes, headers: changes.Headers) -> bytes | None:
+    def _is_marked_delete(self, stored: bytes | None, headers: changes.Headers) -> bool:
         """A table whose class lacks the mark could not tell a deleted row from the others."""
-        change = decode(None, value, headers)
-        if not is_from_connect(change.row, headers):
-            return value
-        if change.operation is None and apply_delete_mark(change) and change.row is None:
-            if self.class_fields is None:
-                log_once(
-                    f"the table of {self.topic} keeps the rows that are marked in {DELETED}: "
-                    "filter by that column, or pass a class without it"
-                )
-            elif DELETED not in self.class_fields:
-                return None
-        return value
+        if DELETED in (self.class_fields or ()):
+            return False
+        change = decode(None, *self._translator.json_value(stored, headers))
+        mark = (change.row or {}).get(DELETED)
+        if change.operation is not None or to_text(mark) != "true":
+            return False
+        # An application may mark its own soft deletes in the same way.
+        is_from_debezium = (change.had_schema and mark == "true") or CONNECTOR_HEADER in dict(headers)
+        if is_from_debezium and self.class_fields is not None:
+            return True
+        log_once(
+            f"the table of {self.topic} keeps the rows that are marked in {DELETED}: "
+            "to drop them, read that column and filter by it"
+        )
+        return False

@@ -1,0 +1,96 @@
+"""Sinks and programs keep the results of 0.3.0, by which their tables and state are keyed."""
+
+import json
+from dataclasses import make_dataclass
+from datetime import UTC, date, datetime, time
+
+import pytest
+
+import pabal
+from pabal.rows.decoding import decode
+
+ISO_TIMES = [
+    ("IsoDate", "2026-03-01Z"),
+    ("IsoTime", "10:00:00.5Z"),
+    ("IsoTimestamp", "2026-03-01T10:00:00Z"),
+    ("IsoDate", "-5877611-06-21Z"),
+]
+
+
+def logical(name):
+    return {"type": "string", "name": f"io.debezium.time.{name}"}
+
+
+def with_schema(schema, value):
+    row = {"type": "struct", "fields": [schema | {"field": "v"}]}
+    return json.dumps({"schema": row, "payload": {"v": value}}).encode()
+
+
+def table_after(kind, *values, record_key="1", **options):
+    program = pabal.streams.Streams("copy")
+    program.table("changes", make_dataclass("Row", [("v", kind)]), **options)
+    driver = pabal.streams.TestDriver(program)
+    for value in values:
+        driver.send("changes", value, key=record_key)
+    return driver.table("changes")
+
+
+@pytest.mark.parametrize(("name", "text"), ISO_TIMES)
+def test_iso_times_stay_text(name, text):
+    data = with_schema(logical(name), text)
+    change = decode(data, data)
+    assert (change.key, change.row, change.types) == ({"v": text}, {"v": text}, {"v": "text"})
+    assert table_after(str, data)["1"] == {"v": text}
+    assert text in table_after(str, data, record_key=data, key="v")
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "expected"),
+    [
+        (*ISO_TIMES[0], date(2026, 3, 1)),
+        (*ISO_TIMES[1], time(10, 0, 0, 500_000)),
+        (*ISO_TIMES[2], datetime(2026, 3, 1, 10, tzinfo=UTC)),
+    ],
+)
+def test_a_class_that_asks_for_a_time_gets_one(name, text, expected):
+    data, kind = with_schema(logical(name), text), type(expected)
+    assert table_after(kind, data)["1"] == {"v": expected}
+    assert expected in table_after(kind, data, record_key=data, key="v")
+    assert expected not in table_after(kind, data, None, record_key=data, key="v")
+    listed = with_schema({"type": "array", "items": logical(name)}, [text])
+    assert table_after(list[kind], listed)["1"] == {"v": [expected]}
+
+
+@pytest.mark.parametrize("mark", ["true", True])
+def test_a_table_keeps_the_soft_deletes_of_an_application(mark):
+    assert table_after(int, json.dumps({"v": 1, "__deleted": mark}).encode())["1"] == {"v": 1}
+
+
+def test_the_json_null_of_an_application_deletes_no_row():
+    with pytest.raises(pabal.streams.FailedRecordError):
+        table_after(int, b'{"v":1}', b"null")
+
+
+def test_a_transform_gives_a_typed_row_no_operation():
+    data = with_schema({"type": "string"}, "__debezium_unavailable_value")
+    change = decode(*decode(None, data).encoded())
+    assert (change.operation, list(change.unchanged)) == (None, ["v"])
+
+
+def test_microseconds_in_an_unused_column_fail_no_record():
+    program = pabal.streams.Streams("copy")
+    row = make_dataclass("Row", [("v", int), ("at", datetime)])
+    program.stream("changes", row).select("v").to("numbers")
+    driver = pabal.streams.TestDriver(program)
+    driver.send("changes", b'{"v":1,"at":1772359200123456}')
+    assert driver.read("numbers") == [{"v": 1}]
+
+
+def test_a_stream_that_ignores_an_omitted_value_writes_no_operation():
+    program = pabal.streams.Streams("copy")
+    row = make_dataclass("Row", [("v", str | None), ("n", int | None)])
+    program.stream("changes", row).select("n").to("numbers")
+    driver = pabal.streams.TestDriver(program)
+    driver.send("changes", with_schema({"type": "string"}, "__debezium_unavailable_value"))
+    (result,) = driver.read_records("numbers")
+    assert "op" not in dict(result.headers)
