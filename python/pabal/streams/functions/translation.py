@@ -110,7 +110,8 @@ class Translation:
         if change.operation is not None or to_text(mark) != "true":
             return False
         # An application may mark its own soft deletes in the same way.
-        is_from_debezium = (change.had_schema and mark == "true") or CONNECTOR_HEADER in dict(headers)
+        has_header = CONNECTOR_HEADER in dict(headers)
+        is_from_debezium = has_header or (change.had_schema and mark == "true")
         if is_from_debezium and self.class_fields is not None:
             return True
         log_once(
