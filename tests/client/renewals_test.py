@@ -207,6 +207,8 @@ def test_offsets_that_expired_under_a_reader_return(cluster):
 def test_a_member_whose_group_has_expired_joins_again(cluster):
     with reader(cluster, since="earliest") as consumer:
         assert len(read(consumer, 6)) == 6
+        # After a real expiry, the error depends on whether a heartbeat was waiting.
         cluster.fail("ConsumerGroupHeartbeat", error="GroupIdNotFound", times=1)
+        assert len(read(consumer, 6)) == 6
         cluster.clock.advance(days=8)
         assert len(read(consumer, 6)) == 6
