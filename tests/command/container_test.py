@@ -273,7 +273,8 @@ def test_brokers_of_a_zookeeper_cluster_do_not_start_apart(name):
 
 def test_a_volume_of_a_zookeeper_cluster_is_refused(start, tmp_path):
     (tmp_path / "meta.properties").write_text("version=0\nbroker.id=1\n")
-    container = start(KRAFT | {"KAFKA_LOG_DIRS": str(tmp_path)})
+    plain = {"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "MY_TLS:PLAINTEXT,RAFT:PLAINTEXT"}
+    container = start(KRAFT | plain | {"KAFKA_LOG_DIRS": str(tmp_path)})
     assert container.process.wait(60) == 1
     assert "use an empty volume" in container.log
 
