@@ -7,6 +7,7 @@ from datetime import date, datetime
 
 import pytest
 
+import pabal
 from pabal._base.notices import log_once
 from pabal.registry_client import RegistryClient
 from pabal.rows.unwrapping import Unwrapper
@@ -184,3 +185,12 @@ def test_binary_values_cost_the_registry_few_requests(filled, cluster, monkeypat
     with cluster.registry() as registry:
         assert topic.count(latest=True, value_deserializer="bytes", registry=registry.url) == 1
     assert len(asked) <= 10
+
+
+@pytest.mark.parametrize("unwrap", [False, True])
+def test_a_search_keeps_a_binary_value_that_begins_like_a_schema_id(cluster, unwrap):
+    with cluster.producer() as producer, cluster.registry() as registry:
+        producer.send("images", b"\0\0\0\0\7tea", key='{"id":1}').result()
+        options = {"where": "key.id == 1", "registry": registry.url}
+        found = pabal.Search(cluster.bootstrap_servers, "images", unwrap=unwrap, **options)
+        assert [record.offset for record in found] == [0]

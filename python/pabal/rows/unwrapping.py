@@ -58,8 +58,8 @@ class Unwrapper:
     """Unwraps the records of one reader. Those without an envelope or a mark stay as they are.
 
     ``refuse`` is called for each malformed record, which is then left out. Without it, such
-    records stay too. Unless it ``is_requested`` by the user, keys stay, and so do the records of
-    other producers that only look like changes.
+    records stay too, and ``note`` gets the errors of JSON. Unless it ``is_requested`` by the user,
+    keys stay, and so do the records of other producers that only look like changes.
     """
 
     def __init__(
@@ -68,9 +68,11 @@ class Unwrapper:
         refuse: Callable[[Record, ValueError], None] | None = None,
         *,
         is_requested: bool = True,
+        note: Callable[[ValueError], None] | None = None,
     ) -> None:
         self._translator = Translator(registry)
         self._refuse = refuse
+        self._note = note
         self._is_requested = is_requested
         # A bound method would form a cycle through the core, which is never collected.
         planner = _Planner(
@@ -97,6 +99,8 @@ class Unwrapper:
                 if self._refuse:
                     self._refuse(listed[index], error)
                     is_kept[index] = False
+                elif self._note and (listed[index].value or b"").startswith(b"{"):
+                    self._note(error)  # Other formats fail when they are decoded.
         records = replaced(records, messages)
         return records if all(is_kept) else records.select(is_kept)
 

@@ -171,7 +171,7 @@ class Search:
         if flag(unwrap, "unwrap"):
             from pabal.rows.unwrapping import Unwrapper  # It loads the formats.
 
-            unwrapper = Unwrapper(registry, lambda _, error: self._sieve.note_failure(error))
+            unwrapper = Unwrapper(registry, note=self._sieve.note_failure)
             self._sieve.rewrite(unwrapper, returns_stored=True)
         self._sieve.test = where if isinstance(where, RecordTest) else None
         self._sieve.restrict(times_between(self._since, self._until))
