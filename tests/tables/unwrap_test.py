@@ -7,10 +7,10 @@ from datetime import date, datetime
 
 import pytest
 
-import pabal
 from pabal._base.notices import log_once
 from pabal.registry_client import RegistryClient
 from pabal.rows.unwrapping import Unwrapper
+from pabal.search import Search
 from pabal.serializers import SerializationError
 from support.seed import SEED
 
@@ -192,5 +192,5 @@ def test_a_search_keeps_a_binary_value_that_begins_like_a_schema_id(cluster, unw
     with cluster.producer() as producer, cluster.registry() as registry:
         producer.send("images", b"\0\0\0\0\7tea", key='{"id":1}').result()
         options = {"where": "key.id == 1", "registry": registry.url}
-        found = pabal.Search(cluster.bootstrap_servers, "images", unwrap=unwrap, **options)
+        found = Search(cluster.bootstrap_servers, "images", unwrap=unwrap, **options)
         assert [record.offset for record in found] == [0]
