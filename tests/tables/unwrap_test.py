@@ -190,7 +190,8 @@ def test_binary_values_cost_the_registry_few_requests(filled, cluster, monkeypat
 @pytest.mark.parametrize("unwrap", [False, True])
 def test_a_search_keeps_a_binary_value_that_begins_like_a_schema_id(cluster, unwrap):
     with cluster.producer() as producer, cluster.registry() as registry:
-        producer.send("images", b"\0\0\0\0\7tea", key='{"id":1}').result()
+        topic = f"images-{unwrap}"
+        producer.send(topic, b"\0\0\0\0\7tea", key='{"id":1}').result()
         options = {"where": "key.id == 1", "registry": registry.url}
-        found = Search(cluster.bootstrap_servers, "images", unwrap=unwrap, **options)
+        found = Search(cluster.bootstrap_servers, topic, unwrap=unwrap, **options)
         assert [record.offset for record in found] == [0]
