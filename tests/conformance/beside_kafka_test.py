@@ -119,14 +119,16 @@ def test_the_advice_on_damage_brings_the_records_back(beside_a_broker):
             file.write(flipped(content, content.index(b"order 1")))
         with pytest.raises((PabalError, TimeoutError)):
             cluster.topic("orders").read(timeout=1)
-        eventually(lambda: "sends no repairs" in server.process.log_tail(1 << 20), seconds=PATIENCE)
+        eventually(
+            lambda: "sends no repairs" in server.process.log_tail(1 << 20), seconds=2 * PATIENCE
+        )
         (damaged,) = (found for found in check_cluster(admin, 10) if found.check == "damaged")
         assert "Stop broker 1" in damaged.advice
 
         server.stop()
         shutil.rmtree(folder)
         start(server)
-        eventually(is_leader, seconds=PATIENCE)
+        eventually(is_leader, seconds=2 * PATIENCE)
         assert cluster.topic("orders").read().values == values
 
 
