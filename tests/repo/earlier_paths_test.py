@@ -39,6 +39,7 @@ def test_an_earlier_path_is_an_attribute_of_its_package():
     program = """
 import pabal, pabal.streams.rows
 pabal.broker.Broker, pabal.duration.seconds, pabal.connect.catalog.find, pabal.streams.rows.frames
+pabal.cluster.base.BaseCluster, pabal.cluster.parts.Parts, pabal.cluster.connection.Connection
 assert not any(hasattr(pabal, name) for name in ("missing", "no.name", "", "__main__"))
 """
     subprocess.run([sys.executable, "-c", program], check=True)

@@ -1,10 +1,16 @@
-"""A cluster as an object: its brokers, topics and clock."""
+"""A cluster as an object: its brokers, topics and clock.
 
-from pabal.cluster.base import BaseCluster
+Users hold a `Cluster`, which starts brokers, or a `ConnectedCluster`; both are a `BaseCluster`.
+Each keeps its state in a `Backend`: a `LocalBackend` or a `RemoteBackend`.
+"""
+
+from typing import TYPE_CHECKING
+
+from pabal.cluster.base_cluster import BaseCluster
 from pabal.cluster.broker import Broker
 from pabal.cluster.clock import Clock
 from pabal.cluster.cluster import Cluster
-from pabal.cluster.connected import ConnectedCluster
+from pabal.cluster.connected_cluster import ConnectedCluster
 from pabal.cluster.partition import Partition
 from pabal.cluster.racks import Rack
 from pabal.cluster.remote_broker import RemoteBroker
@@ -24,3 +30,13 @@ __all__ = [
     "Security",
     "Topic",
 ]
+
+if not TYPE_CHECKING:  # Type checkers would accept every name.
+
+    def __getattr__(name: str) -> object:
+        """Import a module when it is first used, so that earlier paths are attributes too."""
+        import importlib.util
+
+        if name.isidentifier() and importlib.util.find_spec(f"{__name__}.{name}"):
+            return importlib.import_module(f"{__name__}.{name}")
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from pabal.acls import Acl
     from pabal.admin import Admin
     from pabal.cluster.backend import Backend
-    from pabal.cluster.parts import Parts
+    from pabal.cluster.local_backend import LocalBackend
 
 _ITERATIONS = 4096  # The fewest that SCRAM allows.
 _MOST_ITERATIONS = 16_384
@@ -67,21 +67,21 @@ def revoke(backend: Backend, acls: Iterable[Acl], deadline: float) -> None:
     )
 
 
-def add_user(parts: Parts, user: str, password: str | None, deadline: float) -> None:
-    parts.logins.secured().security._check_user(user, password)
-    _add_users(parts, {user: password}, deadline)
+def add_user(backend: LocalBackend, user: str, password: str | None, deadline: float) -> None:
+    backend.logins.secured().security._check_user(user, password)
+    _add_users(backend, {user: password}, deadline)
 
 
-def revoke_user(parts: Parts, user: str, deadline: float) -> None:
-    keyring = parts.logins.secured()
+def revoke_user(backend: LocalBackend, user: str, deadline: float) -> None:
+    keyring = backend.logins.secured()
     keyring.security._check_user(user, None)
     if keyring.security._certificate_suffices:
-        if f"User:{user}" in map(str.strip, parts.brokers[0]._config["super.users"].split(";")):
+        if f"User:{user}" in map(str.strip, backend.brokers[0]._config["super.users"].split(";")):
             raise ValueError(f"cannot revoke {user}: no ACL stops a super user with a certificate")
         keyring.check_known(user)
-        _add_acls(parts, _ban(user), deadline)
+        _add_acls(backend, _ban(user), deadline)
     if keyring.security._mechanism:
-        delete_password(parts, user, deadline)
+        delete_password(backend, user, deadline)
 
 
 def delete_password(backend: Backend, user: str, deadline: float) -> None:
@@ -115,20 +115,22 @@ def set_quota(
 
 
 def renew_certificate(
-    parts: Parts, user: str | None, valid_for: Duration | None, deadline: float
+    backend: LocalBackend, user: str | None, valid_for: Duration | None, deadline: float
 ) -> None:
-    now = since_1970() if user is None else parts.clock._now()
+    now = since_1970() if user is None else backend.clock._now()
     expires = NEVER if valid_for is None else now + seconds(valid_for, "valid_for")
-    _replace_certificate(parts, user, expires, deadline)
+    _replace_certificate(backend, user, expires, deadline)
 
 
-def expire_certificate(parts: Parts, user: str | None, deadline: float) -> None:
-    _replace_certificate(parts, user, since_1970() - _DAY, deadline)
+def expire_certificate(backend: LocalBackend, user: str | None, deadline: float) -> None:
+    _replace_certificate(backend, user, since_1970() - _DAY, deadline)
 
 
-def _replace_certificate(parts: Parts, user: str | None, expires: float, deadline: float) -> None:
-    parts.check_open()
-    keyring = parts.logins.secured()
+def _replace_certificate(
+    backend: LocalBackend, user: str | None, expires: float, deadline: float
+) -> None:
+    backend.check_open()
+    keyring = backend.logins.secured()
     if not keyring.security._tls:
         raise RuntimeError("the cluster has no certificates: start it with Security(tls=True)")
     if user is not None:
@@ -137,26 +139,26 @@ def _replace_certificate(parts: Parts, user: str | None, expires: float, deadlin
         keyring.check_known(text(user, "user"))
     keyring.issue(user, expires)
     if user is None:
-        wait_for_brokers(parts.brokers, keyring.is_presented_by, "the certificate", deadline)
+        wait_for_brokers(backend.brokers, keyring.is_presented_by, "the certificate", deadline)
 
 
-def add_first_users(parts: Parts, deadline: float) -> None:
-    if parts.keyring is not None:
-        _add_users(parts, {OWN_USER: None, **parts.keyring.security._users}, deadline)
+def add_first_users(backend: LocalBackend, deadline: float) -> None:
+    if backend.keyring is not None:
+        _add_users(backend, {OWN_USER: None, **backend.keyring.security._users}, deadline)
 
 
-def _add_users(parts: Parts, users: Mapping[str, str | None], deadline: float) -> None:
-    parts.check_open()
-    keyring = parts.logins.secured()
+def _add_users(backend: LocalBackend, users: Mapping[str, str | None], deadline: float) -> None:
+    backend.check_open()
+    keyring = backend.logins.secured()
     security = keyring.security
     if security._mechanism:
         users = passwords = {
             user: password or keyring.passwords.get(user) or secrets.token_hex(16)
             for user, password in users.items()
         }
-        set_passwords(parts, passwords, deadline)
+        set_passwords(backend, passwords, deadline)
     if security._certificate_suffices and security._acls:
-        _lift_bans(parts, users, deadline)
+        _lift_bans(backend, users, deadline)
     if security._mutual_tls:
         for user in users:
             keyring.issue(user)
@@ -185,11 +187,11 @@ def _other_count(iterations: Collection[int]) -> int:
     return min(max(iterations) ^ 1, _MOST_ITERATIONS - 1) if iterations else _ITERATIONS
 
 
-def _lift_bans(parts: Parts, users: Iterable[str], deadline: float) -> None:
-    with parts.new_admin(deadline) as admin:
+def _lift_bans(backend: LocalBackend, users: Iterable[str], deadline: float) -> None:
+    with backend.new_admin(deadline) as admin:
         acls = set(admin.describe_acls())
     if bans := [acl for ban in map(_ban, users) if acls.issuperset(ban) for acl in ban]:
-        revoke(parts, bans, deadline)
+        revoke(backend, bans, deadline)
 
 
 def _add_acls(backend: Backend, acls: list[Acl], deadline: float) -> list[Acl]:

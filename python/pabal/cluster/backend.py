@@ -40,7 +40,7 @@ C = TypeVar("C", bound=Closable)
 
 
 class Backend(ABC):
-    """The logins, services and admin connection of a cluster: `Parts` or a `Connection`."""
+    """The logins, services and admin connection of a local or a remote cluster."""
 
     is_read_only = False
 

@@ -1,7 +1,7 @@
 """A cluster of real brokers on loopback ports, started and controlled from Python.
 
 This file declares and documents what only the owner of the brokers can do; `BaseCluster` has the
-rest. The state is in `Parts`.
+rest. The state is in `LocalBackend`.
 """
 
 from __future__ import annotations
@@ -18,13 +18,13 @@ from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address
 from pabal.balancing.plan import DEFAULT_THROTTLE
 from pabal.cluster import access, resizing
-from pabal.cluster.base import BaseCluster, deadline_of
+from pabal.cluster.base_cluster import BaseCluster, deadline_of
 from pabal.cluster.broker import Broker, Isolation, start_brokers
 from pabal.cluster.clock import Clock
-from pabal.cluster.connected import ConnectedCluster
+from pabal.cluster.connected_cluster import ConnectedCluster
 from pabal.cluster.layout import Ports
+from pabal.cluster.local_backend import LocalBackend
 from pabal.cluster.overview import overview_html
-from pabal.cluster.parts import Parts
 from pabal.cluster.racks import Rack, rack_name
 from pabal.cluster.security import Security
 from pabal.cluster.timeline import Timeline
@@ -108,6 +108,8 @@ class Cluster(BaseCluster):
     6
     """
 
+    _backend: LocalBackend
+
     def __init__(
         self,
         brokers: int = 1,
@@ -124,15 +126,15 @@ class Cluster(BaseCluster):
     ) -> None:
         deadline = deadline_of(timeout)
         with reruns.replacing(self, port=port, folder=data_dir, has_data=True):
-            self._backend = self._parts = Parts(
+            self._backend = LocalBackend(
                 self, brokers, port, racks, isolation, data_dir, config, security, like_kafka
             )
             if restore is None:
-                self._parts.open(deadline, access.add_first_users)
+                self._backend.open(deadline, access.add_first_users)
             else:
                 from pabal.cluster.restored import open_restored
 
-                open_restored(self._parts, restore, deadline)
+                open_restored(self._backend, restore, deadline)
 
     @staticmethod
     def connect(
@@ -184,12 +186,12 @@ class Cluster(BaseCluster):
     @property
     def data_dir(self) -> Path:
         """The directory that holds the log directories of all brokers."""
-        return self._parts.data_dir
+        return self._backend.data_dir
 
     @property
     def clock(self) -> Clock:
         """The brokers' clock, which can be moved forward; ``isolation="thread"`` only."""
-        return self._parts.clock
+        return self._backend.clock
 
     def close(self) -> None:
         """Stop all brokers, and remove the directory if it is temporary.
@@ -203,7 +205,7 @@ class Cluster(BaseCluster):
             After closing, if a broker's process has crashed. The message has its last output.
         """
         reruns.forget(self)
-        self._parts.close()
+        self._backend.close()
 
     @property
     def listeners(self) -> dict[str, str]:
@@ -216,7 +218,7 @@ class Cluster(BaseCluster):
         >>> cluster.listeners
         {'PLAINTEXT': '127.0.0.1:...'}
         """
-        return self._parts.logins.listeners
+        return self._backend.logins.listeners
 
     def console(self, *, user: str | None = None, **options: Any) -> Console:
         """A `pabal.Console` with these options and buttons for faults. It ends with the cluster."""
@@ -227,7 +229,7 @@ class Cluster(BaseCluster):
     @property
     def brokers(self) -> tuple[Broker, ...]:
         """The brokers, in the order of their ids."""
-        return self._parts.brokers
+        return self._backend.brokers
 
     def broker(self, broker_id: BrokerId) -> Broker:
         """The broker with this id.
@@ -237,7 +239,7 @@ class Cluster(BaseCluster):
         IndexError
             If the cluster has no such broker.
         """
-        return self._parts.broker(broker_id)
+        return self._backend.broker(broker_id)
 
     @property
     def racks(self) -> dict[str, Rack]:
@@ -337,7 +339,7 @@ class Cluster(BaseCluster):
         ...     cluster.controller().is_running
         True
         """
-        return self._parts.quorum.wait_for_leader(self.brokers, deadline_of(timeout))
+        return self._backend.quorum.wait_for_leader(self.brokers, deadline_of(timeout))
 
     def controllers(self, *, timeout: Duration = 30.0) -> tuple[Broker, ...]:
         """The voters of the metadata quorum, running or not, in the order of their ids.
@@ -348,7 +350,7 @@ class Cluster(BaseCluster):
         ...     len(cluster.controllers())
         3
         """
-        return resizing.controllers(self._parts, deadline_of(timeout))
+        return resizing.controllers(self._backend, deadline_of(timeout))
 
     def add_controller(
         self, broker_id: BrokerId | None = None, *, timeout: Duration = 30.0
@@ -440,14 +442,14 @@ class Cluster(BaseCluster):
         ...     len({span.leader for span in timeline.spans if span.leader >= 0})
         2
         """
-        self._parts.check_open()
-        self._parts.timeline = Timeline(
+        self._backend.check_open()
+        self._backend.timeline = Timeline(
             lambda: self.brokers,
             self.clock,
             [text(topic, "a topic") for topic in topics],
             None if groups is None else [text(one, "a group") for one in items(groups, "groups")],
         )
-        return self._parts.timeline
+        return self._backend.timeline
 
     def requests(
         self,
@@ -480,7 +482,7 @@ class Cluster(BaseCluster):
         [('orders', 1, 'ok')]
         """
         return select_requests(
-            self._parts, names, topic, group, transactional_id, client_id, broker
+            self._backend, names, topic, group, transactional_id, client_id, broker
         )
 
     def clear_requests(self) -> None:
@@ -493,7 +495,7 @@ class Cluster(BaseCluster):
         >>> cluster.requests("Produce")
         no requests
         """
-        self._parts.fault_table.file.start_log()
+        self._backend.fault_table.file.start_log()
 
     # Users and certificates
 
@@ -510,7 +512,7 @@ class Cluster(BaseCluster):
         ...     cluster.client_settings("bob")["sasl_plain_password"]
         'secret'
         """
-        access.add_user(self._parts, user, password, deadline_of(timeout))
+        access.add_user(self._backend, user, password, deadline_of(timeout))
 
     def revoke_user(self, user: str, *, timeout: Duration = 30.0) -> None:
         """Shut a user out, and return when all brokers do. The user's ACLs stay.
@@ -530,7 +532,7 @@ class Cluster(BaseCluster):
         >>> with Cluster(security=Security(users=["alice"])) as cluster:
         ...     cluster.revoke_user("alice")
         """
-        access.revoke_user(self._parts, user, deadline_of(timeout))
+        access.revoke_user(self._backend, user, deadline_of(timeout))
 
     def renew_certificate(
         self,
@@ -557,7 +559,7 @@ class Cluster(BaseCluster):
         >>> with Cluster(security=Security(users=["alice"], mutual_tls=True)) as cluster:
         ...     cluster.renew_certificate("alice", valid_for=3600)
         """
-        access.renew_certificate(self._parts, user, valid_for, deadline_of(timeout))
+        access.renew_certificate(self._backend, user, valid_for, deadline_of(timeout))
 
     def expire_certificate(self, user: str | None = None, *, timeout: Duration = 30.0) -> None:
         """Like `renew_certificate`, with a certificate that expired yesterday.
@@ -568,7 +570,7 @@ class Cluster(BaseCluster):
         >>> with Cluster(security=Security()) as cluster:
         ...     cluster.expire_certificate()
         """
-        access.expire_certificate(self._parts, user, deadline_of(timeout))
+        access.expire_certificate(self._backend, user, deadline_of(timeout))
 
     # Faults
 
@@ -741,7 +743,7 @@ class Cluster(BaseCluster):
         0
         """
         self._open().forget_admin()
-        return on_disks.stall_disk(self._parts, broker)
+        return on_disks.stall_disk(self._backend, broker)
 
     def delay_disk(self, duration: Duration, *, broker: BrokerId | None = None) -> Fault:
         """Delay the syncs of one broker or all by ``duration`` seconds; see `stall_disk`.
@@ -753,7 +755,7 @@ class Cluster(BaseCluster):
         'payments'
         """
         self._open().forget_admin()
-        return on_disks.delay_disk(self._parts, duration, broker)
+        return on_disks.delay_disk(self._backend, duration, broker)
 
     def disconnect(
         self,
@@ -1041,7 +1043,7 @@ class Cluster(BaseCluster):
         traceback: TracebackType | None,
     ) -> None:
         if kind is not None and issubclass(kind, KeyboardInterrupt):
-            self._parts.close(is_interrupted=True)
+            self._backend.close(is_interrupted=True)
         else:
             self.close()
 
@@ -1050,14 +1052,14 @@ class Cluster(BaseCluster):
         return f"<pabal.Cluster of {len(self.brokers)}: {state}>"
 
     def _repr_html_(self) -> str:
-        return overview_html(self._parts)
+        return overview_html(self._backend)
 
-    def _open(self) -> Parts:
-        """The parts, for a call that a closed cluster refuses."""
-        self._parts.check_open()
-        return self._parts
+    def _open(self) -> LocalBackend:
+        """The backend, for a call that a closed cluster refuses."""
+        self._backend.check_open()
+        return self._backend
 
 
-def parts_of(cluster: Cluster) -> Parts:
-    """Return the inside of a cluster, for pabal's own fixtures and commands."""
-    return cluster._parts
+def parts_of(cluster: Cluster) -> LocalBackend:
+    """Return the backend with a cluster's parts, for pabal's own fixtures and commands."""
+    return cluster._backend

@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any
 
 from pabal.cluster.backend import Backend
-from pabal.cluster.parts import Parts
+from pabal.cluster.local_backend import LocalBackend
 from pabal.faults.target import OWN_CLIENT_ID
 from pabal.links.session import Site
 
@@ -20,17 +20,16 @@ _FIRST_SOURCE_NODE = 2**30
 
 def site_of(backend: Backend) -> Site:
     """Return how a link reaches the cluster."""
-    if not isinstance(backend, Parts):
+    if not isinstance(backend, LocalBackend):
         arguments = partial(backend.client_arguments, {})
         return Site(arguments, backend.client_settings, is_read_only=backend.is_read_only)
-    parts = backend
 
     def settings() -> dict[str, Any]:
-        parts.check_open()
-        servers = parts.logins.internal_servers()
-        return parts.client_arguments({"bootstrap_servers": servers, "client_id": OWN_CLIENT_ID})
+        backend.check_open()
+        servers = backend.logins.internal_servers()
+        return backend.client_arguments({"bootstrap_servers": servers, "client_id": OWN_CLIENT_ID})
 
-    return Site(settings, parts.logins.client_settings, partial(_disturb_line, parts))
+    return Site(settings, backend.logins.client_settings, partial(_disturb_line, backend))
 
 
 def source_site(source: Backend | str | Sequence[str], config: Mapping[str, Any] | None) -> Site:
@@ -44,12 +43,12 @@ def source_site(source: Backend | str | Sequence[str], config: Mapping[str, Any]
 
 
 def _disturb_line(
-    parts: Parts, call: str, ports: Collection[int], delay: float | None
+    backend: LocalBackend, call: str, ports: Collection[int], delay: float | None
 ) -> Callable[[], None]:
     node = _FIRST_SOURCE_NODE + min(ports)
     for port in ports:
-        parts.fault_table.file.set_listener(port, node)
-    row = {"senders": [node], "receivers": [broker.id for broker in parts.brokers]}
+        backend.fault_table.file.set_listener(port, node)
+    row = {"senders": [node], "receivers": [broker.id for broker in backend.brokers]}
     if delay is None:
-        return parts.fault_table.add("cut_brokers", call, row).end
-    return parts.fault_table.add("delay_brokers", call, {"delay": delay, **row}).end
+        return backend.fault_table.add("cut_brokers", call, row).end
+    return backend.fault_table.add("delay_brokers", call, {"delay": delay, **row}).end

@@ -7,16 +7,16 @@ import html
 from pabal import _requests
 from pabal._base.arguments import address_text
 from pabal.cluster.backend import Backend
-from pabal.cluster.parts import Parts
+from pabal.cluster.local_backend import LocalBackend
 from pabal.descriptions import TopicDescription
 from pabal.display import html_table
 from pabal.errors import PabalError
 
 
-def overview_html(parts: Parts) -> str:
+def overview_html(backend: LocalBackend) -> str:
     """Return a table of the brokers, and one of the partitions."""
-    brokers = parts.brokers
-    controller, topics = _summary(parts)
+    brokers = backend.brokers
+    controller, topics = _summary(backend)
     has_racks = any(broker.rack for broker in brokers)
     shown = html_table(
         "pabal cluster",
@@ -61,12 +61,12 @@ def _listed(ids: tuple[int, ...]) -> str:
     return ", ".join(map(str, ids))
 
 
-def _summary(parts: Parts) -> tuple[int, list[TopicDescription]]:
+def _summary(backend: LocalBackend) -> tuple[int, list[TopicDescription]]:
     """The active controller and the topics, as far as brokers answer within a second."""
-    if parts.is_closed or not any(broker.is_running for broker in parts.brokers):
+    if backend.is_closed or not any(broker.is_running for broker in backend.brokers):
         return -1, []
     try:
-        topics = _requests.topics.describe_all(parts.admin().within(1.0))
+        topics = _requests.topics.describe_all(backend.admin().within(1.0))
     except (PabalError, RuntimeError):
         return -1, []
-    return parts.quorum.leader(1.0), [topic for topic in topics if not topic.internal]
+    return backend.quorum.leader(1.0), [topic for topic in topics if not topic.internal]

@@ -16,7 +16,7 @@ from pabal.backups.reports import BackupError, Report, warn_of
 from pabal.backups.restoring import restore_into, time_limit
 from pabal.backups.selection import SCHEMAS, Selection
 from pabal.cluster import access
-from pabal.cluster.parts import Parts
+from pabal.cluster.local_backend import LocalBackend
 from pabal.errors import PabalError
 from pabal.faults.catalog import request_kind
 
@@ -25,34 +25,36 @@ _HELD_REQUESTS = ("Metadata", "FindCoordinator")
 _ARGUMENTS = ("path", "number", "until", "topics", "exclude", "groups", "acls", "timeout")
 
 
-def open_restored(parts: Parts, restore: Location | Mapping[str, Any], deadline: float) -> None:
+def open_restored(
+    backend: LocalBackend, restore: Location | Mapping[str, Any], deadline: float
+) -> None:
     """Start the brokers and restore a backup, while all other clients wait."""
     rows = [{"api": request_kind(name).key} for name in _HELD_REQUESTS]
-    hold = parts.fault_table.add("hold", "restore", *rows)
+    hold = backend.fault_table.add("hold", "restore", *rows)
 
-    def prepare(parts: Parts, deadline: float) -> None:
-        access.add_first_users(parts, deadline)
-        if parts.admin().topic_ids():
+    def prepare(backend: LocalBackend, deadline: float) -> None:
+        access.add_first_users(backend, deadline)
+        if backend.admin().topic_ids():
             raise BackupError(
-                f"the cluster in {parts.data_dir} already has topics: open it without restore=, or "
-                "choose another data_dir"
+                f"the cluster in {backend.data_dir} already has topics: open it without restore=, "
+                "or choose another data_dir"
             )
-        report = _restore(parts, restore if isinstance(restore, Mapping) else {"path": restore})
+        report = _restore(backend, restore if isinstance(restore, Mapping) else {"path": restore})
         hold.end()
         if SCHEMAS in warn_of(report).topics:
-            _start_registry(parts)
-        parts.fault_table.start_anew()
+            _start_registry(backend)
+        backend.fault_table.start_anew()
 
-    parts.open(deadline, prepare)
+    backend.open(deadline, prepare)
 
 
-def _restore(parts: Parts, given: Mapping[str, Any]) -> Report:
+def _restore(backend: LocalBackend, given: Mapping[str, Any]) -> Report:
     for name in given.keys() - _ARGUMENTS:
         hint = did_you_mean(str(name), _ARGUMENTS) or f"; it takes {', '.join(_ARGUMENTS)}"
         raise TypeError(f"restore has an unknown key {name!r}{hint}")
     if "path" not in given:
         raise TypeError('restore lacks the key "path", as in {"path": "shop", "topics": "orders"}')
-    client = copy(parts.admin())
+    client = copy(backend.admin())
     client.timeout = seconds(given.get("timeout", client.timeout), "timeout")
     return restore_into(
         client,
@@ -64,11 +66,13 @@ def _restore(parts: Parts, given: Mapping[str, Any]) -> Report:
     )
 
 
-def _start_registry(parts: Parts) -> None:
+def _start_registry(backend: LocalBackend) -> None:
     """The topics need it to decode their records, but are of use without it, too."""
     from pabal.registry import Registry  # Slow to import.
 
     try:
-        parts.registries.append(parts.start_service(Registry, None, {"client_id": OWN_CLIENT_ID}))
+        backend.registries.append(
+            backend.start_service(Registry, None, {"client_id": OWN_CLIENT_ID})
+        )
     except PabalError as error:
         logging.getLogger("pabal").warning("the restored schemas are not served: %s", error)

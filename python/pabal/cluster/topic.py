@@ -112,10 +112,10 @@ class Topic(TopicHandle):
         registry: str | RegistryClient | None = None,
         **settings: Unpack[AdminSettings],
     ) -> None:
-        from pabal.cluster.connection import Connection  # Slow to import.
+        from pabal.cluster.remote_backend import RemoteBackend  # Slow to import.
 
         self._name = topic_name(name)
-        self._site: Backend = Connection(None, bootstrap_servers, settings, registry)
+        self._site: Backend = RemoteBackend(None, bootstrap_servers, settings, registry)
         self._id = _requests.topics.describe(self._admin(), self._name).id
 
     def _admin(self) -> Client:

@@ -23,7 +23,7 @@ from pabal.faults.table import FaultTable
 from pabal.faults.target import OWN_CLIENT_ID
 
 if TYPE_CHECKING:
-    from pabal.cluster.parts import Parts
+    from pabal.cluster.local_backend import LocalBackend
 
 __all__ = ["VARIABLE", "RunTarget", "serving_faults"]
 
@@ -31,7 +31,7 @@ VARIABLE = "PABAL_FAULT_SOCKET"
 
 
 @contextmanager
-def serving_faults(cluster: Parts) -> Iterator[str]:
+def serving_faults(cluster: LocalBackend) -> Iterator[str]:
     """Accept commands within the block, at the path that it yields."""
     directory = watchdog.make_directory()
     path = str(directory / "faults")
@@ -48,7 +48,7 @@ def serving_faults(cluster: Parts) -> Iterator[str]:
         watchdog.remove_directory(directory)
 
 
-def _serve(listener: socket.socket, cluster: Parts) -> None:
+def _serve(listener: socket.socket, cluster: LocalBackend) -> None:
     addresses = cluster.logins.internal_servers().split(",")
     description = {
         "brokers": list(zip((broker.id for broker in cluster.brokers), addresses, strict=True)),

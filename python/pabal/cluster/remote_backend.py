@@ -1,4 +1,4 @@
-"""The inside of a `ConnectedCluster`, and of a `Topic` that was made from an address."""
+"""The backend of a `ConnectedCluster`, and of a `Topic` that was made from an address."""
 
 from __future__ import annotations
 
@@ -30,10 +30,10 @@ from pabal.producer import Producer
 if TYPE_CHECKING:
     from pabal.registry_client import RegistryClient
 
-__all__ = ["Connection"]
+__all__ = ["Connection", "RemoteBackend"]
 
 
-class Connection(Backend):
+class RemoteBackend(Backend):
     """An address with its login, and the clients that were made for it."""
 
     def __init__(
@@ -199,3 +199,6 @@ class Connection(Backend):
 def _in_effect(arguments: Mapping[str, Any]) -> dict[str, str]:
     """The security settings of a client, with those of its file and the environment."""
     return broker_settings(arguments["bootstrap_servers"], arguments)
+
+
+Connection = RemoteBackend  # Its earlier name.

@@ -13,11 +13,12 @@ from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address, ClusterHandle, connected_clusters
 from pabal.cluster import access
-from pabal.cluster.base import BaseCluster, deadline_of
+from pabal.cluster.base_cluster import BaseCluster, deadline_of
 from pabal.cluster.overview import connected_html
 from pabal.cluster.remote_broker import RemoteBroker, refuse_member_of
 
 if TYPE_CHECKING:
+    from pabal.cluster.remote_backend import RemoteBackend
     from pabal.registry_client import RegistryClient
 
 __all__ = ["ConnectedCluster"]
@@ -36,6 +37,7 @@ class ConnectedCluster(BaseCluster):
     AttributeError: Cluster.fail needs brokers that pabal.Cluster() has started; ...
     """
 
+    _backend: RemoteBackend
     _owned: type = object  # The class whose further members are refused by name.
 
     def __init__(
@@ -50,7 +52,7 @@ class ConnectedCluster(BaseCluster):
         # These are slow to import, and a cluster that starts its brokers needs none of them.
         from pabal._client.client_config import SECURITY, resolve
         from pabal._client.client_security import with_defaults
-        from pabal.cluster.connection import Connection
+        from pabal.cluster.remote_backend import RemoteBackend
 
         resolve("Cluster.connect", SECURITY, login)
         settings = {**login} if client_id is None else {**login, "client_id": client_id}
@@ -58,23 +60,23 @@ class ConnectedCluster(BaseCluster):
             settings = with_defaults(settings, address.client_settings())
             address = str(settings.pop("bootstrap_servers"))
         self._owned = owned
-        self._backend = self._connection = Connection(self, address, settings, registry)
+        self._backend = RemoteBackend(self, address, settings, registry)
         try:
-            self._connection.admin().within(seconds(timeout, "timeout")).metadata([])
+            self._backend.admin().within(seconds(timeout, "timeout")).metadata([])
         except BaseException:
             self.close()
             raise
-        connected_clusters.add(self._connection)
+        connected_clusters.add(self._backend)
         ending.register(self, ending.Stage.CLUSTERS, lambda cluster, _: cluster.close())
 
     @property
     def brokers(self) -> tuple[RemoteBroker, ...]:
         """The running brokers, in the order of their ids."""
-        return self._connection.running_brokers()
+        return self._backend.running_brokers()
 
     def broker(self, broker_id: BrokerId) -> RemoteBroker:
         """The running broker with this id. Raises an `IndexError` if there is none."""
-        return self._connection.broker(broker_id)
+        return self._backend.broker(broker_id)
 
     def add_user(self, user: str, password: str | None = None, *, timeout: Duration = 30.0) -> None:
         """Add a SCRAM user or change a password, and return when the login works.
@@ -83,20 +85,20 @@ class ConnectedCluster(BaseCluster):
         """
         user, deadline = secret(user, "a user's name"), deadline_of(timeout)
         if password is None:
-            with self._connection.new_admin(deadline) as admin:
+            with self._backend.new_admin(deadline) as admin:
                 if user in admin.describe_users():
                     return
-            password = self._connection.passwords.get(user) or secrets.token_hex(16)
-        access.set_passwords(self._connection, {user: password}, deadline)
-        self._connection.passwords[user] = password
+            password = self._backend.passwords.get(user) or secrets.token_hex(16)
+        access.set_passwords(self._backend, {user: password}, deadline)
+        self._backend.passwords[user] = password
 
     def revoke_user(self, user: str, *, timeout: Duration = 30.0) -> None:
         """Delete a user's SCRAM password. Apache Kafka keeps the user's connections open."""
-        access.delete_password(self._connection, user, deadline_of(timeout))
+        access.delete_password(self._backend, user, deadline_of(timeout))
 
     def close(self) -> None:
         """Close the services and the blocking clients that it has made. Nothing is deleted."""
-        self._connection.exit_stack(ends_block=False).close()
+        self._backend.exit_stack(ends_block=False).close()
 
     def __exit__(
         self,
@@ -104,14 +106,14 @@ class ConnectedCluster(BaseCluster):
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        self._connection.exit_stack(ends_block=True).__exit__(kind, error, traceback)
+        self._backend.exit_stack(ends_block=True).__exit__(kind, error, traceback)
 
     def __repr__(self) -> str:
-        state = " read-only" * self._connection.is_read_only + " closed" * self.is_closed
+        state = " read-only" * self._backend.is_read_only + " closed" * self.is_closed
         return f"<pabal.Cluster connected to {self.bootstrap_servers}{state}>"
 
     def _repr_html_(self) -> str:
-        return connected_html(self._connection)
+        return connected_html(self._backend)
 
     if not TYPE_CHECKING:  # Type checkers would accept every name.
 

@@ -1,4 +1,4 @@
-"""The inside of a `pabal.Cluster`: what it owns, from its start to its end."""
+"""The backend of a `pabal.Cluster`: what it owns, from its start to its end."""
 
 from __future__ import annotations
 
@@ -45,12 +45,12 @@ if TYPE_CHECKING:
     from pabal.balancing.scope import Factors, Topics
     from pabal.cluster.client_settings import Library
 
-__all__ = ["Parts"]
+__all__ = ["LocalBackend", "Parts"]
 
 _START_SECONDS = 30.0
 
 
-class Parts(Backend):
+class LocalBackend(Backend):
     """The brokers, faults, network, clock, keys, services and admin connection of one cluster.
 
     ``owner`` is the `pabal.Cluster` that users hold; it documents the other arguments. Lower layers
@@ -142,7 +142,7 @@ class Parts(Backend):
             self._abandon()
             raise
 
-    def open(self, deadline: float, prepare: Callable[[Parts, float], None]) -> None:
+    def open(self, deadline: float, prepare: Callable[[LocalBackend, float], None]) -> None:
         """Start the brokers and call ``prepare``. If either fails, nothing is left behind."""
         try:
             start_brokers(self.brokers, time_until(deadline))
@@ -421,5 +421,8 @@ class Parts(Backend):
         self._directory.remove()
 
 
-def _close_at_exit(parts: Parts, error: BaseException | None) -> None:
-    parts.close(is_interrupted=isinstance(error, KeyboardInterrupt))
+def _close_at_exit(backend: LocalBackend, error: BaseException | None) -> None:
+    backend.close(is_interrupted=isinstance(error, KeyboardInterrupt))
+
+
+Parts = LocalBackend  # Its earlier name.
