@@ -196,9 +196,10 @@ IoError TlsSession::failure(int kind) {
             return {EPROTO, "it has no certificate, but ssl.client.auth requires one"};
         case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED:
             return {EPROTO, "it requires a client certificate; set ssl.keystore.location"};
-        case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
-        case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
-        case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
+        // OpenSSL 3 and 4 have different names for the reasons of these three alerts.
+        case SSL_AD_REASON_OFFSET + SSL_AD_CERTIFICATE_EXPIRED:
+        case SSL_AD_REASON_OFFSET + SSL_AD_BAD_CERTIFICATE:
+        case SSL_AD_REASON_OFFSET + SSL_AD_CERTIFICATE_UNKNOWN:
         case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
             if (options_.context->subject.empty())
                 return {EPROTO, "it requires a client certificate: " + text};

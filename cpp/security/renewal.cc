@@ -29,10 +29,11 @@ std::vector<std::string> hosts_of(const X509* certificate) {
         if (printed) hosts.emplace_back(sk_CONF_VALUE_value(printed, 0)->value);
         sk_CONF_VALUE_pop_free(printed, X509V3_conf_free);
     }
-    char common_name[256] = {};
-    if (hosts.empty() && X509_NAME_get_text_by_NID(X509_get_subject_name(certificate),
-                                                   NID_commonName, common_name, 256) > 0)
-        hosts.emplace_back(common_name);
+    const X509_NAME* subject = X509_get_subject_name(certificate);
+    const X509_NAME_ENTRY* common_name =
+        X509_NAME_get_entry(subject, X509_NAME_get_index_by_NID(subject, NID_commonName, -1));
+    if (hosts.empty() && common_name)
+        hosts.push_back(text_of(X509_NAME_ENTRY_get_data(common_name)));
     return hosts;
 }
 

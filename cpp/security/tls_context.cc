@@ -106,11 +106,10 @@ Status choose_ciphers(SSL_CTX* context, const Settings& settings) {
 
 std::vector<X509*> trusted_by(const SSL_CTX* context) {
     std::vector<X509*> trusted;
-    const auto* objects = X509_STORE_get0_objects(SSL_CTX_get_cert_store(context));
-    for (int index = 0; index < sk_X509_OBJECT_num(objects); ++index) {
-        if (X509* each = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(objects, index)))
-            trusted.push_back(each);
-    }
+    STACK_OF(X509)* certificates = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(context));
+    for (int index = 0; index < sk_X509_num(certificates); ++index)
+        trusted.push_back(sk_X509_value(certificates, index));
+    sk_X509_pop_free(certificates, X509_free);  // The store keeps its own references.
     return trusted;
 }
 
