@@ -1,15 +1,22 @@
-"""Each setting and feature that a broker accepts is either read or declared as ignored."""
+"""Each setting and feature that a broker accepts is either read or declared as ignored.
+
+The source shows this for all of them. Those that a few writes can show are also tried on a broker.
+"""
 
 from __future__ import annotations
 
+import random
 import re
+import time
+import uuid
 from pathlib import Path
 
 import pytest
 
 import pabal
 from pabal.config import BROKER, GROUP, TOPIC
-from pabal.errors import InvalidConfigError
+from pabal.data_files import read_batches
+from pabal.errors import InvalidConfigError, KafkaError
 
 CORE = Path(__file__).parents[2] / "cpp"
 NOT_OF_THE_SERVER = {"application", "bindings", "client", "sim"}
@@ -17,10 +24,18 @@ NOT_OF_THE_SERVER = {"application", "bindings", "client", "sim"}
 COMPOSED = (
     r"(?:offsets\.topic|transaction\.state\.log|share\.coordinator\.state\.topic)\.(.*)",
     r"(?:group\.share\.m(?:in|ax)|share)\.(.*)",
-    r"ssl\.(?:key|trust)store\.(type|password)",
+    r"ssl\.(?:key|trust)store\.(.*)",
     r"sasl\.oauthbearer\.(allow\.unverified\.|expected\.)(?:audience|issuer)",
     r"sasl\.oauthbearer\.(.*)",
 )
+# A call of a function that returns the value of a setting. The group is its arguments.
+READ = re.compile(
+    r"\b(?:(?:broker_|group_|topic_)?(?:boolean|integer|list|number|text|value)"
+    r"|bounded|duration|either|(?:group|id)_setting|(?:own|shared)_limit|period_ms|small"
+    r"|(?:files|own)\.find)\(((?:[^()]|\([^()]*\))*)\)"
+)
+# A variable, or a function of one statement, and the expression that it stands for.
+DEFINITION = re.compile(r"(?:string|string_view|char\*) (\w+)(?: =|\([^()]*\) \{\s+return)([^;]*);")
 # The first allows only its default, and workers of queues read the second.
 NOT_FOR_THE_SERVER = {"preallocate", "pabal.queue.defaults"}
 THROTTLES = (
@@ -28,27 +43,92 @@ THROTTLES = (
     "follower.replication.throttled.rate",
     "replica.alter.log.dirs.io.max.bytes.per.second",
 )
+# A topic's setting, a value, and what that changes in the result of `written`.
+EFFECTS = [
+    ("cleanup.policy", "compact", {"error": "InvalidRecordError"}),
+    ("compression.type", "zstd", {"codec": "zstd"}),
+    ("max.decompressed.message.bytes", 1000, {"error": "InvalidRecordError"}),
+    ("max.message.bytes", 100, {"error": "MessageTooLargeError"}),
+    ("message.timestamp.after.max.ms", 1000, {"error": "InvalidTimestampError"}),
+    ("message.timestamp.before.max.ms", 1000, {"error": "InvalidTimestampError"}),
+    ("message.timestamp.type", "LogAppendTime", {"log_append_time": True}),
+    ("segment.bytes", 1 << 20, {"segments": 2}),
+    ("segment.ms", 60_000, {"segments": 2}),
+]
 
 
 @pytest.fixture(scope="module")
-def source():
-    return "".join(
-        path.read_text(encoding="utf-8")
+def sources():
+    """The text of each source file of the server, without comments."""
+    return {
+        path: re.sub(r"(?<!\S)//.*", "", path.read_text(encoding="utf-8"))
         for path in CORE.rglob("*")
         if path.suffix in (".cc", ".h") and path.relative_to(CORE).parts[0] not in NOT_OF_THE_SERVER
-    )
+    }
 
 
 @pytest.fixture(scope="module")
-def admin():
-    with pabal.Cluster() as cluster, cluster.admin() as made:
+def cluster():
+    with pabal.Cluster() as made:
         yield made
 
 
-def test_the_server_reads_every_setting_that_is_not_declared_as_ignored(source):
+@pytest.fixture(scope="module")
+def admin(cluster):
+    with cluster.admin() as made:
+        yield made
+
+
+def names_read_in(source, shared=()):
+    """The names that reach a `READ`, directly or through a definition of the file or a header."""
+    arguments = " ".join(READ.findall(source))
+    used = set(re.findall(r"\w+", re.sub(r'".*?"', "", arguments)))
+    defined = [text for name, text in [*DEFINITION.findall(source), *shared] if name in used]
+    return set(re.findall(r'"\.?([\w.]+)"', " ".join([arguments, *defined])))
+
+
+def written(cluster, config):
+    """Writes two large records without keys, 40 minutes apart, and describes the outcome."""
+    topic = cluster.create_topic(uuid.uuid4().hex, partitions=1, config=config)
+    value = random.Random(0).randbytes(600_000)
+    try:
+        with cluster.producer(compression_type="lz4") as producer:
+            for minutes in (-20, 20):
+                timestamp = int((time.time() + 60 * minutes) * 1000)
+                producer.send(topic, value, timestamp=timestamp).result()
+    except KafkaError as error:
+        return {"error": type(error).__name__}
+    segments = sorted(cluster.broker(0).directory.rglob(f"{topic.name}-0/*.log"))
+    batch, *_ = read_batches(segments[0])
+    return {
+        "segments": len(segments),
+        "codec": batch.codec,
+        "log_append_time": batch.log_append_time,
+    }
+
+
+@pytest.mark.parametrize(("name", "value", "effect"), EFFECTS, ids=[row[0] for row in EFFECTS])
+def test_a_setting_changes_what_a_write_does(cluster, name, value, effect):
+    assert written(cluster, {name: value}).items() - written(cluster, {}).items() == effect.items()
+
+
+def test_a_name_that_is_only_quoted_is_not_read():
+    source = """
+        constexpr std::string_view used = "by.constant";
+        constexpr std::string_view unused = "only.defined";
+        for (auto name : {"only.listed"}) set("only.written", config.integer(used));
+        if (name == "only.compared") return view.topic_list(topic(), "by.literal");
+    """
+    assert names_read_in(source) == {"by.constant", "by.literal"}
+
+
+def test_the_server_reads_every_setting_that_is_not_declared_as_ignored(sources):
     table = (CORE / "schema/configs.table").read_text(encoding="utf-8")
     fallbacks = " ".join(re.findall(r"^(?:topic|group) .*  from (.*)", table, re.MULTILINE))
-    named = {*re.findall(r'"\.?([\w.]+)"', source), *re.findall(r"[\w.]+", fallbacks)}
+    named = set(re.findall(r"[\w.]+", fallbacks))
+    shared = DEFINITION.findall("".join(sources[path] for path in sources if path.suffix == ".h"))
+    for source in sources.values():
+        named |= names_read_in(source, shared)
 
     def is_read(name):
         parts = [found[1] for pattern in COMPOSED if (found := re.fullmatch(pattern, name))]
@@ -57,7 +137,8 @@ def test_the_server_reads_every_setting_that_is_not_declared_as_ignored(source):
     assert {name for name in BROKER | GROUP | TOPIC if not is_read(name)} == NOT_FOR_THE_SERVER
 
 
-def test_the_server_reads_the_level_of_every_feature(source, admin):
+def test_the_server_reads_the_level_of_every_feature(sources, admin):
+    source = "".join(sources.values())
     constants = dict(re.findall(r'(\w+_feature) = "([\w.]+)"', source))
     arguments = re.findall(r'\bfeature\((?:metadata::|")?([\w.]+)"?\)', source)
     unread = set(admin.describe_features().supported) - {constants.get(x, x) for x in arguments}

@@ -211,7 +211,17 @@ def test_a_replay_agrees_or_names_the_delay() -> None:
     found = advice.replay(partitions=3, duration="0.5s")
     assert found.measured.counts == advice.option(partitions=3).counts
     assert found.agrees is not False, found
-    assert found.measured.work_off > found.predicted.work_off
+    assert 0 < found.measured.work_off - found.predicted.work_off <= found.delay + 1e-6
+
+    # A long delay would excuse a wrong prediction, so this one is worked out by hand.
+    burst = ORDERS[:20].with_columns(shop=pl.lit("big"))
+    found = explore.advise(burst, "shop", work="100ms").replay(partitions=1, duration="0.2s")
+    assert found.predicted[:2] == pytest.approx((20 * 0.1, 20 * 0.1 - 19 * 0.01))
+    assert found.measured.work_off - found.measured.longest_wait <= 19 * 0.01 + 1e-6
+
+    # With a single record, the delay is the whole difference, however busy the machine is.
+    found = explore.advise(burst[:1], "shop", work="1s").replay(partitions=1, duration="0.1s")
+    assert found.measured[:2] == pytest.approx((1 + found.delay, 1 + found.delay))
 
 
 def test_a_replay_contradicts_a_wrong_model(monkeypatch: pytest.MonkeyPatch) -> None:
