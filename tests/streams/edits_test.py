@@ -120,6 +120,12 @@ def test_the_text_of_a_function_has_no_places_or_addresses():
     assert defined(source) != defined(source.replace("RATE = 2", "RATE = 3"))
 
 
+@pytest.mark.parametrize("body", ["n[:{}]", "n[0, {}:]", "n + {}", "n in {{0, {}}}", "f'{{n:{}}}'"])
+def test_the_text_of_a_function_has_its_literals(body):
+    before, after = (eval(f"lambda n: {body.format(literal)}") for literal in (2, 3))
+    assert code_text(before) != code_text(after)
+
+
 def test_the_run_after_a_reset_deletes_the_groups_that_are_gone(report):
     report.version().run(until="end")
     report.version(paid).reset()

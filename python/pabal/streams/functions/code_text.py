@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import sys
 from datetime import date, time, timedelta
 from decimal import Decimal
 from functools import partial
@@ -38,6 +39,8 @@ def _text(value: object, module: str | None, seen: set[int]) -> str:
 def _parts(value: object, module: str | None, seen: set[int]) -> list[object]:
     if isinstance(value, tuple):
         return list(cast("tuple[object, ...]", value))
+    if sys.version_info >= (3, 14) and isinstance(value, slice):  # Such as that of `text[:2]`.
+        return [value.start, value.stop, value.step]
     if isinstance(value, CodeType):
         return [value.co_code, value.co_names, value.co_consts]
     if isinstance(value, MethodType):
