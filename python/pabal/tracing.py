@@ -226,7 +226,7 @@ def _of_group(group: str | None) -> Attributes:
 @cache
 def _tracer() -> Tracer:
     """It follows a tracer provider that the program sets later."""
-    library("opentelemetry.trace", "'pabal[opentelemetry]'")
+    library("opentelemetry.trace", "opentelemetry-api")
     from opentelemetry import trace
 
     return trace.get_tracer("pabal", __version__)

@@ -36,12 +36,12 @@ def test_only_missing_notebooks_are_copied(
     assert "is a file" in capsys.readouterr().err
 
 
-def test_without_jupyterlab_the_extra_is_named(
+def test_without_jupyterlab_the_libraries_are_named(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setitem(sys.modules, "jupyterlab", None)
     assert main(["lab", str(tmp_path)]) == 1
-    assert 'pip install "pabal[notebook]"' in capsys.readouterr().err
+    assert "pip install jupyterlab " in capsys.readouterr().err
     assert os.listdir(tmp_path) == []
 
 

@@ -34,7 +34,7 @@ def test_a_saved_notebook_keeps_the_last_picture_and_no_token(tmp_path, has_widg
     assert len(widgets) == has_widgets
     assert "late-comer-0: leader" in still.data["text/html"]
     assert "mathjax_ignore" in still.data["text/html"]  # Or it would typeset text like $1 or $2.
-    assert ("pabal[notebook]" in still.data["text/html"]) != has_widgets
+    assert ("pip install anywidget" in still.data["text/html"]) != has_widgets
     assert (tmp_path / "url").read_text().partition("token=")[2] not in path.read_text()
 
 

@@ -36,7 +36,7 @@ def test_without_a_font_keys_are_spelled_out(monkeypatch: pytest.MonkeyPatch) ->
     monkeypatch.setattr(fonts, "ttflist", own)
     monkeypatch.setattr(font_manager, "findSystemFonts", list)
     monkeypatch.setitem(sys.modules, "koreanize_matplotlib", None)
-    with pytest.warns(RuntimeWarning, match=r"no installed font has 부산서울.*pabal\[plot\]"):
+    with pytest.warns(RuntimeWarning, match=r"no installed font has 부산서울.*koreanize"):
         assert labels_of_keys() == ["seoul", "busan", "$Zoë$"]
 
 

@@ -11,6 +11,8 @@ __all__ = ["library"]
 def library(module: str, package: str) -> Any:
     """Return a module, or raise an ImportError that names the package to install.
 
+    `package` is never an extra of pabal: pip could look for pabal in an index, which lacks it.
+
     Examples
     --------
     >>> library("tea.green", "teapot")

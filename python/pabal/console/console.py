@@ -118,7 +118,7 @@ class Console(Connected):
         """A page for a notebook, which follows the cluster, also while a cell runs.
 
         ``page`` is what follows ``#/`` in the browser's address. The console itself displays as
-        its overview. Links and buttons need ``pip install "pabal[notebook]"``.
+        its overview. Links and buttons need ``pip install anywidget``.
 
         Examples
         --------

@@ -139,7 +139,7 @@ class _Output:
         if importlib.util.find_spec("anywidget"):
             html = still_html([page], data_widget=self._id)
         else:
-            html = still_html([page, muted('For links and buttons: pip install "pabal[notebook]"')])
+            html = still_html([page, muted("For links and buttons: pip install anywidget")])
         return {"text/html": html, "text/plain": f"<pabal console view {self._place}>"}
 
     def _received(self, _: object, message: dict[str, Any], __: object) -> None:

@@ -21,7 +21,7 @@ class Controls:
     """
 
     def __init__(self, sliders: dict[str, Any], draw: Callable[..., Any]) -> None:
-        widgets = library("ipywidgets", '"pabal[notebook]"')
+        widgets = library("ipywidgets", "ipywidgets")
         self.sliders: dict[str, Any] = sliders
         self._draw = draw
         for name, slider in self.sliders.items():

@@ -50,7 +50,7 @@ class Playground(Controls):
         key_serializer: Serializer | Format | None = None,
         topic: TopicName = "topic",
     ) -> None:
-        widgets = library("ipywidgets", '"pabal[notebook]"')
+        widgets = library("ipywidgets", "ipywidgets")
         self._keys = key_list(keys, key_serializer)
         self._fixed: dict[str, Any] = {"key_serializer": key_serializer, "topic": topic}
         # This checks the arguments, which a slider would silently move into its range.

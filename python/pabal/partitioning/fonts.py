@@ -47,7 +47,7 @@ def make_readable(axes: Axes) -> None:
             label.set_text(label.get_text().translate(spelling))
         warn(
             f"no installed font has {''.join(sorted(missing))[:10]}, so the chart spells such "
-            'letters out; install a font, for Korean with: pip install "pabal[plot]"',
+            "letters out; install a font, for Korean with: pip install koreanize-matplotlib",
         )
 
 

@@ -216,7 +216,7 @@ class Advice:
         """
         from pabal.explore.advising.model import SECOND
 
-        slider = library("ipywidgets", '"pabal[notebook]"').SelectionSlider
+        slider = library("ipywidgets", "ipywidgets").SelectionSlider
         candidates, span = self._inquiry.candidates, self._inquiry.model.span / SECOND
         work = self._inquiry.model.goal.work / SECOND
         choices: dict[str, list[Any]] = {
@@ -288,6 +288,6 @@ class Advice:
 
     def _ipython_display_(self) -> None:
         # The chart is an output of its own, because code hosts remove SVG from stored HTML.
-        display = library("IPython.display", '"pabal[notebook]"').display
+        display = library("IPython.display", "ipython").display
         display({"text/plain": repr(self), "text/html": self._repr_html_()}, raw=True)
         display(self.plot())

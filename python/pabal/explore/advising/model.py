@@ -14,7 +14,7 @@ from pabal import _core
 from pabal._base.libraries import library
 from pabal.explore.advising.results import Columns
 
-np = library("numpy", '"pabal[frames]"')
+np = library("numpy", "numpy pyarrow")
 
 SECOND = 1_000_000
 APART = 99_991  # With so many partitions, hardly any busy keys share one.
