@@ -134,8 +134,6 @@ def members_of(owner: type) -> list[str]:
         if not issubclass(owner, dict):  # The keys of settings have pages of their own.
             names.update(inspect.get_annotations(base))
             names.update(name for entry in _attributes(base.__doc__) for name in entry[0])
-    if issubclass(owner, BaseException) and len(_own_bases(owner)) > 1:
-        names -= {*members_of(_own_bases(owner)[1])}  # Or each of Kafka's errors would repeat them.
     names -= {"n_fields", "n_sequence_fields", "n_unnamed_fields"}  # Of every native named tuple.
     return sorted(name for name in names if not name.startswith("_"))
 
@@ -180,8 +178,8 @@ def _api() -> Iterator[str]:
         rows = []
         for name, value in names.items():
             text = _summary(value) if getattr(value, "__module__", "").startswith("pabal") else ""
-            if inspect.isclass(value) and (members := members_of(value)):
-                text += f" Members: {_code(members)}."
+            if inspect.isclass(value) and (members := _listed_members(name, value)):
+                text += f" Members: {members}."
             rows.append((f"`{name}`", text))
         yield f"## {title}"
         if title == RETURNED:
@@ -190,6 +188,19 @@ def _api() -> Iterator[str]:
             yield _summary(importlib.import_module(title))
         if rows:
             yield _table(("Name", "Description"), rows)
+
+
+def _listed_members(name: str, owner: type) -> str:
+    """Return the members of a class, with the name of a base class in place of what it inherits."""
+    rows = [row for section in api_sections().values() for row in section.items()]
+    bases = [(path, base) for base in _own_bases(owner)[1:] for path, one in rows if one is base]
+    if not bases or name in api_sections()["pabal"]:  # The main classes are listed in full.
+        return _code(members_of(owner))
+    path, base = max(bases, key=lambda row: len(members_of(row[1])))
+    own = _code(sorted({*members_of(owner)} - {*members_of(base)}))
+    if issubclass(owner, BaseException) or not members_of(base):
+        return own
+    return f"those of `{path}`" + (own and f", and {own}")
 
 
 def _broker_settings() -> Iterator[str]:
@@ -217,10 +228,14 @@ def _broker_settings() -> Iterator[str]:
 
 def _config_row(row: config.Config, table: str) -> tuple[str, str, str]:
     values = [row.type]
-    values += [f"at least {row.min}"] * (row.min is not None)
-    values += [f"at most {row.max}"] * (row.max is not None)
+    if row.min is not None:
+        values.append(f"at least {row.min}" if row.max is None else f"{row.min} to {row.max}")
+    elif row.max is not None:
+        values.append(f"at most {row.max}")
     values += [f"or {one}" for one in re.findall(rf"\n{row.scope} {row.name} .* also (\S+)", table)]
-    text = f"{row.doc} Values: {_code(row.allowed) or ', '.join(values)}.".replace("*", r"\*")
+    text = row.doc.replace("*", r"\*")
+    if row.type != "boolean":
+        text += f" Values: {_code(row.allowed) or ', '.join(values)}."
     if row.scope == "broker" and row.update != "read-only":
         text += f" Dynamic: {row.update}."
     if row.reason:
@@ -359,15 +374,19 @@ def _tool_options(name: str) -> str:
     return _code(words)
 
 
-def _command(parser: CommandParser, shared: Sequence[tuple[str, str]]) -> Iterator[str]:
+def _command(
+    parser: CommandParser, shared: Sequence[tuple[str, str]], stated: Sequence[tuple[str, str]] = ()
+) -> Iterator[str]:
+    """Yield a command's section, without the options that its parent's section has `stated`."""
     yield f"{'#' * max(2, len(parser.prog.split()))} {parser.prog}"
     yield _help(parser.description or "")
     if not parser._commands:
         options = [one for one in parser._actions if one.option_strings and one.required]
         words = [_usage(one, one.option_strings[-1:]) for one in options]
         words += [_usage(one, []) for one in parser._actions if not one.option_strings]
-        yield f"Usage: `{' '.join([parser.prog, *words])}`"
-    rows = _arguments(parser)
+        if words:
+            yield f"Usage: `{' '.join([parser.prog, *words])}`"
+    rows = [row for row in _arguments(parser) if row not in stated]
     if own := [row for row in rows if row[1] and row not in shared]:
         yield _table(("Argument", "Description"), own)
     if names := [_first_name(row) for row in rows if row in shared]:
@@ -378,8 +397,11 @@ def _command(parser: CommandParser, shared: Sequence[tuple[str, str]]) -> Iterat
     if parser.prog != "pabal" and (repeated := _repeated_options(children, shared)):
         yield _table(("Shared option", "Description"), repeated)
         shared = [*shared, *repeated]
+    common = [row for row in shared if all(row in _arguments(child) for child in children)]
+    if children and common:
+        yield f"All these commands take {_code(map(_first_name, common))}."
     for child in children:
-        yield from _command(child, shared)
+        yield from _command(child, shared, common)
 
 
 def _repeated_options(
@@ -405,7 +427,7 @@ def _arguments(parser: CommandParser) -> list[tuple[str, str]]:
         if action is parser._commands or action.dest == "help" or action.help == argparse.SUPPRESS:
             continue
         text = _help((action.help or "") % vars(action))
-        if action.choices:
+        if action.choices and ", ".join(map(str, action.choices)) not in text:
             text += f" (one of {_code(action.choices)})"
         rows.append((f"`{_usage(action, action.option_strings)}`", text))
     return rows

@@ -87,13 +87,18 @@ def test_the_index_of_the_api_has_attributes_and_returned_objects() -> None:
     rows = dict(
         re.findall(r"^\| `(pabal\.[\w.]+)` \|(.*)", read_page("reference/api"), re.MULTILINE)
     )
+
+    def with_inherited(row: str) -> str:
+        bases = re.findall(r"Members: those of `(.*?)`", row)
+        return row + "".join(with_inherited(rows[base]) for base in bases)
+
     missing = [
         f"{name}.{member}"
         for name, row in rows.items()
         if inspect.isclass(value := pkgutil.resolve_name(name))
         if not issubclass(value, BaseException | dict)
         for member in members_of(value).union(fields_of(value))
-        if f"`{member}`" not in row
+        if f"`{member}`" not in with_inherited(row)
     ]
     assert missing == []
     assert "`delivery_count`" in rows["pabal.Job"]  # Only instances have it.
