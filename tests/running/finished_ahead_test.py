@@ -6,7 +6,6 @@ import pytest
 
 import pabal
 from pabal._client.finished_ahead import FinishedRanges, Stamp, has_room
-from pabal._running.order import Call
 from running.members import committed, left_for_a_run, member, running
 from support.clients_world import eventually, fresh
 from support.seed import SEED
@@ -97,9 +96,7 @@ def test_brokers_that_refuse_the_list_still_get_the_offset(caplog):
 
 
 @pytest.mark.parametrize("size", [None, 6000])
-def test_runs_go_only_as_far_ahead_as_a_commit_can_list(cluster, producer, size, monkeypatch):
-    delay = Call.delay  # Only single records wait, so that the batch is split at once.
-    monkeypatch.setattr(Call, "delay", lambda call, at: delay(call, at * (call.item.count == 1)))
+def test_runs_go_only_as_far_ahead_as_a_commit_can_list(cluster, producer, size):
     topic, seen = cluster.create_topic(fresh()).name, []
     producer.send_many(topic, [b"v"] * 6000, keys=list("ab" * 3000)).result()
 

@@ -44,6 +44,20 @@ def test_a_batch_is_split_after_its_last_try(cluster, topic, form):
     assert (len(cluster.topic(f"dlq.{topic}")), committed(cluster, topic)) == (1, 10)
 
 
+@pytest.mark.parametrize("delay", ["10ms", "1h"])
+def test_a_bad_record_holds_up_other_keys_only_briefly(cluster, producer, monkeypatch, delay):
+    monkeypatch.setattr("pabal._running.calls._WHOLE_BATCH_SECONDS", 0.1)
+    topic, stored = cluster.create_topic(fresh()).name, []
+    producer.send_many(topic, [b"v"] * 6, keys=list("abcdef")).result()
+
+    def insert(batch):
+        assert batch[0].offset > 0
+        stored.extend(record.offset for record in batch)
+
+    with running(member(cluster, topic), insert, batch_size=3, tries=10**9, retry_delay=delay):
+        eventually(lambda: stored == [1, 2, 3, 4, 5])
+
+
 @pytest.mark.parametrize("notices", [True, False])
 def test_no_commit_passes_the_new_records_of_a_truncated_log(notices):
     seen = []

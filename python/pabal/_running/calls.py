@@ -21,6 +21,7 @@ from pabal._running.work import SLICE_SECONDS, Control, ends_run
 from pabal.serializers import RegistryUnavailableError, SerializationError
 
 _REGISTRY_SECONDS = 1.0
+_WHOLE_BATCH_SECONDS = 60.0  # How long the retries of a batch may hold up its good records.
 _MOST_HANGING_THREADS = 100  # Besides one for each of `concurrency`.
 
 _log = logging.getLogger("pabal")
@@ -141,10 +142,13 @@ class Calls:
             return
         item.tries += 1
         is_hopeless = call.is_unreadable and isinstance(error, SerializationError)
-        if item.tries < retries.tries and not is_hopeless:
+        item.first_failed_at = min(item.first_failed_at, monotonic())
+        retry_at = monotonic() + retries.delay_after(item.tries)
+        is_overdue = item.count > 1 and retry_at > item.first_failed_at + _WHOLE_BATCH_SECONDS
+        if item.tries < retries.tries and not (is_hopeless or is_overdue):
             message = "%s failed on try %d of %d: %s"
             _log.warning(message, str(item), item.tries, retries.tries, reason, exc_info=error)
-            call.delay(monotonic() + retries.delay_after(item.tries))
+            call.delay(retry_at)
         elif item.count > 1 and (self._survives_failures or call.is_unreadable):
             _log.warning("%s failed, so it is split: %s", str(item), reason)
             call.outcome = "split"

@@ -4,7 +4,7 @@ It has no thread and no clock. The oldest record that may begin goes first, whic
 records close together.
 
 The batches of a partition take turns, so that no key needs a look. A failed batch keeps its turn
-until it has used up its tries, and is then split into single records. While some of those wait for
+while it is tried again whole, and is then split into single records. While some of those wait for
 a retry, later records of their keys line up singly.
 """
 

@@ -16,6 +16,7 @@ class Item:
     """What one call gets: a record, or a `Batch` that begins with it."""
 
     tries = 0
+    first_failed_at = math.inf
     is_singled_out = False  # It is one record of a batch that was split.
     has_timed_out = False  # Its last call has, and that has not counted as a try yet.
 
