@@ -71,6 +71,30 @@ def test_the_token_of_the_given_keys_is_sent(write, puts, monkeypatch):
     assert {headers["x-amz-security-token"] for headers in puts} == {"own"}
 
 
+def test_amazons_temporary_keys_always_get_the_token(shop, bucket, puts, monkeypatch):
+    monkeypatch.setenv("AWS_SESSION_TOKEN", "own")
+    pabal.backup(shop, pabal.Backups(PATH, **bucket.login | {"access_key_id": "ASIA-dummy"}))
+    assert {headers["x-amz-security-token"] for headers in puts} == {"own"}
+
+
+@pytest.mark.parametrize("needed", ["own", None])
+def test_a_token_without_keys_is_sent_if_the_store_needs_it(shop, bucket, monkeypatch, needed):
+    monkeypatch.delenv("AWS_ACCESS_KEY_ID")
+    monkeypatch.setenv("AWS_SESSION_TOKEN", "own")
+    tokens = {}  # By the thread that serves the request.
+
+    class Recording(bucket.RequestHandlerClass):
+        def parse_request(self):
+            is_valid = super().parse_request()
+            tokens[threading.get_ident()] = self.headers["x-amz-security-token"]
+            return is_valid
+
+    bucket.RequestHandlerClass = Recording
+    bucket.fault = lambda _: None if tokens[threading.get_ident()] == needed else 403
+    assert pabal.backup(shop, bucket.backups).number == 1
+    assert S3Store(JsonLinesSink(PATH, **bucket.login)).create("orders/0.jsonl", b"{}")
+
+
 def test_each_object_is_put_with_its_checksum(shop, bucket, puts):
     pabal.backup(shop, bucket.backups)
     digests = {hashlib.sha256(content).digest() for content in bucket.objects.values()}

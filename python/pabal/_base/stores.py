@@ -13,7 +13,7 @@ from contextlib import contextmanager, suppress
 from copy import copy
 from datetime import timedelta
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 from pabal._base.durability import sync_file, sync_folder
 from pabal._base.libraries import library
@@ -51,14 +51,14 @@ def overriding_endpoint(settings: Mapping[str, str]) -> dict[str, str]:
     return {"aws_endpoint_url_s3": settings["endpoint"]} if is_contested else {}
 
 
-def has_foreign_token(settings: Mapping[str, str]) -> bool:
-    """Return whether the environment has a session token for other keys than the given ones."""
-    key = settings.get("access_key_id")
+def token_owner(settings: Mapping[str, str]) -> Literal["other keys", "unknown"] | None:
+    """Return whose session token the environment has; None if it has none or the right one."""
+    key, owner = settings.get("access_key_id"), os.environ.get("AWS_ACCESS_KEY_ID")
     if key is None or not {"AWS_SESSION_TOKEN", "AWS_TOKEN"} & os.environ.keys():
-        return False
-    if owner := os.environ.get("AWS_ACCESS_KEY_ID"):
-        return key != owner
-    return not key.startswith("ASIA")  # Amazon's temporary keys do not work without a token.
+        return None
+    if key == owner or key.startswith("ASIA"):  # Amazon's temporary keys need a token.
+        return None
+    return "other keys" if owner else "unknown"
 
 
 def is_plain_http(settings: Mapping[str, str]) -> bool:
@@ -183,9 +183,23 @@ class S3Store(Store):
             options["checksum_algorithm"] = "sha256"  # Object Lock demands one.
         if "access_key_id" in options:
             options["skip_signature"] = False
-        if has_foreign_token(self._settings):  # obstore would add it to keys that are options.
+        if owner := token_owner(self._settings):  # obstore would add it to keys that are options.
             keys = {name: options[name] for name in ("access_key_id", "secret_access_key")}
-            options["credential_provider"] = lambda: {**keys, "token": None, "expires_at": None}
+            keys |= {"token": None, "expires_at": None}
+            client = self._open(bucket, **options, credential_provider=lambda: keys)
+            if owner == "other keys" or not self._is_denied(client):
+                return client
+        return self._open(bucket, **options)
+
+    def _is_denied(self, client: Any) -> bool:
+        try:
+            with suppress(FileNotFoundError):
+                client.get("pabal-login-check")
+        except self._errors.PermissionDeniedError:
+            return True
+        return False
+
+    def _open(self, bucket: str, **options: Any) -> Any:
         connect = library("obstore.store", "obstore").S3Store
         # A version that lacks the option does not read the variable either.
         with suppress(self._errors.UnknownConfigurationKeyError):

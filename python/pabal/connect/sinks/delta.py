@@ -10,7 +10,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from pabal._base.stores import has_foreign_token, overriding_endpoint
+from pabal._base.stores import overriding_endpoint, token_owner
 from pabal.connect.api import ConfigError, require
 from pabal.connect.sinks.lakes import Conflict, ConstraintViolated, LakeSink
 from pabal.connect.sinks.stores import Location, check_spelling
@@ -142,7 +142,7 @@ class DeltaSink(Location, LakeSink):
         settings = self.s3_options()
         options = {f"aws_{name}": value for name, value in settings.items()}
         options |= overriding_endpoint(settings)
-        if has_foreign_token(settings):
+        if token_owner(settings) == "other keys":
             options["aws_session_token"] = ""  # The library cannot be told to send none.
         if self.is_plain_http():
             options["allow_http"] = "true"
