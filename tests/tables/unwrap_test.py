@@ -35,11 +35,11 @@ def change(operation, **row):
 
 @pytest.fixture
 def filled(cluster):
-    def fill(*values, keys=None):
+    def fill(*values, keys=None, headers=None):
         topic = cluster.create_topic("changes", partitions=1, replace=True)
         with cluster.producer() as producer:
             for key, value in zip(keys or ["1"] * len(values), values, strict=True):
-                producer.send(topic, value, key=key)
+                producer.send(topic, value, key=key, headers=headers)
         return topic
 
     return fill
@@ -108,6 +108,11 @@ def test_other_records_stay_as_they_are(filled):
     [
         "null",
         {"id": 2, "__deleted": True},
+        {"id": 2, "__deleted": "true"},
+        {
+            "schema": {"type": "struct", "fields": [{"field": "__deleted", "type": "boolean"}]},
+            "payload": {"__deleted": True},
+        },
         {"schema": {"type": "object"}, "payload": None},
         {"schema": None, "payload": None},
         change("d") | {"source": {"app": "audit"}},
@@ -127,6 +132,33 @@ def test_records_can_be_read_as_they_are_stored(filled):
     stored = topic.read(value_deserializer="bytes").values
     assert topic.read(latest=True, value_deserializer="bytes").values == stored[1:2]
     assert topic.read(latest=True, unwrap=False).values == topic.read(since=1).values
+
+
+def test_a_search_for_deletes_says_that_latest_hides_them(filled, caplog):
+    log_once.cache_clear()
+    topic = filled(change("c", n=1), change("d"), keys="ab")
+    assert topic.count('op == "d"', latest=True, unwrap=False) == 1
+    assert not caplog.messages
+    assert topic.count('op == "d"', latest=True) == 0
+    assert "unwrap=False" in caplog.text
+
+
+def test_a_column_named_payload_does_not_replace_the_envelope(filled):
+    row = {"id": 1, "payload": "[2]"}
+    fields = [{"field": "id", "type": "int64"}, {"field": "payload", "type": "string"}]
+    topic = filled(
+        {"schema": {"type": "struct", "fields": fields}, "payload": row},
+        headers={"op": "insert", "columns": '{"id":"int64","payload":"variant"}'},
+    )
+    assert topic.count("payload.id == 1") == topic.count("id == 1") == 1
+    assert topic.to_polars(columns=["id", "payload"]).rows() == [(1, row)]
+    assert topic.to_polars(columns=["id", "payload"], unwrap=True).rows() == [(1, [2])]
+
+
+def test_an_update_without_a_row_stays_as_it_is(filled):
+    topic = filled("null", headers={"op": "update", "unchanged": '["big"]'})
+    with pytest.warns(RuntimeWarning, match="'big' is unknown"):
+        assert topic.read(latest=True).values == ["null"]
 
 
 def test_a_truncation_is_named(filled):

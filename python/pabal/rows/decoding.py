@@ -9,6 +9,7 @@ from __future__ import annotations
 import base64
 import re
 from collections.abc import Container, Iterable, Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 from pabal.rows import changes
@@ -176,15 +177,16 @@ def is_envelope(fields: Iterable[str]) -> bool:
 
 def is_from_connect(document: Any, headers: Iterable[tuple[str, bytes | None]]) -> bool:
     """Return whether a record is from Kafka Connect or Debezium, and not only shaped like that."""
-    if has_schema(document) and (document["schema"] or {}).get("type") == "struct":
-        return True
     if CONNECTOR_HEADER in dict(headers):
+        return True
+    if has_schema(document) and (document["schema"] or {}).get("type") == "struct":
+        with suppress(LookupError, TypeError):  # Debezium's mark is text, unlike a table's own.
+            return bool(fields_of(document["schema"])[DELETED]["type"] == "string")
         return True
     if is_debezium(document):
         return "connector" in document["source"]
     row = document if isinstance(document, dict) else {}
-    is_marked = row.get(DELETED) in ("true", "false")
-    return is_marked or any(value in PLACEHOLDERS for value in row.values())
+    return any(value in PLACEHOLDERS for value in row.values())
 
 
 def is_from_source(document: Any, headers: Mapping[str, bytes | None]) -> bool:

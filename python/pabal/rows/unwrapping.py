@@ -258,5 +258,8 @@ def with_declared_columns(value: bytes | None, headers: Headers) -> bytes | None
         declared = layout_of(headers).listed
         if declared.keys() - {"schema", "payload"} and has_schema(document := from_json(value)):
             row = decode(None, value, headers).row or {}
-            return to_json(document | {name: row.get(name) for name in declared}).encode()
+            for name in declared.keys() & document.keys():
+                log_once(f"JsonConverter's envelope hides column {name!r}: unwrap=True shows it")
+            added = {name: row.get(name) for name in declared if name not in document}
+            return to_json(document | added).encode()
     return value

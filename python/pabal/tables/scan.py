@@ -27,7 +27,7 @@ from pabal.search.merging import Merge, Room
 from pabal.search.reader import Reader, Window
 from pabal.search.terms import Term
 from pabal.tables.bookmarks import Bookmark, checked_offsets
-from pabal.tables.change_notices import log_limits
+from pabal.tables.change_notices import log_hidden_deletes, log_limits
 from pabal.tables.decoding import RowDecoder
 from pabal.tables.newest import newest_records
 from pabal.tables.options import Condition, ReadOptions, check_options
@@ -234,6 +234,8 @@ class Scan:
         newest = newest_records(read, decoder)
         offsets, tie_count = newest.result()
         self._lacks_deletes = not newest.has_deletes
+        if newest.has_deletes and "unwrap" not in self.options:
+            log_hidden_deletes(self.topic, self.fields)
         if self.columns != set() or self.where is not None:
             self._restore_values(newest.histories(offsets), decoder)
         if tie_count:

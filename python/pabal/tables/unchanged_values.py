@@ -90,6 +90,8 @@ class _Version:
     def __init__(self, record: Record, translator: Translator) -> None:
         value = record.value or b""
         change = decode(None, *translator.json_value(value, record.headers))
+        if change.row is None:
+            raise ValueError("the record has no row")
         self.missing = list(change.unchanged)
         self._record, self._types = record, change.types
         self._prefix, self._avro = b"", None
