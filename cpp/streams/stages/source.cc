@@ -179,6 +179,18 @@ private:
         return take(rows, kept);
     }
 
+    // A row with a false `__deleted` and no placeholder is read as it is.
+    static bool may_delete_or_omit(std::string_view value) {
+        if (!columns::may_have_debezium_mark(value)) return false;
+        constexpr std::string_view name = R"("__deleted":)";
+        const std::size_t at = value.find(name);
+        if (at == value.npos) return true;
+        const std::string_view rest = value.substr(at + name.size());
+        return rest.find("false") != rest.find_first_not_of(" \"") ||
+               columns::may_have_debezium_mark(value.substr(0, at)) ||
+               columns::may_have_debezium_mark(rest);
+    }
+
     bool needs_translation(const Frame& rows, std::uint32_t row) {
         if (source_.translation == Source::Translation::all) return true;
         if (source_.format == columns::Format::json &&
@@ -187,7 +199,7 @@ private:
         if (source_.is_table && source_.format == columns::Format::json) {
             // Without schemas, nothing else shows that ExtractNewRecordState has written a record.
             const std::string_view value = rows.columns.back()->texts[row];
-            if (columns::may_have_debezium_mark(value)) return true;
+            if (may_delete_or_omit(value)) return true;
             const std::string_view headers = rows.columns[meta::headers]->texts[row];
             if (value == "null" && headers.find("__debezium.") != headers.npos) return true;
         }

@@ -180,9 +180,17 @@ bool TableStage::write_merged(const Frame& rows, std::uint32_t row, const Versio
     reader.read_row(before.cells);
     const Frame earlier = std::move(reader).finish();
     Frame merged = take(values_of(rows), {&row, 1});
-    const auto fields = unchanged_columns(rows.columns[meta::unchanged]->texts[row], schema);
+    const std::string_view header = rows.columns[meta::unchanged]->texts[row];
+    // The source's translator puts an empty name first if no result depends on these columns.
+    const bool are_unused = header.starts_with(R"(["",)");
+    const auto fields = unchanged_columns(header, schema);
     for (const std::size_t field : fields.value_or(std::vector<std::size_t>())) {
-        if (!before.exists) {
+        if (!before.exists && are_unused) {
+            warn_once(rows, row,
+                      "column " + schema[field].name +
+                          " is null in queries of this key: the update leaves it out, and the "
+                          "table has no earlier row");
+        } else if (!before.exists) {
             fail(rows,
                  {{row, schema[field].name,
                    "the update leaves this column out, and the table has no earlier row of its "

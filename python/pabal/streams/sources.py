@@ -223,9 +223,7 @@ def following_its_table(step: Step, used: frozenset[str], describe: Describe | N
     translation: Translation | None = step.options.get("translator")
     if translation is None or not translation.reads_values:
         return step
-    is_table = step.shape.is_table
-    needed = frozenset(field.name for field in step.shape.schema) if is_table else used
-    translation = replace(translation, is_table=is_table, needed=needed)
+    translation = replace(translation, is_table=step.shape.is_table, used=used)
     if translation.known_columns is not None:
         known = replace(translation.known_columns, used=used)
         translation = replace(translation, known_columns=known)

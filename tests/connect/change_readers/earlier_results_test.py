@@ -7,7 +7,8 @@ from datetime import UTC, date, datetime, time
 import pytest
 
 import pabal
-from pabal.rows.decoding import decode
+from pabal.console.readings.query import Query
+from pabal.rows.decoding import UNAVAILABLE, decode
 
 ISO_TIMES = [
     ("IsoDate", "2026-03-01Z"),
@@ -66,6 +67,12 @@ def test_a_table_keeps_the_soft_deletes_of_an_application(mark):
     assert table_after(int, json.dumps({"v": 1, "__deleted": mark}).encode())["1"] == {"v": 1}
 
 
+@pytest.mark.parametrize("mark", ["false", False])
+def test_a_row_that_is_not_deleted_is_read_as_it_is(mark):
+    row = {"v": 1, "__deleted": mark, "op": "u", "source": {}, "before": None, "after": {"v": 2}}
+    assert table_after(int, json.dumps(row).encode())["1"] == {"v": 1}
+
+
 def test_the_json_null_of_an_application_deletes_no_row():
     with pytest.raises(pabal.streams.FailedRecordError):
         table_after(int, b'{"v":1}', b"null")
@@ -94,3 +101,30 @@ def test_a_stream_that_ignores_an_omitted_value_writes_no_operation():
     driver.send("changes", with_schema({"type": "string"}, "__debezium_unavailable_value"))
     (result,) = driver.read_records("numbers")
     assert "op" not in dict(result.headers)
+
+
+def driver_selecting(column, kind=str):
+    program = pabal.streams.Streams("copy")
+    row = make_dataclass("Row", [("v", kind), ("n", int | None)])
+    program.table("changes", row).select(column).to("results")
+    return pabal.streams.TestDriver(program)
+
+
+@pytest.mark.parametrize("kind", [str, str | None])
+@pytest.mark.parametrize(
+    "update", [{"v": UNAVAILABLE}, with_schema({"type": "string"}, UNAVAILABLE)]
+)
+def test_a_table_needs_no_earlier_value_of_an_unused_column(kind, update, caplog):
+    driver = driver_selecting("n", kind)
+    driver.send("changes", {"v": "large"}, key="known")
+    for key in ("known", "new"):
+        driver.send("changes", update, key=key)
+    assert driver.read("results")[-1] == {"n": None}
+    assert [driver.table("changes")[key]["v"] for key in ("known", "new")] == ["large", None]
+    assert "column v is null" in caplog.text
+    with pytest.raises(pabal.streams.FailedRecordError, match="no earlier row"):
+        driver_selecting("v", kind).send("changes", update, key="new")
+
+
+def test_the_console_filters_envelopes_by_their_transaction():
+    assert not Query("changes", where="transaction is null").unwraps

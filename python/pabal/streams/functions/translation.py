@@ -12,7 +12,7 @@ from pabal._base.notices import log_once
 from pabal.rows import changes
 from pabal.rows.column_types import Field, Schema, Type
 from pabal.rows.decoding import CONNECTOR_HEADER, DELETED, decode
-from pabal.rows.json_values import to_text
+from pabal.rows.json_values import to_json, to_text
 from pabal.rows.row_types import row_type, untyped
 from pabal.rows.translation import Translator
 from pabal.serializers import Deserializer
@@ -44,7 +44,7 @@ class Translation:
     is_key_given: bool = False  # By the argument `key`.
     key_order: KeyOrder | None = None  # Only for a table in several partitions of a cluster.
     is_table: bool = field(default=False, repr=False)  # Only in a plan.
-    needed: frozenset[str] = field(default=frozenset(), repr=False)  # Only in a plan.
+    used: frozenset[str] = field(default=frozenset(), repr=False)  # Only in a plan.
     row_fields: Schema = field(default=(), repr=False)
     key_fields: Schema = field(default=(), repr=False)
 
@@ -68,8 +68,9 @@ class Translation:
 
     @cached_property
     def _translator(self) -> Translator:
+        needed = {column.name for column in self.row_fields} if self.is_table else self.used
         return Translator(
-            self.registry, self.key_deserializer, self.row_fields, self.key_fields, self.needed
+            self.registry, self.key_deserializer, self.row_fields, self.key_fields, needed
         )
 
     def _record(self, value: bytes | None, context: Context) -> dict[str, bytes | None] | None:
@@ -83,7 +84,16 @@ class Translation:
         if self.key_order is not None:
             self.key_order.check(context)
         key, value, headers = message
+        if self.is_table and changes.UNCHANGED not in dict(context.headers):
+            headers = self._marking_unused(headers)
         return dict(zip(_PARTS, (key, value, _core.encode_headers(headers)), strict=True))
+
+    def _marking_unused(self, headers: changes.Headers) -> changes.Headers:
+        """Let the table do without omitted values that no result needs; see ``stages/table.cc``."""
+        omitted = changes.names_in(dict(headers), changes.UNCHANGED)
+        if not omitted or self.used.intersection(omitted):
+            return headers
+        return changes.with_headers(headers, {changes.UNCHANGED: to_json(["", *omitted]).encode()})
 
     def _change(self, stored: bytes | None, context: Context) -> changes.Message | None:
         table = partial(self._translator.table, stored, context.headers)
