@@ -18,6 +18,7 @@ BUGS = re.findall(
 )
 TRIES_ALL = bool(os.environ.get("PABAL_ALL_BUGS"))
 QUICK = ["commit_before_delivery"]
+UNCLEAR = "offsets_forgotten"  # The search can only warn of this one.
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
@@ -27,8 +28,13 @@ def check_pair(folder, selection, quick_rounds):
     command = [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", *options]
     output = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False).stdout
     outcomes = re.findall(r"(?m)^(PASSED|FAILED) \S+\b(\w+)\]", output)
-    assert outcomes == [("FAILED", "wrong"), ("PASSED", "corrected")], output
-    assert "The test fails under" in output, output
+    if UNCLEAR in selection:
+        assert outcomes == [("PASSED", "wrong"), ("PASSED", "corrected")], output
+        assert re.findall(r"(\w+)\]\n.*Warning: pabal_faults", output) == ["wrong"], output
+        assert "pass disturb=['app'] to make this count" in output, output
+    else:
+        assert outcomes == [("FAILED", "wrong"), ("PASSED", "corrected")], output
+        assert "The test fails under" in output, output
 
 
 @pytest.mark.parametrize("bug", BUGS if TRIES_ALL else QUICK)

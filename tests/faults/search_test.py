@@ -512,3 +512,135 @@ def test_each_request_of_a_sweep_comes_before_rarer_faults_and_pairs():
     mishaps = [Mishap("other", 9, [step("fail", "Fetch")]), swept]
     first = islice(plans(mishaps, 0), default_rounds(mishaps))
     assert set(map(tuple, first)) == {tuple(swept.at(skip)) for skip in range(25)}
+
+
+RARE = """
+        runs, with_faults = [], []
+
+        @pytest.mark.pabal_faults(rounds=2)
+        def test_it(pabal_cluster):
+            runs.append(1)
+            faults = str(pabal_cluster.faults())
+            if is_lost := "lose_response" in faults:
+                with_faults.append(1)
+            publish(pabal_cluster, "orders", idempotent=True)
+            assert not ({})
+        """
+
+
+@pytest.mark.parametrize(
+    ("fails", "outcome", "message"),
+    [
+        (
+            "is_lost and len(with_faults) % 4 == 1",
+            "failed",
+            "*failed 4 of 13 runs*0 of 18 without*",
+        ),
+        ("len(runs) == 3", "passed", "*failed 1 of 8 runs with the faults, and 0 of 4 without*"),
+        # This period lets all failures of the alternating runs meet the fault.
+        ("len(runs) % 4 == 3 and len(runs) < 24", "passed", "*faults, and [12] of * without*"),
+        ("len(runs) == 3 or 'NotEnoughReplicas' in faults", "failed", "*fails under*(round 2,*"),
+    ],
+)
+def test_a_rare_failure_is_pursued(run, monkeypatch, fails, outcome, message):
+    monkeypatch.setattr(fault_verdict, "_PURSUITS", 4)
+    monkeypatch.setattr(scenarios, "_SLOW_LINE_SECONDS", 0.01)
+    result = run(RARE.format(fails), only=lambda mishap: mishap.rank == "telling")
+    result.assert_outcomes(**{outcome: 1})
+    result.stdout.fnmatch_lines([message])
+    assert pasted(result)
+
+
+UNCLEAR = """
+        import contextlib
+
+        leftovers = []
+
+        @pytest.mark.pabal_faults({marker})
+        def test_it(pabal_cluster):
+            assert not leftovers
+            {first}
+            with contextlib.suppress(pabal.errors.PabalError):
+                with pabal_cluster.producer(client_id="shop") as producer:
+                    producer.send("orders", b"tea")
+            with pabal_cluster.consumer("orders", client_id="shop", group={group}) as consumer:
+                assert list(consumer.read()) or {otherwise}
+                consumer.commit()
+        """
+RANDOM_GROUP = "f'cooks-{uuid.uuid4()}'"
+
+
+def unclear(marker="", first="", group=RANDOM_GROUP, otherwise="False"):
+    return UNCLEAR.format(marker=marker, first=first, group=group, otherwise=otherwise)
+
+
+def gentle_and(*words):
+    return lambda mishap: mishap.rank == "gentle" or having(*words)(mishap)
+
+
+@pytest.mark.parametrize(
+    "words", [("UnknownServer", "times=1"), ("before('OffsetCommit'", "expel")], ids=str
+)
+def test_a_failure_of_an_unclear_client_warns_until_the_advice_is_followed(run, words):
+    only = gentle_and(*words)
+    result = run(unclear(), only=only)
+    result.assert_outcomes(passed=1, warnings=1)
+    argument = re.search(r"pass (\S+) to make this count", result.stdout.str())[1]
+    run(unclear(argument), only=only).stdout.fnmatch_lines(["The test fails under 1 fault*"])
+    (line,) = pasted(result)
+    run(unclear("rounds=0", first=line)).assert_outcomes(failed=1)
+
+
+def test_the_warning_ends_once_the_marker_names_the_application(run):
+    only = gentle_and("before('OffsetCommit'", "expel")
+    run(unclear("disturb=['orders']"), only=only).assert_outcomes(passed=1, warnings=0)
+
+
+def test_the_leftovers_of_an_unclear_client_do_not_fail_the_test(run):
+    result = run(unclear(otherwise="leftovers.append(1)"), only=gentle_and("UnknownServer"))
+    result.assert_outcomes(passed=1)
+    result.stdout.fnmatch_lines(["*the last run failed too*"])
+
+
+@pytest.mark.parametrize("group", ["'cooks'", RANDOM_GROUP, "str(uuid.uuid4())"])
+def test_each_argument_in_the_summary_removes_its_line(run, group):
+    def lines(argument):
+        result = run(unclear(f"rounds=1, {argument}", group=group))
+        result.assert_outcomes(passed=1)
+        return dict(re.findall(r"disturbed: (\w+ \w+).*, pass (.*)\)", result.stdout.str()))
+
+    advice = lines("")
+    assert advice.keys() == {"reading orders", "writing orders"}
+    for activity, argument in advice.items():
+        remaining = lines(argument)
+        assert activity not in remaining
+        if argument.startswith("disturb"):  # The next advice keeps what the marker has.
+            for further in remaining.values():
+                assert further.startswith((argument[:-1], "spare"))
+
+
+def test_the_advised_rounds_set_each_fault(run):
+    source = """
+        @pytest.mark.pabal_faults({})
+        def test_it(pabal_cluster):
+            publish(pabal_cluster, "orders", idempotent=True)
+        """
+    only = gentle_and("lose_response")
+    summary = run(source.format("rounds=2"), only=only).stdout.str()
+    (argument,) = re.findall(r"not tried: 2 of 3 faults; (\S+) sets each", summary)
+    result = run(source.format(argument), only=only)
+    result.assert_outcomes(passed=1)
+    result.stdout.no_fnmatch_line("*not covered*")
+
+
+def test_a_search_whose_faults_come_too_late_says_so(run):
+    source = """
+        @pytest.mark.pabal_faults(rounds=3)
+        def test_it(pabal_cluster):
+            with pabal_cluster.producer(retry_backoff_ms=1) as producer:
+                for _ in range(1 if pabal_cluster.faults() else 3):
+                    producer.send("orders", b"tea").result()
+        """
+    result = run(source, only=having("lose_response"))
+    result.stdout.fnmatch_lines(["  cut short: in 2 rounds *(lose_response at Produce)"])
+    result.stdout.no_fnmatch_line("*sets each*")

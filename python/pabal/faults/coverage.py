@@ -2,111 +2,122 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
 
+from pabal._base.plurals import counted
 from pabal.faults.roles import JOINS
-from pabal.faults.scenarios import Mishap, is_gentle
+from pabal.faults.scenarios import Mishap, is_for_good, is_gentle
 from pabal.faults.steps import Step
-from pabal.faults.traffic import Traffic, listed
+from pabal.faults.traffic import Traffic, groups_reading, listed
 
 __all__ = ["Coverage"]
 
 # Clients send these by the clock or to set a connection up, so a round need not have any.
 _OCCASIONAL = (*JOINS, "Heartbeat", "Metadata", "ApiVersions", "GetTelemetrySubscriptions")
 
-
-def _name(fault: Step) -> str:
-    """Such as ``expel at Produce``."""
-    action = fault
-    while action.option("do"):
-        action = action.option("do")
-    return f"{fault.option('error') or action.method} at {fault.arguments[0]}"
+_Plan = tuple[Step, ...]  # The steps of a round. The last is its fault, which the others prepare.
 
 
+@dataclass
 class Coverage:
-    """Compares the faults that have fired with the traffic of a test."""
+    """Compares the rounds of a search with the traffic of its test."""
 
-    def __init__(self, traffic: Sequence[Traffic], mishaps: Sequence[Mishap]) -> None:
-        self._traffic = traffic
-        self._aims = {one.aim for one in mishaps}
-        self._mishaps = mishaps
-        self._fired: set[Step] = set()
-        self._tried: set[tuple[Step, ...]] = set()
-
-    def add(self, steps: Sequence[Step], fired: Sequence[Step]) -> None:
-        """Count the faults that have fired in a round."""
-        self._fired.update(fired)
-        if steps and steps[-1] in fired:
-            self._tried.add(tuple(steps))
-
-    def untried(self) -> str:
-        """How many faults have not fired, counting each at each of its places; empty for none."""
-        plans = {
-            tuple(mishap.at(place))
-            for mishap in self._mishaps
-            if mishap.rank != "gentle"
-            for place in range(mishap.places)
-        }
-        if not (left := plans - self._tried):
-            return ""
-        names = sorted(
-            {_name(plan[-1]) for plan in left} - {_name(plan[-1]) for plan in self._tried}
-        )
-        never = f"\n    never tried: {', '.join(names)}" if names else ""
-        return f"{len(left)} of {len(plans)} faults; rounds={len(plans) + 1} sets each{never}"
-
-    def _hits(self, traffic: Traffic) -> list[Step]:
-        return [one for one in self._fired if traffic.is_hit_by(one)]
+    traffic: Sequence[Traffic]
+    mishaps: Sequence[Mishap]
+    marker: dict[str, Sequence[str]]  # Its arguments `spare` and `disturb`.
+    fired: set[Step] = field(default_factory=set)
+    tried: set[_Plan] = field(default_factory=set)
+    unreached: set[_Plan] = field(default_factory=set)  # The test ended before their faults.
+    skipped: set[_Plan] = field(default_factory=set)  # Each would have cost a time-out.
 
     def __str__(self) -> str:
-        hit = [
-            one for one in self._traffic if self._hits(one) and one.activity.kind != "the client"
-        ]
-        text = (
-            listed(one for one in hit if one in self._aims or one.role == "application")
-            or "nothing"
-        )
-        others = listed(one for one in hit if one not in self._aims and one.role != "application")
-        return f"The search disturbed: {text}{others and '; only by delays: '}{others}."
+        hit = [sent for sent in self.traffic if any(map(sent.is_hit_by, self.fired))]
+        hit = [sent for sent in hit if sent.activity.kind != "the client"]
+        disturbed = {sent.activity for sent in hit if self._is_disturbed(sent)}
+        text = listed(sent for sent in hit if sent.activity in disturbed) or "nothing"
+        if delayed := listed(sent for sent in hit if sent.activity not in disturbed):
+            text += f"; only by delays: {delayed}"
+        return f"The search disturbed: {text}."
 
-    def _reason(self, traffic: Traffic) -> str:
-        """What a client that may be the test's was left out of, and how to change that."""
-        if traffic.role == "spared":
-            return "spared"
-        kind, name = traffic.activity
-        if kind == "the transactions of":
-            return "they write the test's input"
-        if (kind, traffic.role) == ("reading", "test"):  # Its group has the line with the argument.
-            return "taken for the test's own"
-        argument = f"{'spare' if kind == 'reading' else 'disturb'}=[{name!r}]"
-        if traffic.role == "test":
-            left_out = "taken for the test's own, so at most delayed briefly"
-        elif traffic.role == "fragile":
-            left_out = "role unclear, so no response was lost and no write failed for good"
-        elif kind == "writing":
-            left_out = "role unclear, so no write failed for good"
-        else:
-            left_out = "role unclear, so no long pause and no rebalance"
-        return f"{left_out}; if it is the application's, pass {argument}"
+    def untried(self, tentative_rounds: int) -> Iterator[str]:
+        """Lines about the faults that have not fired. Each counts once for each of its requests."""
+        mishaps = [mishap for mishap in self.mishaps if mishap.rank != "gentle"]
+        plans = {tuple(mishap.at(place)) for mishap in mishaps for place in range(mishap.places)}
+        if left := plans - self.tried - self.unreached - self.skipped:
+            rounds = 1 + len(plans) + tentative_rounds  # The first is the gentle one.
+            yield f"not tried: {len(left)} of {len(plans)} faults; rounds={rounds} sets each"
+            if kinds := _kinds(left) - _kinds(self.tried):
+                yield f"  never tried: {', '.join(sorted(kinds))}"
+        if skipped := plans & self.skipped:
+            yield f"cut short: {counted(len(skipped), 'failed write')} left out to save time-outs"
+        if unreached := plans & self.unreached:
+            yield (
+                f"cut short: in {counted(len(unreached), 'round')} the test ended before the "
+                f"fault, as it may on a busy machine ({', '.join(sorted(_kinds(unreached)))})"
+            )
 
     def gaps(self) -> Iterator[str]:
-        """A line for each reason why something was not disturbed."""
-        by_reason: dict[str, list[Traffic]] = {}
-        missed: dict[str, list[str]] = {}
-        for one in self._traffic:
-            hits = [hit for hit in self._hits(one) if one not in self._aims or not is_gentle(hit)]
-            if not one.is_selectable and one.role in ("application", "unclear"):
-                by_reason.setdefault("give random names different prefixes", []).append(one)
-            elif one.role != "application" and one.activity.kind != "the client":
-                by_reason.setdefault(self._reason(one), []).append(one)
-            elif one.request == "Fetch" and not one.has_records:
-                by_reason.setdefault("it got no record in the body of the test", []).append(one)
-            elif one.request == "ShareFetch":
-                by_reason.setdefault("a share group, so only delayed briefly", []).append(one)
-            elif not hits and one.request not in _OCCASIONAL:
-                sender = f" by {one.client_id}" if one.client_id else ""
-                missed.setdefault(f"{one.activity}{sender}", []).append(one.request)
+        """A line for each reason why requests got fewer faults than an application's should."""
+        by_reason: dict[str, list[Traffic]] = defaultdict(list)
+        missed: dict[str, list[str]] = defaultdict(list)  # The requests of each sender.
+        for sent in self.traffic:
+            if reason := self._reason(sent):
+                by_reason[reason].append(sent)
+            elif self._is_missed(sent):
+                client = f" by {sent.client_id}" if sent.client_id else ""
+                missed[f"{sent.activity}{client}"].append(sent.request)
         for reason, traffic in by_reason.items():
-            yield f"{listed(traffic)} ({reason})"
-        for activity, requests in missed.items():
-            yield f"{activity}: {', '.join(requests)} (not reached in these rounds)"
+            extent = "partly" if any(map(self._is_disturbed, traffic)) else "not"
+            yield f"{extent} disturbed: {listed(traffic)} ({reason})"
+        for sender, requests in missed.items():
+            yield f"not disturbed: {sender}: {', '.join(requests)} (not reached in these rounds)"
+
+    def advice(self, sent: Traffic) -> str:
+        """How to declare that requests are the application's; empty if the marker cannot say so."""
+        option, name = "disturb", sent.activity.name
+        if sent.activity.kind == "reading":
+            if groups := groups_reading(name, self.traffic) - {"*"}:
+                name = min(groups)
+            elif sent.role == "unclear":
+                option = "spare"  # A topic stands for its writer, so this leaves the reader.
+            else:
+                return ""
+        if name == "*":  # As an argument, it would select all topics and groups.
+            return "; if it is the application's, give its random name a prefix"
+        return f"; if it is the application's, pass {option}={[*self.marker[option], name]}"
+
+    def _reason(self, sent: Traffic) -> str:
+        """Why faults are withheld from these requests; empty if none are."""
+        if sent.activity.kind == "the client":
+            return ""
+        if sent.role == "spared":
+            return "spared"
+        if not sent.is_selectable:
+            return "give random names different prefixes"
+        faults = [mishap.steps[-1] for mishap in self.mishaps if mishap.aim is sent]
+        if sent.is_unclear and not any(map(is_for_good, faults)):  # With `fatal`, it gets all.
+            return f"role unclear, so only mild faults can fail the test{self.advice(sent)}"
+        if sent.role == "test" and sent.activity.kind == "the transactions of":
+            return "they write the test's input"
+        if sent.role == "test":
+            return f"taken for the test's own{self.advice(sent)}"
+        if sent.request == "Fetch" and not sent.has_records:
+            return "it got no record in the body of the test"
+        return "a share group, so only delayed briefly" if sent.request == "ShareFetch" else ""
+
+    def _is_disturbed(self, sent: Traffic) -> bool:
+        return any(sent.is_hit_by(fault) and not is_gentle(fault) for fault in self.fired)
+
+    def _is_missed(self, sent: Traffic) -> bool:
+        """Whether none of the faults for these requests has fired. Most get only a brief delay."""
+        if any(mishap.aim is sent for mishap in self.mishaps):
+            return not self._is_disturbed(sent)
+        return sent.request not in _OCCASIONAL and not any(map(sent.is_hit_by, self.fired))
+
+
+def _kinds(plans: Iterable[_Plan]) -> set[str]:
+    """The names of their faults, such as ``expel at Produce``."""
+    faults = (plan[-1] for plan in plans)
+    return {f"{fault.option('error') or fault.action} at {fault.arguments[0]}" for fault in faults}

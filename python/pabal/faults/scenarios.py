@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, replace
 from functools import partial
-from itertools import dropwhile
+from itertools import chain, dropwhile
 from typing import Literal, NamedTuple
 
 from pabal.errors import TransactionAbortableError
@@ -14,7 +14,7 @@ from pabal.faults.requests import Request
 from pabal.faults.roles import JOINS
 from pabal.faults.steps import Step, step
 from pabal.faults.target import is_selected
-from pabal.faults.traffic import Traffic
+from pabal.faults.traffic import Traffic, groups_reading
 
 __all__ = [
     "Children",
@@ -27,7 +27,9 @@ __all__ = [
     "is_gentle",
     "is_refusal",
     "mishaps_of",
+    "needs_batch",
     "omissions_of",
+    "tentative_mishaps",
 ]
 
 Rank = Literal["gentle", "telling", "slow", "other"]
@@ -41,6 +43,7 @@ _LATE_SECONDS = 3.5
 _OUTAGE_SECONDS = 5.5
 _LONGEST_GAP_SECONDS = 1.0  # Between records, up to which the search waits for the next.
 _FEW = 4  # Writes, each of which fails for good although each is also crashed.
+_MOST_SHORT_FETCHES, _ROUNDS_OF_CHANCE = 10, 3  # Before a second instance; see `_halfway`.
 _FIRST_VERSION_WITH_MEMBER = 3  # Of TxnOffsetCommit.
 _ABORTING = "InvalidProducerIdMapping"  # Most clients can go on after they have aborted.
 _ABORTABLE = "TransactionAbortable"  # For a write. kafka-python and aiokafka can go on, too.
@@ -92,7 +95,7 @@ class Mishap(NamedTuple):
     setting : list of Step
         Further steps, which are the same at each place.
     piling : list of Step
-        Further steps at the first place, which let the input pile up.
+        Steps that let the input pile up: at the first place, or at each if it `needs_batch`.
     """
 
     rank: Rank
@@ -107,7 +110,8 @@ class Mishap(NamedTuple):
     def at(self, place: int) -> list[Step]:
         """The steps, after this many requests have passed."""
         moved = [one.changed(skip=one.option("skip", 0) + place) for one in self.steps]
-        return [*(() if place else self.piling), *self.setting, *moved]
+        piling = self.piling if place == 0 or needs_batch(self.steps[-1]) else ()
+        return [*piling, *self.setting, *moved]
 
 
 def mishaps_of(
@@ -146,13 +150,39 @@ def mishaps_of(
     def is_allowed(one: Step) -> bool:
         if one.method == "lose_response" and one.arguments[0] == "Produce":
             return not keeps_connections
-        return is_possible.get(_action(one), True)
+        return is_possible.get(one.action, True)
 
     return [one for one in mishaps if all(map(is_allowed, one.steps))]
 
 
+def tentative_mishaps(
+    traffic: Sequence[Traffic], mishaps_for: Callable[[Sequence[Traffic]], list[Mishap]]
+) -> Iterator[Mishap]:
+    """The best further mishaps that unclear readers, or writers, would get as the application."""
+    known = [mishap.steps for mishap in mishaps_for(traffic)]
+    readers = [sent for sent in traffic if sent.is_unclear and sent.request != "Produce"]
+    # What a group with a fixed name reads is mostly the test's input, whose loss fails any test.
+    writers = [
+        sent
+        for sent in filter(_is_unclear_write, traffic)
+        if all(group.endswith("*") for group in groups_reading(sent.activity.name, traffic))
+    ]
+    for unclear in (readers, writers):
+        assumed = {replace(sent, role="application"): sent for sent in unclear}
+        further = [
+            mishap._replace(aim=assumed[mishap.aim], sweeps=False)
+            for mishap in mishaps_for(
+                [*assumed, *(sent for sent in traffic if sent not in unclear)]
+            )
+            if mishap.aim in assumed and mishap.steps not in known
+        ]
+        yield from (mishap for mishap in further if mishap.rank == "telling")
+        if unclear is readers:  # Many clients notice a rebalance only during a long pause.
+            yield from [mishap for mishap in further if mishap.rank == "slow"][:1]
+
+
 def omissions_of(traffic: Sequence[Traffic], children: Children) -> Iterator[str]:
-    """The deployments that a test rules out without saying so, each with the way to allow it."""
+    """The faults that a test rules out without saying so, each with the way to allow it."""
     application = _Application([one for one in traffic if one.role == "application"], children)
     if application.groups and children == Children():
         yield "crashes and deployments (they need a pabal_application that may be killed)"
@@ -160,18 +190,21 @@ def omissions_of(traffic: Sequence[Traffic], children: Children) -> Iterator[str
         yield f"a second instance (it would share the transactional id {application.fixed_ids[0]})"
     elif application.may_double and not any(map(_is_divisible, application.sending("Fetch"))):
         yield "two instances that share the input (give it two partitions, with records in both)"
+    spans = map(_trickling_seconds, application.sending("Fetch"))
+    if application.groups and max(spans, default=0) > _LONGEST_GAP_SECONDS:
+        yield "all input in one batch (it comes slowly, as on a busy machine; write it in one call)"
     if children.may_restart and children.die_of_sigterm:
         yield "a clean shutdown (the program does not handle SIGTERM, which therefore crashes it)"
 
 
 def is_deployment(fault: Step) -> bool:
     """Whether a fault stops the application with SIGTERM, or starts a second instance."""
-    return _action(fault) in ("restart", "add_instance")
+    return fault.action in ("restart", "add_instance")
 
 
 def ends_a_child(fault: Step) -> bool:
     """Whether a fault is a crash or a deployment."""
-    return is_deployment(fault) or _action(fault) == "crash"
+    return is_deployment(fault) or fault.action == "crash"
 
 
 def allows_stop(fault: Step) -> bool:
@@ -184,8 +217,14 @@ def is_for_good(fault: Step) -> bool:
     return fault.option("error") in (_FOR_GOOD, _FORBIDDEN)
 
 
+def needs_batch(fault: Step) -> bool:
+    """Whether a fault is a crash that loses records only if the program has several in hand."""
+    moments = (("after", "OffsetCommit"), ("before", "Produce"))
+    return fault.option("do") == _CRASH and (fault.method, *fault.arguments) in moments
+
+
 def _is_unclear_write(traffic: Traffic) -> bool:
-    return traffic.role in ("unclear", "fragile") and traffic.request == "Produce"
+    return traffic.is_unclear and traffic.request == "Produce"
 
 
 def _is_divisible(fetches: Traffic) -> bool:
@@ -224,15 +263,10 @@ def has_given_up(steps: Sequence[Step], requests: Sequence[Request]) -> bool:
     since_failure = list(dropwhile(lambda one: one.error is None, ends))
     has_committed = any(one.error is None and not one.aborts for one in since_failure)
     is_ended = any(
-        _action(one) == "time_out_transaction" or one.option("error") in (_ABORTING, _ABORTABLE)
+        one.action == "time_out_transaction" or one.option("error") in (_ABORTING, _ABORTABLE)
         for one in steps
     )
     return is_ended and bool(since_failure) and not has_committed
-
-
-def _action(fault: Step) -> str:
-    """The method that a fault calls in the end."""
-    return _action(fault.option("do")) if fault.option("do") else fault.method
 
 
 @dataclass
@@ -284,7 +318,7 @@ class _Application:
         """At its first place, a plain stop, crash or rebalance gets a batch to interrupt."""
         inputs = [aim] if aim.request == "Fetch" else self.sending("Fetch")
         piling = [fault for fetches in inputs for fault in _piling(fetches)]
-        if not piling or _action(mishap.steps[0]) not in ("crash", "restart", "expel", "rebalance"):
+        if not piling or mishap.steps[0].action not in ("crash", "restart", "expel", "rebalance"):
             return mishap._replace(aim=aim)
         if aim.request == "Fetch":  # The fetch that is held back counts, too.
             mishap = mishap._replace(steps=mishap.at(1), places=max(1, mishap.places - 1))
@@ -381,13 +415,29 @@ class _Application:
             yield Mishap("telling", 1, [*pause, before(skip=1, do=step("rebalance", group))])
         yield Mishap("telling", 1, [*pause, before(skip=2, do=_CRASH)])
 
+    def _halfway(self, fetches: Traffic) -> range:
+        """Numbers of short fetches after which an instance has state to go stale, and input left.
+
+        Chance decides which of several instances loses a partition, so they get more rounds.
+        """
+        ends: Counter[int] = Counter()
+        for sent in (fetches, *self.sending("OffsetCommit", "TxnOffsetCommit")):
+            for (topic, index), offset in chain(*(each.offsets.items() for each in sent.requests)):
+                if offset and is_selected(topic, by=fetches.activity.name):
+                    ends[index] = max(ends[index], offset)
+        sizes = sorted(ends.values()) or [0]
+        instances = len({fetch.process for fetch in fetches.requests})
+        # Each partition keeps one record for the second instance, and one for afterwards.
+        count = max(1, min(sizes[-1] // 2, (sizes[0] - 2) * instances, _MOST_SHORT_FETCHES))
+        return range(count, 0, -1)[: 1 if instances == 1 else _ROUNDS_OF_CHANCE]
+
     def _deployments(self, aim: Traffic) -> Iterator[Mishap]:
         before, restart = partial(aim.step, "before", from_records=True), step("restart")
-        first = step("shorten_fetches", 1, topic=aim.activity.name, times=1, from_records=True)
-        setting, add = [first], partial(step, "add_instance")
+        singly = step("shorten_fetches", 1, topic=aim.activity.name, times=1, from_records=True)
+        setting, add = [], partial(step, "add_instance")
         if _is_divisible(aim):
             # An empty response first, so that the next one has a record of each partition.
-            setting = [*(_piling(aim) or _held_back(aim, 2 * _GENTLE_SECONDS)), first]
+            setting = _piling(aim) or _held_back(aim, 2 * _GENTLE_SECONDS)
             leaving, staying = [add(then="stop"), add(then="crash")], add()
         else:
             leaving, staying = [add(then="stop", works=False)], add(then="take_over")
@@ -398,7 +448,9 @@ class _Application:
         for second in [*leaving, staying] if self.children.are_services else leaving:
             if self.children.crashable or second.option("then") not in ("crash", "take_over"):
                 rank: Rank = "other" if second == add() and is_covered else "slow"
-                yield Mishap(rank, 1, [*setting, before(skip=1, do=second)])
+                for count in self._halfway(aim) if second == add(then="stop") else [1]:
+                    steps = [singly.changed(times=count), before(skip=count, do=second)]
+                    yield Mishap(rank, 1, [*setting, *steps])
         yield Mishap(self._if_shutting_down("telling"), 1, [before(skip=1, do=restart)])
 
     def _at_writes(self, aim: Traffic) -> Iterator[Mishap]:
@@ -542,14 +594,19 @@ def _held_back(fetches: Traffic, seconds: float) -> list[Step]:
     ]
 
 
-def _piling(fetches: Traffic) -> list[Step]:
-    """Steps that turn input which trickles in into one batch; none if it is one anyway."""
+def _trickling_seconds(fetches: Traffic) -> float:
+    """The time from the first records to the last; 0 if they come as one batch."""
     arrivals = [fetch.time + fetch.duration for fetch in fetches.requests if fetch.delivered]
     partitions = {key for fetch in fetches.requests for key, at in fetch.offsets.items() if at}
-    if len(arrivals) <= max(1, len(partitions)) or not fetches.has_records:
-        return []
-    seconds = min(arrivals[-1] - arrivals[0], _LONGEST_GAP_SECONDS) + 2 * _GENTLE_SECONDS
-    return _held_back(fetches, round(seconds, 1))
+    is_batch = len(arrivals) <= max(1, len(partitions)) or not fetches.has_records
+    return 0 if is_batch else max(arrivals) - min(arrivals)
+
+
+def _piling(fetches: Traffic) -> list[Step]:
+    """Steps that turn input which trickles in into a batch; only half of it, if it is slow."""
+    span = _trickling_seconds(fetches)
+    seconds = min(span, max(span / 2, _LONGEST_GAP_SECONDS), _ELECTION_SECONDS)
+    return _held_back(fetches, round(seconds + 2 * _GENTLE_SECONDS, 1)) if span else []
 
 
 def _pause(fetches: Traffic, seconds: float) -> list[Step]:

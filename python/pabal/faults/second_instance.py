@@ -8,11 +8,12 @@ would also hold the requests behind them, which the rebalance needs.
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 
 from pabal import _requests
 from pabal._base.real_time import attempts, monotonic
 from pabal.descriptions import GroupDescription
+from pabal.errors import PabalError
 from pabal.faults.background import Background
 from pabal.faults.catalog import request_kind
 from pabal.faults.fault import Fault
@@ -35,7 +36,7 @@ class SecondInstance:
     Attributes
     ----------
     obstacle : str
-        Why no second instance has joined.
+        Why no second instance has joined, or has worked.
     """
 
     def __init__(self, supervisor: Supervisor, then: str, *, works: bool) -> None:
@@ -44,16 +45,24 @@ class SecondInstance:
         self._groups = {member.name for member in supervisor.main.memberships()}
         self._faults = ExitStack()
         self._is_cancelled = False
-        self.is_under_way = False
+        self._is_under_way = self._has_hit_work = False
         self.obstacle = ""
         self._background: Background | None = None
         if any(member.instance_id for group in self._described() for member in group.members):
             self.obstacle = "it would have the same group.instance.id"
         elif self._groups and (second := supervisor.add_instance()):
-            self.is_under_way = True
-            self._slow_down(supervisor.main)
-            self._set("shorten_fetch", "Fetch", supervisor.main, records=0)
+            self._is_under_way = True
+            self._slow = self._slow_down(supervisor.main)
+            self._empty = self._set("shorten_fetch", "Fetch", supervisor.main, records=0)
             self._background = Background(lambda: self._follow(second, then, works))
+
+    @property
+    def is_under_way(self) -> bool:
+        """Whether the deployment still holds input back."""
+        # If aiokafka commits while it joins, the group waits for the time-out of its old session.
+        with suppress(PabalError, TimeoutError, RuntimeError):
+            return self._is_under_way or (self._has_hit_work and not self._is_stable())
+        return False
 
     def cancel(self) -> None:
         """Let the faults end soon."""
@@ -78,19 +87,22 @@ class SecondInstance:
             for commit in ("OffsetCommit", "EndTxn") if then == "crash" else ():
                 self._set("hold", commit, second)
             if not self._wait(second, _STARTING_SECONDS, second.memberships):
-                if not self._is_cancelled:
-                    self.obstacle = (
-                        "it ended, or did not join the group; pass alone=True if it cannot"
-                    )
+                if second.status() is None:
+                    self.obstacle = "it was too late, as it may be on a busy machine"
+                elif not self._supervisor.is_stopped:
+                    self.obstacle = "it ended; pass alone=True if the program cannot run twice"
             elif then == "take_over":
                 self._supervisor.crash()
             elif works:
-                self._wait(second, _REBALANCING_SECONDS, lambda: fetches.fired)
+                if not self._wait(second, _REBALANCING_SECONDS, lambda: fetches.fired):
+                    self.obstacle = "it got no partition in time"
                 self._wait(second, _WORKING_SECONDS)
             else:
                 self._wait(second, _REBALANCING_SECONDS, lambda: self._has_joined(second))
             self._end(second, then)
-        self.is_under_way = self._supervisor.is_stopped  # Then the test has cut it short.
+            if works and then in ("stop", "crash") and not (self.obstacle or self._is_cancelled):
+                self._rebalance_during_work(self._supervisor.main)
+        self._is_under_way = self._supervisor.is_stopped  # Then the test has cut it short.
 
     def _end(self, second: Instance, then: str) -> None:
         if self._is_cancelled or second.status() is not None:
@@ -103,6 +115,19 @@ class SecondInstance:
             second.terminate(GRACE_SECONDS)
             self._wait(second, GRACE_SECONDS)
         self._supervisor.status()
+
+    def _rebalance_during_work(self, first: Instance) -> None:
+        """Give the first instance records just before a heartbeat tells it of the rebalance."""
+        heartbeat = self._set("hold", "Heartbeat", first)
+        self._wait(first, _REBALANCING_SECONDS, lambda: heartbeat.fired or self._is_stable())
+        records = self._set("delay_response", "Fetch", first, delay=0, from_records=True)
+        self._empty.end()
+        self._slow.end()
+        if heartbeat.fired:
+            self._has_hit_work = self._wait(first, _WORKING_SECONDS, lambda: records.fired)
+
+    def _is_stable(self) -> bool:
+        return all(group.state != "PreparingRebalance" for group in self._described())
 
     def _allow_one_record(self, instance: Instance) -> None:
         """Leave the rest of its partitions for the first instance, which gets them back."""
@@ -131,9 +156,9 @@ class SecondInstance:
         stable = (group for group in self._described() if group.state == "Stable")
         return any(member.id in own for group in stable for member in group.members)
 
-    def _wait(self, second: Instance, seconds: float, until: Callable[[], object] = bool) -> bool:
+    def _wait(self, living: Instance, seconds: float, until: Callable[[], object] = bool) -> bool:
         for _ in attempts(monotonic() + seconds, longest=_FETCH_SECONDS):
-            if self._is_cancelled or second.status() is not None:
+            if self._is_cancelled or living.status() is not None:
                 break
             if until():
                 return True

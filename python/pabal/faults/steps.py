@@ -30,6 +30,11 @@ class Step:
         """The value of an option."""
         return dict(self.options).get(name, default)
 
+    @property
+    def action(self) -> str:
+        """The method that it calls in the end."""
+        return str(self.option("do").action) if self.option("do") else self.method
+
     def changed(self, **options: object) -> Step:
         """The step with other options."""
         return step(self.method, *self.arguments, **{**dict(self.options), **options})

@@ -11,7 +11,7 @@ from pabal.faults.roles import Activity, Role, activities_of
 from pabal.faults.steps import Step, step
 from pabal.faults.target import is_selected
 
-__all__ = ["Traffic", "listed", "traffic_of"]
+__all__ = ["Traffic", "groups_reading", "listed", "traffic_of"]
 
 _SELECTED_BY = {
     "writing": "topic",
@@ -48,6 +48,11 @@ class Traffic:
         """Whether any of these fetches has returned records of the topic."""
         topics = {topic for fetch in self.requests for topic in fetch.delivered}
         return any(is_selected(topic, by=self.activity.name) for topic in topics)
+
+    @property
+    def is_unclear(self) -> bool:
+        """Whether the sender may be the application as well as the test."""
+        return self.role in ("unclear", "fragile")
 
     @property
     def _selection(self) -> dict[str, str | None]:
@@ -91,6 +96,16 @@ def traffic_of(
                     request, named, client, roles[activity], fewer, is_selectable
                 )
     return [found[key] for key in sorted(found)]
+
+
+def groups_reading(topic: str, traffic: Iterable[Traffic]) -> set[str]:
+    """The groups that read the topics of a pattern, other than spared ones."""
+    return {
+        sent.activity.name
+        for sent in traffic
+        if sent.activity.kind == "the group" and sent.is_selectable and sent.role != "spared"
+        if any(is_selected(name, by=topic) for request in sent.requests for name in request.topics)
+    }
 
 
 def listed(traffic: Iterable[Traffic]) -> str:

@@ -36,8 +36,8 @@ def call(application, *arguments):
     return asyncio.run(result) if inspect.iscoroutine(result) else result
 
 
-def put_in(servers):
-    producer = Producer({"bootstrap.servers": servers})
+def put_in(servers, idempotent=False):
+    producer = Producer({"bootstrap.servers": servers, "enable.idempotence": idempotent})
     producer.list_topics("in", timeout=30)
     for value in VALUES:
         producer.produce("in", value)
@@ -98,6 +98,12 @@ def test_reads_once(servers, application, wrong):
     assert call(application, servers, len(VALUES), wrong) == VALUES
 
 
+@each(confluent.offsets_forgotten)
+def test_reads_once_in_an_unclear_role(servers, application, wrong):
+    put_in(servers, idempotent=True)
+    assert application(servers, len(VALUES), wrong) == VALUES
+
+
 @each(aiokafka.reading_uncommitted)
 def test_reads_its_own_records(servers, application, wrong):
     assert call(application, servers, VALUES, wrong) == VALUES
@@ -140,7 +146,7 @@ def test_a_child_stores_once(
     assert file.read_bytes().split() == VALUES
 
 
-@each(confluent.unchecked_delivery)
+@each(confluent.unchecked_delivery, confluent.rarely_unchecked_delivery)
 def test_writes_all(servers, pabal_cluster, application, wrong):
     application(servers, VALUES, wrong)
     pabal_cluster.topic("out").assert_count(len(VALUES), timeout=5)
@@ -176,6 +182,7 @@ def copier(pabal_cluster, pabal_application, feed, application, wrong):
     services.early_commit_of_one_record,
     services.empty_poll_not_expected,
     aiokafka.cancelled_work_committed,
+    aiokafka.skipped_after_a_new_assignment,
 )
 def test_the_service_of_a_fixture_copies_all(pabal_cluster, copier, feed):
     feed()
@@ -200,6 +207,16 @@ def test_a_service_copies_what_trickles_in(
     assert set(map(int, pabal_cluster.topic("out").read().values)) == {1, 2, 3}
 
 
+@each(services.urgent_record_committed_first)
+def test_a_service_copies_slow_input(servers, pabal_cluster, pabal_application, application, wrong):
+    pabal_application(application, servers, wrong)
+    pabal_cluster.group("app").wait_until_listening()
+    for value in VALUES:
+        pabal_cluster.topic("in").write([value])
+        time.sleep(0.1)  # Longer than the service waits for a batch.
+    pabal_cluster.wait_until(lambda: len(set(pabal_cluster.topic("out").read().values)) == 4)
+
+
 @each(services.position_saved_without_a_flush)
 def test_a_job_writes_all(servers, pabal_cluster, pabal_application, tmp_path, application, wrong):
     (path := tmp_path / "position").write_text("1")
@@ -218,3 +235,14 @@ def test_a_service_adds_up(pabal_cluster, pabal_application, feed, tmp_path, app
         pabal_application(application, pabal_cluster.bootstrap_servers, path, wrong)
         pabal_cluster.group("app").wait_until_committed()
         assert [services.stored(database, partition)[0] for partition in (0, 1)] == [6, 15]
+
+
+@each(services.cache_of_alternating_keys)
+def test_a_service_adds_up_by_key(pabal_cluster, pabal_application, tmp_path, application, wrong):
+    numbers = pabal_cluster.create_topic("in", 2)
+    for partition in (0, 1):
+        numbers.write(map(str, range(partition, 12, 2)), partition=partition)
+    with closing(services.database_at(path := tmp_path / "totals")) as database:
+        pabal_application(application, pabal_cluster.bootstrap_servers, path, wrong)
+        pabal_cluster.group("app").wait_until_committed()
+        assert [services.stored(database, key)[0] for key in range(4)] == [12, 15, 18, 21]

@@ -270,3 +270,31 @@ def all_buffers_dropped_with_one_partition(servers, path, wrong):
                 for kept in buffer:
                     add(database, kept, *stored(database, kept.partition()))
                 commit(consumer, message)
+
+
+def urgent_record_committed_first(servers, wrong):
+    """Handles 4 before 3 if they are in one batch, so that its commit includes 3."""
+    producer, stopping = producer_of(servers), stop_request()
+    with consumer_of(servers) as consumer:
+        for batch in batches(consumer, stopping):
+            order = b"1243" if wrong else b"1234"
+            batch.sort(key=lambda message: order.index(message.value()))
+            for message in batch:
+                deliver(producer, message.value())
+                commit(consumer, message)
+            if batch:
+                commit_positions(consumer)
+
+
+def cache_of_alternating_keys(servers, path, wrong):
+    """Adds up by the remainder of four. Two successive records never have the same one."""
+    database, cache = database_at(path), {}
+    with consumer_of(servers) as consumer:
+        for message in messages(consumer, on_assign=lambda *_: wrong or cache.clear()):
+            key = int(message.value()) % 4
+            total, following = stored(database, key)
+            if message.offset() >= following:
+                cache[key] = cache.get(key, total) + int(message.value())
+                row = (key, cache[key], message.offset() + 1)
+                database.execute("replace into totals values (?, ?, ?)", row)
+            commit(consumer, message)

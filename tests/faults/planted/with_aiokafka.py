@@ -105,3 +105,20 @@ async def cancelled_work_committed(servers, wrong):
         except asyncio.CancelledError:
             if wrong:
                 await consumer.commit()
+
+
+async def skipped_after_a_new_assignment(servers, wrong):
+    """Leaves a batch to its next owner if the assignment has changed, but still commits it."""
+    producer = AIOKafkaProducer(bootstrap_servers=servers, acks="all")
+    async with producer, consumer_of(servers) as consumer:
+        while True:
+            batch, assignment = await consumer.getmany(timeout_ms=100), consumer.assignment()
+            for partition, records in batch.items():
+                await asyncio.sleep(0.5)  # The work, such as a call of another service.
+                if not wrong or consumer.assignment() == assignment:
+                    for record in records:
+                        await producer.send_and_wait("out", record.value)
+                with suppress(KafkaError):
+                    await consumer.commit({partition: records[-1].offset + 1})
+                if wrong and partition in consumer.assignment():
+                    consumer.seek(partition, records[-1].offset + 1)

@@ -1,9 +1,12 @@
 """Applications in confluent-kafka. Each has one bug if ``wrong`` is set."""
 
+import itertools
 import time
 from contextlib import closing, suppress
 
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+
+FAILED_WRITES = itertools.count()
 
 
 def producer_of(servers, **settings):
@@ -46,6 +49,17 @@ def unchecked_delivery(servers, values, wrong):
     for value in values:
         producer.produce("out", value, on_delivery=print if wrong else raise_error)
     producer.flush()
+
+
+def rarely_unchecked_delivery(servers, values, wrong):
+    """Overlooks every fifth failed write, as a race might."""
+    producer = producer_of(servers)
+    for value in values:
+        try:
+            deliver(producer, value)
+        except KafkaException:
+            if not wrong or next(FAILED_WRITES) % 5:
+                raise
 
 
 def no_idempotence(servers, values, wrong):
@@ -118,6 +132,18 @@ def buffer_kept_over_rebalance(servers, count, wrong):
             values.append(message.value())
             if message.offset() == count - 1:
                 commit(consumer, message)
+                break
+        return values
+
+
+def offsets_forgotten(servers, count, wrong):
+    """Commits nothing, so its requests look like those of a test."""
+    with consumer_of(servers) as consumer:
+        values = []
+        for message in messages(consumer):
+            if wrong or message.offset() == len(values):
+                values.append(message.value())
+            if message.offset() == count - 1:
                 break
         return values
 
