@@ -1,12 +1,14 @@
 #include "metadata/links.h"
 
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <charconv>
 
 #include "metadata/restores.h"
 #include "metadata/topic_pattern.h"
 #include "security/text.h"
-#include "wire/config_table.h"
+#include "wire/link_config_table.h"
 
 namespace pabal::metadata {
 namespace {
@@ -15,18 +17,6 @@ constexpr std::string_view link_prefix = "pabal.link.";
 // What the commands note about a link. The brokers only store it.
 constexpr std::string_view memo_prefix = "memo.";
 constexpr std::string_view state_names[] = {"", "copying", "paused", "sealed", "failed-over"};
-// The settings of a client that a broker does not have too.
-constexpr std::string_view client_settings[] = {
-    "bootstrap.servers",
-    "security.protocol",
-    "sasl.mechanism",
-    "sasl.username",
-    "sasl.password",
-    "sasl.oauthbearer.client.credentials.client.id",
-    "sasl.oauthbearer.client.credentials.client.secret",
-    "sasl.oauthbearer.scope",
-    "sasl.oauthbearer.token.endpoint.url",
-};
 
 Error wrong_value(std::string_view name, std::string_view value, const std::string& expected) {
     return {ErrorCode::invalid_config,
@@ -47,8 +37,16 @@ bool is_link_name(std::string_view name) {
     });
 }
 
-bool is_client_setting(std::string_view key) {
-    if (std::ranges::count(client_settings, key) > 0) return true;
+const wire::ConfigRow* find_link_config(wire::ConfigScope scope, std::string_view name) {
+    for (const wire::ConfigRow& row : wire::link_config_table()) {
+        const std::string_view stem = row.name.substr(0, row.name.find('*'));
+        const bool matches = row.name.ends_with('*') ? name.starts_with(stem) : name == stem;
+        if (row.scope == scope && matches) return &row;
+    }
+    return nullptr;
+}
+
+bool is_security_setting_of_broker(std::string_view key) {
     return (key.starts_with("ssl.") || key.starts_with("sasl.")) &&
            wire::find_config(wire::ConfigScope::broker, key);
 }
@@ -75,22 +73,30 @@ std::optional<std::map<PartitionIndex, Consent>> consents_in(std::string_view li
     return consents;
 }
 
-Status check_range(std::string_view name, std::string_view value, std::int64_t least,
-                   std::int64_t most) {
+// Stricter than wire::parse_config, because the readers of these settings take the text as it is.
+Status check_link_value(const wire::ConfigRow& row, std::string_view name, std::string_view value) {
+    if (!row.allowed.empty() && std::ranges::count(row.allowed, value) == 0) {
+        const auto others = row.allowed.first(row.allowed.size() - 1);
+        return wrong_value(name, value,
+                           fmt::format("{} or {}", fmt::join(others, ", "), row.allowed.back()));
+    }
+    if (!row.min) return {};
+    const std::int64_t least = *row.min;
+    const std::int64_t most = row.max.value_or(INT64_MAX);
     const auto number = count_in(value);
     if (number && *number >= least && *number <= most) return {};
-    return wrong_value(name, value,
-                       "a number from " + std::to_string(least) + " to " + std::to_string(most));
+    return wrong_value(name, value, fmt::format("a number from {} to {}", least, most));
 }
 
 Status validate_of_topic(std::string_view name, std::string_view value) {
+    const wire::ConfigRow* row = find_link_config(wire::ConfigScope::topic, name);
+    if (!row || row->update == wire::UpdateMode::read_only)
+        return Error{ErrorCode::invalid_config, std::string(name) + " cannot be set for a topic"};
     const auto expect = [&](bool holds, const char* what) {
         return holds ? Status() : wrong_value(name, value, what);
     };
     if (name == link_setting::link)
         return expect(is_link_name(value) || value == restore_link, "the name of a link");
-    if (name == link_setting::state)
-        return expect(state_named(value).has_value(), "copying, paused, sealed or failed-over");
     if (name == link_setting::consent)
         return expect(consents_in(value).has_value(), "PARTITION:FROM:TO, separated by commas");
     if (name == link_setting::source_id) {
@@ -100,11 +106,7 @@ Status validate_of_topic(std::string_view name, std::string_view value) {
                                                 [](auto byte) { return byte != 0; }),
                       "the id of a topic");
     }
-    if (name == link_setting::source_partitions) return check_range(name, value, 1, INT32_MAX);
-    if (name == link_setting::source_epoch) return check_range(name, value, 0, INT32_MAX / 2);
-    if (name == link_setting::origin || name == link_setting::successor) return {};
-    if (name == link_setting::since) return check_range(name, value, 0, INT64_MAX);
-    return Error{ErrorCode::invalid_config, std::string(name) + " cannot be set for a topic"};
+    return check_link_value(*row, name, value);
 }
 
 Status validate_of_link(std::string_view name, std::string_view value) {
@@ -118,13 +120,9 @@ Status validate_of_link(std::string_view name, std::string_view value) {
         const auto pattern = TopicPattern::parse(std::string(value), std::string(name));
         return pattern.ok() ? Status() : Error{ErrorCode::invalid_config, pattern.error().message};
     }
-    if (key == "paused")
-        return value == "true" || value == "false" ? Status()
-                                                   : wrong_value(name, value, "true or false");
-    if (key == "bytes.per.second") return check_range(name, value, 1, INT64_MAX);
-    if (key == "interval.ms") return check_range(name, value, 10, 3'600'000);
-    if (key == "cluster.id" || is_client_setting(key)) return {};
-    if (key.starts_with(deleted_prefix) || key.starts_with(memo_prefix)) return {};
+    if (const auto* row = find_link_config(wire::ConfigScope::broker, setting_of_link("NAME", key)))
+        return check_link_value(*row, name, value);
+    if (is_security_setting_of_broker(key)) return {};
     return Error{ErrorCode::invalid_config, "a link has no setting " + std::string(key)};
 }
 

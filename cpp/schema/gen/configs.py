@@ -42,6 +42,10 @@ class ConfigRow:
     refused: list = field(default_factory=list)  # (value, reason)
     doc: str = ""
 
+    @property
+    def is_of_link(self):
+        return self.name.split(".")[:2] == ["pabal", "link"]
+
 
 @dataclass
 class Ignored:
@@ -71,6 +75,8 @@ def read_row(words):
         row.default = ""
     if row.type not in TYPES:
         raise ValueError(f"unknown type `{row.type}`")
+    if row.is_of_link:
+        row.update = "cluster-wide"
     words = words[4:]
     while words:
         word = words.pop(0)
@@ -160,7 +166,7 @@ def array(kind, name, items):
 
 
 def source(found, known):
-    arrays, lines = [], []
+    arrays, lines, link_lines = [], [], []
     for index, row in enumerate(sorted(found, key=lambda row: (row.scope, row.name))):
         spans = {}
         for what, kind, items in (
@@ -179,7 +185,7 @@ def source(found, known):
         ours = our_default(row)
         fallback = (ours or "") if row.fallback is None else row.fallback
         sim = row.sim or (None, None)
-        lines.append(
+        (link_lines if row.is_of_link else lines).append(
             f'    {{.name = "{row.name}",\n'
             f"     .scope = ConfigScope::{row.scope},\n"
             f"     .type = ConfigType::{TYPES[row.type]},\n"
@@ -206,8 +212,10 @@ def source(found, known):
     )
     array_text = "\n".join(arrays)
     row_text = "\n".join(lines)
+    link_text = "\n".join(link_lines)
     return f"""// {generated_from("configs.table")}
 #include "wire/config_table.h"
+#include "wire/link_config_table.h"
 
 namespace pabal::wire {{
 namespace {{
@@ -219,6 +227,10 @@ constexpr ConfigRow config_rows[] = {{
 {row_text}
 }};
 
+constexpr ConfigRow link_config_rows[] = {{
+{link_text}
+}};
+
 constexpr UnusedConfig unused[] = {{
 {unused}
 }};
@@ -226,6 +238,7 @@ constexpr UnusedConfig unused[] = {{
 }}  // namespace
 
 std::span<const ConfigRow> config_table() {{ return config_rows; }}
+std::span<const ConfigRow> link_config_table() {{ return link_config_rows; }}
 std::span<const UnusedConfig> unused_configs() {{ return unused; }}
 
 }}  // namespace pabal::wire
@@ -325,5 +338,5 @@ def outputs(path):
     found, known = read(path)
     return {
         "wire/config_table.cc": source(found, known),
-        "python/pabal/config.py": python(found, known),
+        "python/pabal/config.py": python([row for row in found if not row.is_of_link], known),
     }
