@@ -5,6 +5,7 @@
 #include "bindings/waiting.h"
 #include "embedded/security.h"
 #include "rpc/read_only.h"
+#include "security/supported.h"
 
 namespace py = pybind11;
 
@@ -31,6 +32,8 @@ std::pair<std::string, std::string> issue_certificate(
 }  // namespace
 
 void bind_security(py::module_& module) {
+    module.attr("SASL_MECHANISMS") = py::tuple(py::cast(security::sasl_mechanisms));
+    module.attr("KEY_STORE_TYPES") = py::tuple(py::cast(security::key_store_types));
     py::class_<rpc::Credentials, std::shared_ptr<rpc::Credentials>>(module, "Credentials")
         .def(py::init(&load_credentials), py::arg("settings"))
         .def("make_read_only", &rpc::Credentials::make_read_only)

@@ -1,12 +1,15 @@
 #include "security/sasl.h"
 
+#include <algorithm>
+
 #include "security/jaas.h"
+#include "security/supported.h"
 
 namespace pabal::security {
 
 Status check_mechanism(const Settings& settings) {
     const std::string name = settings.text("sasl.mechanism", "GSSAPI");
-    if (name == "PLAIN" || name == "OAUTHBEARER" || scram_mechanism(name)) return {};
+    if (std::ranges::count(sasl_mechanisms, name) > 0) return {};
     return invalid_setting(
         "the SASL mechanism " + name + (name == "GSSAPI" ? " (Kerberos), Kafka's default," : "") +
         " is not supported; use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER");

@@ -9,6 +9,7 @@
 #include "security/certificate.h"
 #include "security/key_store.h"
 #include "security/openssl.h"
+#include "security/supported.h"
 #include "security/text.h"
 
 namespace pabal::security {
@@ -58,7 +59,7 @@ Status use_trusted(SSL_CTX* context, const KeyStore& store) {
 Result<bool> load_store(SSL_CTX* context, const Settings& settings, const std::string& name) {
     const bool is_own = name == "ssl.keystore";
     const std::string type = settings.text(name + ".type", "PEM");
-    if (!contains({"PEM", "PKCS12", "JKS"}, to_upper(type)))
+    if (std::ranges::count(key_store_types, to_upper(type)) == 0)
         return invalid_setting(name + ".type is " + type + "; expected PEM, PKCS12 or JKS");
     std::string source = name + (is_own ? ".key" : ".certificates");
     std::string content = settings.text(source) + settings.text(name + ".certificate.chain");

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from pabal import _core, config
 from pabal._base.properties import CONFIG_RESOURCES, list_items
+from pabal._core import KEY_STORE_TYPES, SASL_MECHANISMS
 from pabal.health.finding import Finding, Kind, Severity, named
 from pabal.health.replacement.survey import Entries, Survey
 
@@ -13,9 +14,7 @@ __all__ = ["USE_A_LINK", "of_settings"]
 
 USE_A_LINK = "copy the topics to a new cluster with pabal link"
 
-_MECHANISMS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER")
 _STORE_SETTINGS = ("ssl.keystore.type", "ssl.truststore.type")
-_STORE_TYPES = ("JKS", "PKCS12", "PEM")
 _FUTURE_LIMIT = "log.message.timestamp.after.max.ms"  # Kafka 4 has lowered its default.
 _ADVICE: dict[Severity, str] = {
     "problem": f"Change this on Kafka first, or {USE_A_LINK}.",
@@ -41,10 +40,10 @@ def _grouped(kind: Kind, verdicts: dict[str, _Verdicts]) -> Iterator[Finding]:
         for verdict in dict.fromkeys(own):
             subjects.setdefault(verdict, []).append(name)
     for (severity, reason), names in subjects.items():
-        noun = ("Node" if kind == "broker" else kind.title()) + ("s" if names[1:] else "")
+        noun = ("Node" if kind == "broker" else kind.title()) + ("s" if len(names) > 1 else "")
         listed = ", ".join(names) if severity == "problem" else named(names)
         text = f"{noun} {listed}: {reason.rstrip('.')}."
-        name = "" if names[1:] else names[0]
+        name = names[0] if len(names) == 1 else ""
         yield Finding(severity, "setting", text, _ADVICE[severity], kind, name)
 
 
@@ -57,8 +56,8 @@ def _of_node(entries: Entries) -> _Verdicts:
     yield from _of_entries("broker", entries)
     yield from _of_mechanisms(values)
     for name, value in values.items():
-        if name.endswith(_STORE_SETTINGS) and value and value.upper() not in _STORE_TYPES:
-            yield "problem", f"{name} is {value}, but pabal reads only {named(_STORE_TYPES)}"
+        if name.endswith(_STORE_SETTINGS) and value and value.upper() not in KEY_STORE_TYPES:
+            yield "problem", f"{name} is {value}, but pabal reads only {named(KEY_STORE_TYPES)}"
     if (limit := entries.get(_FUTURE_LIMIT)) and limit.source == "default":
         ours = str(config.BROKER[_FUTURE_LIMIT].default)
         if limit.value != ours:
@@ -116,6 +115,6 @@ def _of_mechanisms(values: dict[str, str]) -> _Verdicts:
             continue
         own = values.get(f"listener.name.{listener.lower()}.sasl.enabled.mechanisms")
         for mechanism in list_items(own or values.get("sasl.enabled.mechanisms", "")):
-            if mechanism not in _MECHANISMS:
+            if mechanism not in SASL_MECHANISMS:
                 name = "GSSAPI (Kerberos)" if mechanism == "GSSAPI" else mechanism
                 yield "problem", f"listener {listener} offers {name}, which pabal lacks"
