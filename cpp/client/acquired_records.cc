@@ -135,7 +135,7 @@ bool AcquiredRecords::withdraw(std::uint64_t serial) {
 void AcquiredRecords::refused(const Decision& decision, const std::string& reason) {
     const Receipt& receipt = decision.receipt;
     warn(fmt::format("job {}-{} at offset {} could not be {}, so it may run again: {}",
-                     *receipt.topic, receipt.partition.partition.value(), receipt.offset,
+                     *receipt.topic, receipt.partition.partition.value(), receipt.offset.value(),
                      participle_of(decision.type), reason));
     const std::lock_guard lock(mutex_);
     ++refused_count_;

@@ -36,7 +36,7 @@ struct ReleaseTerms {
 struct Receipt {
     BrokerId broker;
     TopicPartition partition;
-    std::int64_t offset = 0;
+    Offset offset{0};
     std::uint64_t serial = 0;
     std::shared_ptr<const std::string> topic;
     // Whether the previous try may have ended without a decision. Nothing from a broker that

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/assert.h"
 #include "client/brokers.h"
 
 namespace pabal::client {
@@ -75,7 +76,7 @@ void HeldRecords::give_back_if_untaken(Held* held) {
     held->due = Instant();
 }
 
-void HeldRecords::forget(const TopicPartition& partition, std::int64_t offset) {
+void HeldRecords::forget(const TopicPartition& partition, Offset offset) {
     const auto found = held_.find({partition, offset});
     if (found == held_.end() || found->second.decision) return;
     records_.withdraw(found->second.receipt.serial);
@@ -122,8 +123,8 @@ HeldRecords::Runs HeldRecords::take_due(Instant now) {
 }
 
 void HeldRecords::answered(const TopicPartition& partition, const Status& status, Instant now) {
-    const auto begin = held_.lower_bound({partition, INT64_MIN});
-    const auto end = held_.upper_bound({partition, INT64_MAX});
+    const auto begin = held_.lower_bound({partition, Offset(INT64_MIN)});
+    const auto end = held_.upper_bound({partition, Offset(INT64_MAX)});
     const bool was_alone =
         std::count_if(begin, end, [](const auto& one) { return one.second.sent.has_value(); }) == 1;
     for (auto at = begin; at != end;) {
@@ -134,6 +135,7 @@ void HeldRecords::answered(const TopicPartition& partition, const Status& status
 
 bool HeldRecords::take_answer(Held* held, const Status& status, bool was_alone, Instant now) {
     const bool is_renewal = std::exchange(held->sent, std::nullopt) == Acknowledgement::renew;
+    ASSERT(is_renewal || held->decision, "only a renewal is sent for an undecided record");
     if (!held->decision) held->wish = no_wish;
     if (status.ok()) {
         if (!is_renewal) return true;

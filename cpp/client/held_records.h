@@ -21,8 +21,8 @@ class HeldRecords {
 public:
     // Consecutive offsets with the same acknowledgement.
     struct Run {
-        std::int64_t first = 0;
-        std::int64_t last = 0;
+        Offset first;
+        Offset last;
         Acknowledgement type = Acknowledgement::gap;
         ReleaseTerms terms{};
     };
@@ -45,7 +45,7 @@ public:
     // Releases the records that no poller has taken, without a try.
     void give_back_untaken();
     // Forgets an undecided record, because another broker has delivered it again.
-    void forget(const TopicPartition& partition, std::int64_t offset);
+    void forget(const TopicPartition& partition, Offset offset);
 
     bool empty() const { return held_.empty(); }
     // Returns when the next acknowledgement or renewal has to be sent.
@@ -64,8 +64,8 @@ public:
 
 private:
     struct Held {
-        Receipt receipt;        // Without a topic if no poller gets the record.
-        std::int64_t last = 0;  // The last offset, which only such entries have beyond the first.
+        Receipt receipt;  // Without a topic if no poller gets the record.
+        Offset last;      // The last offset, which only such entries have beyond the first.
         Instant acquired_at;
         Instant locked_at;  // When it was acquired or last renewed.
         Instant due;
@@ -77,7 +77,7 @@ private:
         bool goes_alone = false;
         ReleaseTerms terms{};
     };
-    using Key = std::pair<TopicPartition, std::int64_t>;
+    using Key = std::pair<TopicPartition, Offset>;
 
     void insert(Held held);
     void give_back_if_untaken(Held* held);

@@ -32,8 +32,8 @@ void add_share_partition(std::vector<Topic>* topics, const TopicPartition& parti
     auto& entry = topic_entry(topics, partition.topic).partitions.emplace_back();
     entry.partition_index = partition.partition;
     for (const HeldRecords::Run& run : runs) {
-        entry.acknowledgement_batches.push_back({Offset(run.first),
-                                                 Offset(run.last),
+        entry.acknowledgement_batches.push_back({run.first,
+                                                 run.last,
                                                  {static_cast<std::int8_t>(run.type)},
                                                  run.terms.delay_ms,
                                                  run.terms.is_unstarted});
@@ -53,13 +53,12 @@ public:
     explicit RecordWalk(const BatchDecoder::Batches* batches) : batches_(*batches) {}
 
     // Returns the next record with an offset from `first` to `last`, and that offset.
-    std::optional<std::pair<std::int64_t, FetchedSlice>> next(std::int64_t first,
-                                                              std::int64_t last) {
+    std::optional<std::pair<Offset, FetchedSlice>> next(Offset first, Offset last) {
         for (; index_ < batches_.size(); ++index_, at_ = 0) {
             const std::shared_ptr<FetchedBatch>& batch = batches_[index_];
             RecordCursor cursor({batch, at_, batch->records.size()});
             while (!cursor.at_end()) {
-                const std::int64_t offset = cursor.next().offset;
+                const Offset offset(cursor.next().offset);
                 if (offset > last) return std::nullopt;
                 const auto end = static_cast<std::size_t>(cursor.at() - batch->records.data());
                 const std::size_t begin = std::exchange(at_, end);
@@ -307,19 +306,19 @@ void ShareSession::take_records(const TopicPartition& partition, const NamedPart
     // The name is unknown if the topic was replaced during the fetch.
     const bool is_readable = decoded.ok() && !name.topic.empty();
     const auto batches = is_readable ? std::move(*decoded) : BatchDecoder::Batches();
-    const std::int64_t read_end = batches.empty() ? 0 : batches.back()->next_offset;
+    const Offset read_end(batches.empty() ? 0 : batches.back()->next_offset);
     const Instant now = context_.clock->now();
     context_.acquired_at = now;
-    const auto give_back = [&](std::int64_t first, std::int64_t end, Acknowledgement type) {
+    const auto give_back = [&](Offset first, Offset end, Acknowledgement type) {
         if (first < end) held_.add(partition, {first, end - 1, type}, now);
     };
     RecordWalk walk(&batches);
     std::vector<AcquiredRecord> records;
     for (const auto& range : data.acquired_records) {
-        std::int64_t next = range.first_offset.value();
-        const std::int64_t last = std::min(range.last_offset.value(), INT64_MAX - 1);
+        Offset next = range.first_offset;
+        const Offset last = std::min(range.last_offset, Offset(INT64_MAX - 1));
         while (auto found = walk.next(next, last)) {
-            const std::int64_t offset = found->first;
+            const Offset offset = found->first;
             give_back(std::exchange(next, offset + 1), offset, Acknowledgement::gap);
             Receipt receipt{broker_, partition, offset, ++context_.last_serial, source.topic};
             if (is_extended_) receipt.was_abandoned = range.was_abandoned;

@@ -158,7 +158,7 @@ protected:
     }
     static std::vector<std::int64_t> offsets_of(const std::vector<AcquiredRecord>& taken) {
         std::vector<std::int64_t> offsets;
-        for (const auto& one : taken) offsets.push_back(one.receipt.offset);
+        for (const auto& one : taken) offsets.push_back(one.receipt.offset.value());
         return offsets;
     }
 
