@@ -174,7 +174,7 @@ bool is_relied_on(const ClusterImage& image, const metadata::BrokerConfig& confi
 
 bool is_missed(const ClusterImage& image, const metadata::BrokerConfig& config, BrokerId broker) {
     return std::ranges::any_of(
-        depending_on(broker, image, config, 2),
+        depending_on(broker, image, config, /*least_in_sync=*/2),
         [broker](const PartitionImage* partition) { return !contains(partition->isr, broker); });
 }
 

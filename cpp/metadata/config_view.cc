@@ -227,7 +227,7 @@ std::optional<std::string> ConfigView::group_value(std::string_view group,
     const auto candidates =
         own_candidates(config_, image_, image_.config(ResourceType::group, group), *row);
     if (candidates.empty()) return std::nullopt;
-    return scaled(*candidates.front().place.value, 1);
+    return std::string(security::trim(*candidates.front().place.value));
 }
 
 std::int64_t ConfigView::group_integer(std::string_view group, std::string_view name) const {

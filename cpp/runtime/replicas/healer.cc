@@ -182,8 +182,9 @@ io::Task<IoStatus> Healer::fill(log::SegmentRewrite* rewrite, BrokerId preferred
         if (supply.kind == Supply::Kind::found && supply.batches.empty()) {
             rewrite->skip_to(supply.end);
         } else if (!rewrite->accepts(supply.batches)) {
-            if (supply.kind > Supply::Kind::lacking || !partition_->gives_up(first))
-                co_return no_copy(first, supply);
+            const bool may_have_copy =
+                supply.kind == Supply::Kind::unknown || supply.kind == Supply::Kind::unreachable;
+            if (may_have_copy || !partition_->gives_up(first)) co_return no_copy(first, supply);
             const Offset end = std::min(supply.end, *partition_->gives_up(first));
             partition_->logger().warning("giving up damaged records, as an operator has asked",
                                          {{"first_offset", first}, {"end_offset", end}});
