@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
+
 namespace pabal::client {
 
 void FetchSession::want(FetchTarget target) {
@@ -61,6 +63,7 @@ std::vector<FetchSession::Entry*> FetchSession::begin_request(wire::FetchRequest
 FetchSession::Entry* FetchSession::enter(const FetchTarget& target) {
     const auto [at, is_new] = entries_.try_emplace(target.name);
     Entry* entry = &at->second;
+    ASSERT(is_new || entry->target.topic_id == target.topic_id, "a new topic id starts a session");
     entry->target = target;
     entry->has_failed = false;
     if (target.topic_id == TopicId()) {

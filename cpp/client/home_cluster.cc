@@ -1,16 +1,16 @@
 #include "client/home_cluster.h"
 
-#include <cctype>
-
+#include "base/assert.h"
 #include "metadata/ip_address.h"
 #include "rpc/identity.h"
+#include "security/text.h"
 
 namespace pabal::client {
 namespace {
 
-bool may_be_stale(std::string host) {
-    for (char& letter : host)
-        letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
+// Returns whether the host is a name for which DNS may still return an old address.
+bool may_be_stale(std::string_view written_host) {
+    std::string host = security::to_lower(written_host);
     if (host.ends_with('.')) host.pop_back();
     const bool is_local = host.empty() || host == "localhost" || host.ends_with(".localhost");
     return !is_local && metadata::parse_ip_address(host).empty();
@@ -51,6 +51,7 @@ bool HomeCluster::follow(const io::Address& address, Instant now) {
     const std::lock_guard lock(mutex_);
     const auto found = others_.find(io::text(address));
     if (is_pinned_ || found == others_.end()) return false;
+    ASSERT(id_ && !found->second.id.empty(), "only clusters with known ids are told apart");
     if (may_be_stale(address.host) && now - found->second.since <= replacement_delay) return false;
     id_ = found->second.id;
     others_.clear();

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "base/assert.h"
 #include "base/probe.h"
 
 namespace pabal::controller {
@@ -74,6 +75,8 @@ void ClusterTime::decided(Basis basis, WallTime origin) {
 }
 
 bool ClusterTime::allows_expiry() const {
+    ASSERT(basis_ == Basis::majority || origin_ == own_, "only a majority overrules this clock");
+    ASSERT(basis_ != Basis::majority || !before_jump_, "a majority settles every jump");
     return basis_ != Basis::unconfirmed && !before_jump_;
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "base/assert.h"
 #include "base/probe.h"
 #include "controller/partition_change.h"
 
@@ -184,6 +185,7 @@ std::vector<metadata::Record> LogReports::elect(BrokerId broker,
         if (!partition || partition->leader != no_broker) continue;
         const BrokerId leader = safe_leader(id, image, now);
         if (leader == no_broker) continue;
+        ASSERT(contains(partition->replicas, leader), "only the reports of replicas count");
         REACHED("most-complete-log-is-elected");
         make_leader(id, leader);
     }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/assert.h"
 #include "base/probe.h"
 #include "controller/leadership.h"
 #include "controller/placement.h"
@@ -69,6 +70,7 @@ void SickBrokers::heard(const wire::BrokerHeartbeatRequest& heartbeat, const Clu
     const std::optional<Symptom> symptom = diagnose(id, image, now);
     if (!symptom || SABOTAGED("sick-broker-goes-on")) return;
     if (!can_spare(id, image)) return recall_stand_ins(id, image, now);
+    ASSERT(symptom->involves(id), "a broker is suspended only for a stall that it takes part in");
     REACHED("broker-is-suspended");
     broker.suspended_for = symptom->text();
     count_sickness(&broker, now);
@@ -99,6 +101,7 @@ void SickBrokers::count_sickness(Broker* broker, Instant now) const {
 
 void SickBrokers::review_suspension(BrokerId id, const ClusterImage& image, Instant now) {
     Broker& broker = brokers_.at(id);
+    ASSERT(broker.probation >= patience_, "every suspension has a probation");
     if (explains(symptoms(id, image, now), id, still_sick_factor)) broker.sick_at = now;
     const Duration well = now - broker.sick_at;
     if (well >= broker.probation || !can_spare(id, image)) return broker.suspended_for.clear();
@@ -185,14 +188,14 @@ std::optional<SickBrokers::Symptom> SickBrokers::diagnose(BrokerId id, const Clu
         const Duration silence = now - found->second.heard_at;
         if (silence + silence > patience_) return std::nullopt;
     }
-    // Either end of a single bad link would do. The one that does not answer goes, unless the
-    // waiting one does not answer either.
+    // Both ends of one bad connection explain the stall. The broker that is waited for is
+    // suspended, so this one is spared if it only waits.
     const bool is_awaited = std::ranges::any_of(all, [id](const Symptom& symptom) {
         return symptom.wait->is_stalled && symptom.wait->broker_id == id;
     });
     const std::optional<Symptom> stall = worst_stall(all, id);
-    if (stall && !is_awaited && !stalls_itself(id) &&
-        explains(all, stall->wait->broker_id, sick_factor))
+    ASSERT(stall.has_value(), "a broker that explains the waits has a stall");
+    if (!is_awaited && !stalls_itself(id) && explains(all, stall->wait->broker_id, sick_factor))
         return std::nullopt;
     return stall;
 }

@@ -4,6 +4,8 @@
 #include <ranges>
 #include <utility>
 
+#include "base/assert.h"
+
 namespace pabal::node {
 
 void RecordEnd::begin(const log::PartitionLog& log, Offset stable_end) {
@@ -17,6 +19,7 @@ void RecordEnd::begin(const log::PartitionLog& log, Offset stable_end) {
 
 Status RecordEnd::step(const log::PartitionLog& log) {
     constexpr std::int64_t step_bytes = 256 << 10;
+    ASSERT(!search_.is_found, "a search takes no step after its end");
     const Offset end = search_.position;
     Offset first = std::max(Offset(end.value() - step_offset_count_), log.log_start_offset());
     if (first >= end) {

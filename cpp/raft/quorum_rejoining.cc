@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/probe.h"
 #include "raft/quorum.h"
 
@@ -89,6 +90,7 @@ void Quorum::count_inquiries() {
         answered_count += inquiry.answered ? 1 : 0;
         final_count += inquiry.is_final ? 1 : 0;
     }
+    ASSERT(final_count <= answered_count, "only an answered inquiry is final");
     if (answered_count + 1 >= voters().size() || final_count >= majority())
         rejoining_.knows_epoch = true;
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/assert.h"
 #include "base/probe.h"
 
 namespace pabal::replication {
@@ -22,6 +23,8 @@ FollowerStep PartitionCopy::stop_at(CopyStop::Why why, Offset offset) {
 // Invariant: link-never-jumps.
 FollowerStep PartitionCopy::restrain(FollowerStep step, LogBounds log, Consent consent,
                                      bool is_current) {
+    ASSERT(!divergence_ || divergence_->what != FollowerStep::Do::take,
+           "a copy that has diverged takes no batches");
     if (divergence_ && step.what == FollowerStep::Do::take) step = *divergence_;
     if (step.what != FollowerStep::Do::truncate && step.what != FollowerStep::Do::restart)
         return step;

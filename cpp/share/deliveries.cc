@@ -95,6 +95,10 @@ void Deliveries::insert(Run run) {
         return lower.offsets.last + 1 == upper.offsets.first && details(lower) == details(upper);
     };
     const auto next = runs_.upper_bound(run.offsets.last);
+    CHECK_STATE(run.offsets.first <= run.offsets.last, "a run is not empty");
+    CHECK_STATE((next == runs_.begin() || std::prev(next)->first < run.offsets.first) &&
+                    (next == runs_.end() || run.offsets.last < next->second.offsets.first),
+                "one-holder-per-record");
     if (next != runs_.begin() && continues(std::prev(next)->second, run))
         run.offsets.first = remove(std::prev(next)).offsets.first;
     if (next != runs_.end() && continues(run, next->second))
@@ -108,12 +112,15 @@ void Deliveries::insert(Run run) {
 }
 
 Deliveries::Run Deliveries::remove(Runs::const_iterator place) {
+    CHECK_STATE(place != runs_.end(), "the indexes name only runs that exist");
     const Run run = place->second;
     runs_.erase(place);
     if (std::set<Offset>* index = index_for(run)) index->erase(run.offsets.last);
     timers_.erase({run.due, run.offsets.last});
     if (run.state == DeliveryState::acquired) held_count_ -= run.offsets.size();
     unfinished_count_ -= run.offsets.size();
+    CHECK_STATE(!runs_.empty() || (unfinished_count_ == 0 && held_count_ == 0 && timers_.empty()),
+                "the counts and timers are those of the runs");
     return run;
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/mistake.h"
 #include "base/probe.h"
 #include "metadata/cluster_image.h"
 #include "wire/records/share_snapshot_key.h"
@@ -229,6 +230,7 @@ Status Shard::write(const StateCall& call, WallTime now, Records* records) {
 
 void Shard::update(const Key& key, Entry* entry, StoredState change, WallTime now,
                    Records* records) {
+    CHECK_STATE(change.start >= entry->state.start, "accepted-never-returns");
     entry->apply(change);
     const auto needed_count = static_cast<std::int32_t>(entry->batches.size() / batches_per_update);
     if (++entry->update_count > std::max(updates_per_snapshot_, needed_count)) {

@@ -4,11 +4,14 @@
 #include <iterator>
 #include <optional>
 
+#include "base/mistake.h"
+
 namespace pabal::share {
 namespace {
 
 // Returns the one batch that stands for two neighbours, if there is one.
 std::optional<StateBatch> joined(const StateBatch& lower, const StateBatch& upper, bool is_exact) {
+    CHECK_STATE(lower.last < upper.first, "state batches do not overlap");
     if (lower.last + 1 != upper.first) return std::nullopt;
     StateBatch both = lower;
     both.last = upper.last;

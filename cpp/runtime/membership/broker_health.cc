@@ -2,6 +2,7 @@
 
 #include <ranges>
 
+#include "base/assert.h"
 #include "base/probe.h"
 #include "controller/placement.h"
 #include "runtime/membership/controller_link.h"
@@ -12,6 +13,8 @@ namespace {
 
 // Shorter waits cannot matter beside a stall.
 constexpr Duration shortest_reported_wait = Duration::milliseconds(20);
+// A part that does not answer a trial for this long is not slow, but hung.
+constexpr Duration hung_after = Duration::seconds(30);
 
 }  // namespace
 
@@ -58,8 +61,8 @@ void BrokerHealth::check(Duration delay) {
     follow_controller();
     std::vector<BrokerId> successors = find_successors();
     if (successors == successors_ || SABOTAGED("replaced-leader-keeps-its-clients")) return;
-    const bool is_news = std::exchange(successors_, std::move(successors)).empty();
-    if (is_news) {
+    const bool had_none = std::exchange(successors_, std::move(successors)).empty();
+    if (had_none) {
         REACHED("broker-sends-its-clients-away");
         log_->warning("sending clients to other brokers", {{"reason", why_unfit()}});
     }
@@ -133,6 +136,7 @@ std::vector<BrokerId> BrokerHealth::find_successors() const {
     std::vector<BrokerId> successors;
     for (const CommitWaits::Part* part : waits_.parts()) {
         if (!controller::is_active(image, part->broker) || part->is_dead) continue;
+        ASSERT(part->broker != config_->node_id(), "a broker is not its own successor");
         if (is_replaced || (is_outdated && (part->stall.is_stalled() || part->says_fenced)))
             successors.push_back(part->broker);
     }
@@ -143,7 +147,7 @@ std::vector<BrokerId> BrokerHealth::find_successors() const {
 
 const CommitWaits::Part* BrokerHealth::hung_part() const {
     // Brokers that are all slow alike stay in service.
-    const Duration limit = suspended_for_.empty() ? CommitWaits::hung_anyway : waits_.patience();
+    const Duration limit = suspended_for_.empty() ? hung_after : waits_.patience();
     for (const CommitWaits::Part* part : waits_.parts() | std::views::reverse) {
         if (part->broker == no_broker && part->is_being_tried && part->stall.is_stalled() &&
             part->trial_wait >= limit)

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "base/assert.h"
 #include "runtime/partitions/partitions.h"
 #include "runtime/quorum/peers.h"
 #include "wire/describe_cluster.h"
@@ -158,6 +159,7 @@ CommitWaits::Survey CommitWaits::survey(Partitions* shard) {
 // --- trials
 
 io::Task<void> CommitWaits::run_trial(Part* part, io::Task<bool> trial) {
+    ASSERT(!part->is_being_tried, "a part has one trial at a time");
     ++trial_count_;
     part->is_being_tried = true;
     if (!part->awaited_since) part->awaited_since = partitions_->clock().now();

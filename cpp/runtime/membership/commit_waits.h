@@ -26,9 +26,6 @@ class Peers;
 
 class CommitWaits {
 public:
-    // A part that does not answer a trial for this long is not slow, but hung.
-    static constexpr Duration hung_anyway = Duration::seconds(30);
-
     struct Part {
         std::string name;             // Such as "shard 1", "log directory /data" or "broker 2".
         BrokerId broker = no_broker;  // If it is another broker.
