@@ -1,4 +1,4 @@
-"""The columns for the keys of records, or for their values."""
+"""Turns the keys or the values of records into the columns of a frame."""
 
 from __future__ import annotations
 
@@ -49,35 +49,43 @@ from pabal.tables.declarations import (
 from pabal.tables.decoding import RowDecoder
 from pabal.tables.json_columns import JsonColumns, json_object, mask_of
 
+# How keys or values are read: as one column, as JSON objects, or by a schema or deserializer.
 Form = Literal["plain", "objects", "deserialized"]
-_Result = tuple[dict[str, Any], dict[int, str]]
+_Failures = dict[int, str]  # Why a row cannot be read, by its index in the batch.
+_Result = tuple[dict[str, Any], _Failures]  # With the Arrow array of each column.
 
-# The types to try for plain values, after those that had a type already.
-_PLAIN_TYPES = {
+# The types to try for a batch of plain values, by the type of the earlier batches.
+_CANDIDATE_TYPES = {
     NULL: (INTEGER, REAL, BOOLEAN),
     INTEGER: (INTEGER, REAL),
     REAL: (REAL,),
     BOOLEAN: (BOOLEAN,),
 }
+_EVIDENT_TYPES = (BOOLEAN, INTEGER, TEXT)  # A JSON value shows these without a declaration.
 _OBJECT_START = r"^(\xEF\xBB\xBF)?\s*\{"
-_SCHEMA_ID = r"(?s)^\x00\x00.(.[^\x00]|[^\x00].)"  # Most ids are between 1 and 2**24.
-_FRAMED = r"(?s)^(\x00([^\x00]...|.[^\x00]..|..[^\x00].|...[^\x00])|\x01.{16})"  # No id is 0.
+# The registry's framing: a zero byte and an id that is not 0, or a byte 1 and a GUID.
+_FRAMED = r"(?s)^(\x00([^\x00]...|.[^\x00]..|..[^\x00].|...[^\x00])|\x01.{16})"
+_USUAL_ID = r"(?s)^\x00\x00.(.[^\x00]|[^\x00].)"  # Most ids are between 1 and 2**24.
 
 
 class PartColumns:
-    """One column of plain keys or values, until a record shows that they have fields."""
+    """Reads one part of the records, their keys or their values, batch by batch.
+
+    The part is one plain column until a record shows that it has fields. Each batch may add columns
+    or widen their types; `knowledge` tells the caller when earlier batches are out of date.
+    """
 
     def __init__(self, part: Part, decoder: RowDecoder, fields: JsonColumns) -> None:
         self._part: Part = part
         self._decoder = decoder
         self._fields = fields
         self._form: Form = "deserialized" if decoder.has_deserializer(part) else "plain"
-        self._plain = TEXT if part == "key" else NULL
-        self._of_empty: Columns = {}  # The types of columns for as long as they have no values.
+        self._plain_type = TEXT if part == "key" else NULL
+        self._fallback_types: Columns = {}  # For the columns that have only nulls so far.
         registry = None if decoder.has_deserializer(part) else decoder.registry
-        asked = decoder.fields if part == "value" else set()
-        self._avro = None if registry is None else AvroTexts(part, registry, decoder.topic, asked)
-        self._unlimited: set[str] = set()  # The columns of decimals without a precision.
+        wanted = decoder.fields if part == "value" else set()
+        self._avro = None if registry is None else AvroTexts(part, registry, decoder.topic, wanted)
+        self._unlimited_decimals: set[str] = set()  # The columns that declare no precision.
         self.most_digits = MOST_DIGITS  # With longer numbers, such a column is text.
 
     @property
@@ -88,126 +96,142 @@ class PartColumns:
     @property
     def types(self) -> Columns:
         """The columns that are known so far."""
-        if self._form == "plain" and self._plain != NULL:
-            return {self._part: self._plain}
-        learned = self._fields.types.items()
-        return {n: self._of_empty.get(n, kind) if kind == NULL else kind for n, kind in learned}
+        if self._form == "plain" and self._plain_type != NULL:
+            return {self._part: self._plain_type}
+        return {
+            name: self._fallback_types.get(name, NULL) if kind == NULL else kind
+            for name, kind in self._fields.types.items()
+        }
 
     @property
     def knowledge(self) -> object:
-        """Changes whenever earlier records would now be read differently."""
+        """A value that changes whenever earlier records would now be read differently."""
         return self._form, self.types, self._avro and self._avro.defaults
 
     def read(self, batch: Any, headers: Headers) -> _Result:
-        """Return the columns of a batch, and why some of its rows are of no use."""
-        data = batch[self._part]
-        if data.null_count == len(data):
+        """Return the columns of a batch with these distinct headers, and the rows that failed."""
+        if batch[self._part].null_count == len(batch):
             return {}, {}
-        is_json = self._part == "value" and not self._decoder.has_deserializer("value")
-        if is_json and COLUMNS in dict(headers) and pc.starts_with(data, SCHEMA_START).true_count:
-            data = _with_declared_columns(batch)
-            batch = batch.set_column(batch.schema.get_field_index("value"), "value", data)
-        if self._form != "deserialized" and self._avro and self._has_schemas(data, headers):
-            self._form = "deserialized"
-        if self._form == "plain" and self._part == "value" and _has_object(data):
-            self._form = "objects"
-        if self._form == "plain" and self._part in self._fields.chosen:
-            self._form = "deserialized"
+        if self._part == "value" and not self._decoder.has_deserializer("value"):
+            batch = _with_declared_columns(batch, headers)
+        data = batch[self._part]
+        self._form = self._form_for(data, headers)
         if self._form == "deserialized":
             return self._read_deserialized(batch, headers)
         if self._form == "objects":
-            return self._read_objects(
-                data, self._declared(batch, headers), declaring_rows(batch, headers)
-            )
+            declared = self._declared_types(batch, headers)
+            return self._read_objects(data, declared, declaring_rows(batch, headers))
         return {self._part: self._read_plain(data, headers)}, {}
 
-    def _declared(self, batch: Any, headers: Headers) -> Columns:
-        """`pabal.Topic.write` declares a type that JSON shows only for a column without values."""
+    def _form_for(self, data: Any, headers: Headers) -> Form:
+        """Return the form that fits this batch and all earlier ones."""
+        if self.is_deserialized or (self._avro and self._has_schema_ids(data, headers)):
+            return "deserialized"
+        if self._form == "objects" or (self._part == "value" and _has_object(data)):
+            return "objects"
+        has_chosen_type = self._part in self._fields.chosen
+        return "deserialized" if has_chosen_type else "plain"
+
+    def _has_schema_ids(self, data: Any, headers: Headers) -> bool:
+        if SCHEMA_IDS[self._part] in dict(headers):
+            return True
+        candidates = data.filter(pc.or_(pc.starts_with(data, "\0"), pc.starts_with(data, "\1")))
+        return bool(pc.match_substring_regex(candidates, _FRAMED).true_count)
+
+    def _declared_types(self, batch: Any, headers: Headers) -> Columns:
+        """Return the types that the headers declare; NULL where the values are to decide."""
         declared: Columns = {}
-        for own, _ in declarations_in(batch, headers):
-            types = frame_columns(own)
-            self._unlimited |= unlimited_decimals(own)
-            if COLUMNS not in dict(own):
-                types = {name: types[name] for name in types if self._may_occur(name, batch)}
-                weak = {n: kind for n, kind in types.items() if kind in (BOOLEAN, INTEGER, TEXT)}
-                self._of_empty = weak | self._of_empty
-                types |= dict.fromkeys(weak, NULL)
+        for declaration, _ in declarations_in(batch, headers):
+            types = frame_columns(declaration)
+            self._unlimited_decimals |= unlimited_decimals(declaration)
+            if COLUMNS not in dict(declaration):
+                types = {name: types[name] for name in types if self._may_have_field(batch, name)}
+                # Topic.write declares an evident type only if the column had nothing but nulls.
+                # The values of other records may therefore overrule it.
+                evident = {name: kind for name, kind in types.items() if kind in _EVIDENT_TYPES}
+                self._fallback_types = evident | self._fallback_types
+                types |= dict.fromkeys(evident, NULL)
             declared = widened_columns(declared, types)
         return declared
 
-    def _may_occur(self, name: str, batch: Any) -> bool:
-        """A function of a program may have dropped fields from a value that kept its headers."""
+    def _may_have_field(self, batch: Any, name: str) -> bool:
+        """Return False if no value has a declared field, as after a stream program dropped it."""
         if name in self._fields.types or self._form != "objects":
             return True
         if not (name.isascii() and name.isprintable()):  # Writers escape it in different ways.
             return True
-        values, text = batch[self._part], to_json(name)
-        return any(pc.match_substring(some, text).true_count for some in (values[:1], values))
-
-    def _has_schemas(self, data: Any, headers: Headers) -> bool:
-        if SCHEMA_IDS[self._part] in dict(headers):
+        values, quoted = batch[self._part], to_json(name)
+        if pc.match_substring(values[:1], quoted).true_count:  # This usually saves the search.
             return True
-        marked = data.filter(pc.or_(pc.starts_with(data, "\0"), pc.starts_with(data, "\1")))
-        return bool(pc.match_substring_regex(marked, _FRAMED).true_count)
+        return bool(pc.match_substring(values, quoted).true_count)
 
     def _read_objects(
         self, texts: Any, declared: Columns, declaring: dict[Lookalike, Any]
     ) -> _Result:
-        columns, reasons = self._fields.read(texts, declared)
-        while self._take_decimals_as_text(reasons):
-            columns, reasons = self._fields.read(texts, declared)
+        """Parse JSON objects. ``declaring`` has the rows that declare bytes or durations."""
+        columns, failures = self._fields.read(texts, declared)
+        while self._turn_decimals_into_text(failures):
+            columns, failures = self._fields.read(texts, declared)
         columns = {name: columns[name] for name in columns if self._fields.types[name] != NULL}
-        learned = {name: one for name, one in columns.items() if self._fields.is_learned(name)}
-        misfits = {row: f"does not fit the columns: {why}" for row, why in reasons.items()}
+        learned = {name: columns[name] for name in self._learned_types(columns)}
+        misfits = {row: f"does not fit the columns: {why}" for row, why in failures.items()}
         return columns, mixed_types(learned, declaring) | misfits
 
-    def _learned(self, names: Iterable[str]) -> Columns:
-        """Return those of the columns that are read, and whose types the caller has not chosen."""
-        fields = self._fields
-        return {n: fields.types[n] for n in names if n in fields.types and fields.is_learned(n)}
+    def _learned_types(self, names: Iterable[str]) -> Columns:
+        """Return the types of these columns that the records have decided, and not the caller."""
+        types, is_learned = self._fields.types, self._fields.is_learned
+        return {name: types[name] for name in names if name in types and is_learned(name)}
 
-    def _take_decimals_as_text(self, reasons: dict[int, str]) -> bool:
-        """Change one column of decimals without a precision that no decimal type holds, if any."""
-        refusals = () if self._decoder.misfits.skips else set(reasons.values())
-        for name, kind in self._learned(sorted(self._unlimited)).items():
-            if digits := max(inner.precision for inner in kind.nested()):
-                is_text = digits > self.most_digits or name in map(self._fields.blamed, refusals)
-                ambiguities.log_decimals(self._decoder.topic, name, is_text=is_text)
-                if is_text:
-                    self._fields.types = self._fields.types | {name: _with(kind, "decimal", TEXT)}
-                    return True
+    def _turn_decimals_into_text(self, failures: _Failures) -> bool:
+        """Make text of one column whose decimals are too long or NaN; False if there is none."""
+        reasons = () if self._decoder.misfits.skips else set(failures.values())
+        for name, kind in self._learned_types(sorted(self._unlimited_decimals)).items():
+            digits = max(inner.precision for inner in kind.nested())
+            if not digits:
+                continue  # It is text already.
+            is_text = digits > self.most_digits or name in map(self._fields.blamed, reasons)
+            ambiguities.log_decimals(self._decoder.topic, name, is_text=is_text)
+            if is_text:
+                self._fields.types = self._fields.types | {name: _replaced(kind, "decimal", TEXT)}
+                return True
         return False
 
     def _read_deserialized(self, batch: Any, headers: Headers) -> _Result:
-        groups = list(self._avro.read(self._with_ids(batch, headers))) if self._avro else []
-        rest = reduce(pc.and_not, (group.rows for group in groups), batch[self._part].is_valid())
-        texts, failures, shown = self._decode_each(batch, rest)
+        """Turn the records into JSON objects, and read those with the types of their schemas."""
+        # The core decodes Avro, in one group for each schema. Python decodes the other rows.
+        groups = list(self._avro.read(self._with_schema_ids(batch, headers))) if self._avro else []
+        others = reduce(pc.and_not, (group.rows for group in groups), batch[self._part].is_valid())
+        texts, failures, rows_by_type = self._deserialize_rows(batch, others)
         for group in groups:
-            is_all = not group.rows.false_count
-            texts = (
-                group.objects if is_all else pc.replace_with_mask(texts, group.rows, group.objects)
-            )
+            if group.rows.false_count:
+                texts = pc.replace_with_mask(texts, group.rows, group.objects)
+            else:
+                texts = group.objects
             failures |= group.failures
+
         types: Columns = {}
+        for kind in [*(frame_type(group.type) for group in groups), *rows_by_type]:
+            # With the 32 bits of a schema's integers, a sum in Polars would wrap around.
+            types = widened_columns(types, _replaced(kind, "integer", INTEGER).columns)
+        declared = self._declared_types(batch, headers) if self._part == "value" else {}
         declaring: dict[Lookalike, Any] = {}
-        # With the 32 bits of a schema's integers, a sum in Polars would wrap around.
-        for kind in [*(frame_type(group.type) for group in groups), *shown]:
-            types = widened_columns(types, _with(kind, "integer", INTEGER).columns)
-        declared = self._declared(batch, headers) if self._part == "value" else {}
-        if declared.keys() & types:  # Otherwise the deserializer has made something else of them.
+        # The headers do not apply if a deserializer has returned entirely different fields.
+        if declared.keys() & types:
             declaring = declaring_rows(batch, headers)
-            types = declared | types | {n: kind for n, kind in declared.items() if kind != NULL}
-        for kind, rows in [*((group.type, group.rows) for group in groups), *shown.items()]:
+            binding = {name: kind for name, kind in declared.items() if kind != NULL}
+            types = declared | types | binding  # In the declared order.
+        for kind, rows in [*((group.type, group.rows) for group in groups), *rows_by_type.items()]:
             for field in lookalikes(kind):
                 mask = mask_of(rows, len(batch)) if isinstance(rows, list) else rows
                 declaring[field] = pc.or_(mask, declaring.get(field, False))
-        columns, reasons = self._read_objects(texts, types, declaring)
-        ambiguities.log_schema_types(self._decoder.topic, self._learned(types.keys() - declared))
-        return columns, reasons | {
-            r: f"cannot be deserialized: {why}" for r, why in failures.items()
-        }
 
-    def _with_ids(self, batch: Any, headers: Headers) -> Any:
+        columns, misfits = self._read_objects(texts, types, declaring)
+        undeclared = self._learned_types(types.keys() - declared)
+        ambiguities.log_schema_types(self._decoder.topic, undeclared)
+        unreadable = {row: f"cannot be deserialized: {why}" for row, why in failures.items()}
+        return columns, misfits | unreadable
+
+    def _with_schema_ids(self, batch: Any, headers: Headers) -> Any:
         """Return the keys or values, with the id of the schema in front if a header has it."""
         data = batch[self._part]
         for name, prefix in headers:
@@ -216,18 +240,18 @@ class PartColumns:
                 data = pc.if_else(rows_with(batch, (name, prefix)), prefixed, data)
         return data
 
-    def _decode_each(
+    def _deserialize_rows(
         self, batch: Any, mask: Any
-    ) -> tuple[Any, dict[int, str], dict[Type, list[int]]]:
-        """Return the JSON objects of some rows, why others failed, and the rows of each type."""
+    ) -> tuple[Any, _Failures, dict[Type, list[int]]]:
+        """Return the rows of ``mask`` as JSON, those that failed, and the rows of each type."""
         if not mask.true_count:
             return pa.nulls(len(batch), pa.large_binary()), {}, {}
         texts: list[bytes | None] = [None] * len(batch)
         failures = {}
-        found: dict[tuple[Type, Any], list[int]] = {}
+        groups: dict[tuple[Type, Any], list[int]] = {}  # By inferred type and Protobuf descriptor.
         records = batch.select([self._part, "headers"]).filter(mask).to_pylist()
         for row, fields in zip(pc.indices_nonzero(mask).to_pylist(), records, strict=True):
-            fields["headers"] = [(one["key"], one["value"]) for one in fields["headers"]]
+            fields["headers"] = _header_pairs(fields["headers"])
             record: Any = SimpleNamespace(**fields)
             try:
                 decoded = self._decoder.deserialize(record, self._part)
@@ -238,61 +262,82 @@ class PartColumns:
                 if self._part == "key" or not isinstance(data, dict):
                     data, descriptor = {self._part: data}, None
                 texts[row] = to_json(data).encode()
-                found.setdefault((type_of(data), descriptor), []).append(row)
+                groups.setdefault((type_of(data), descriptor), []).append(row)
             except (ValueError, TypeError) as error:
                 failures[row] = str(error)
-        rows_of: dict[Type, list[int]] = {}
-        for (shown, descriptor), rows in found.items():
+        rows_by_type: dict[Type, list[int]] = {}
+        for (inferred, descriptor), rows in groups.items():
             declared = message_type(descriptor, lists_entries=True) if descriptor else VARIANT
-            rows_of.setdefault(_completed(declared, shown), []).extend(rows)
-        return pa.array(texts, pa.large_binary()), failures, rows_of
+            rows_by_type.setdefault(_completed(declared, inferred), []).extend(rows)
+        return pa.array(texts, pa.large_binary()), failures, rows_by_type
 
     def _read_plain(self, data: Any, headers: Headers) -> Any:
-        if kinds := () if IS_TEXT in headers else _PLAIN_TYPES.get(self._plain, ()):
-            start, end, nothing = (pa.scalar(one, data.type) for one in (b'{"v":', b"}", b""))
-            objects = pc.binary_join_element_wise(start, data.fill_null(b"null"), end, nothing)
-            has_point = pc.match_substring(data, ".").true_count
-            for kind in kinds:
-                columns, reasons = read_json(objects, {"v": kind})
-                is_whole = not reasons and columns["v"].null_count == data.null_count
-                if is_whole and not (kind == INTEGER and has_point):
-                    self._plain = kind
-                    return columns["v"]
-        if self._plain != BYTES:
-            with suppress(ValueError):
+        """Return numbers or booleans if all values so far are such; otherwise text or bytes."""
+        candidates = () if IS_TEXT in headers else _CANDIDATE_TYPES.get(self._plain_type, ())
+        if candidates and (parsed := _parse_scalars(data, candidates)):
+            self._plain_type, column = parsed
+            return column
+        if self._plain_type != BYTES:
+            with suppress(ValueError):  # It is not UTF-8.
                 if not pc.match_substring(data, "\0").true_count:
-                    texts, self._plain = data.cast(pa.string()), TEXT
+                    texts = data.cast(pa.string())
+                    self._plain_type = TEXT
                     return texts
-            if self._part == "value" and not pc.match_substring_regex(data, _SCHEMA_ID).false_count:
+            if self._part == "value" and not pc.match_substring_regex(data, _USUAL_ID).false_count:
                 warn(
                     "the values seem to be Avro or Protobuf: pass registry=URL to get their fields"
                 )
-        self._plain = BYTES
+        self._plain_type = BYTES
         return data.cast(pa.binary())
 
 
-def _with_declared_columns(batch: Any) -> Any:
+def _parse_scalars(data: Any, candidates: Iterable[Type]) -> tuple[Type, Any] | None:
+    """Return the first type that fits all values, with their column."""
+    # The core parses only objects, so each value becomes a field.
+    start, end, separator = (pa.scalar(text, data.type) for text in (b'{"v":', b"}", b""))
+    objects = pc.binary_join_element_wise(start, data.fill_null(b"null"), end, separator)
+    has_point = pc.match_substring(data, ".").true_count
+    for kind in candidates:
+        if kind == INTEGER and has_point:
+            continue
+        columns, failures = read_json(objects, {"v": kind})
+        if not failures and columns["v"].null_count == data.null_count:
+            return kind, columns["v"]
+    return None
+
+
+def _header_pairs(headers: list[dict[str, Any]]) -> Headers:
+    return [(header["key"], header["value"]) for header in headers]
+
+
+def _with_declared_columns(batch: Any, headers: Headers) -> Any:
+    """Return the batch with the declared columns copied out of JsonConverter's envelopes."""
+    if COLUMNS not in dict(headers) or not pc.starts_with(batch["value"], SCHEMA_START).true_count:
+        return batch
     records = zip(batch["value"].to_pylist(), batch["headers"].to_pylist(), strict=True)
-    values = [
-        with_declared_columns(value, [(header["key"], header["value"]) for header in headers])
-        for value, headers in records
-    ]
-    return pa.array(values, pa.large_binary())
+    values = [with_declared_columns(value, _header_pairs(own)) for value, own in records]
+    index = batch.schema.get_field_index("value")
+    return batch.set_column(index, "value", pa.array(values, pa.large_binary()))
 
 
-def _with(whole: Type, kind: Kind, new: Type) -> Type:
-    """Return a type with ``new`` in the place of each type of a kind."""
-    return new if whole.kind == kind else whole.with_members(lambda inner: _with(inner, kind, new))
+def _replaced(outer: Type, old: Kind, new: Type) -> Type:
+    """Return a type in which ``new`` replaces each type of the kind ``old``, at any depth."""
+    if outer.kind == old:
+        return new
+    return outer.with_members(lambda inner: _replaced(inner, old, new))
 
 
-def _completed(declared: Type, shown: Type) -> Type:
-    """Return the type of a message, with what only its values show."""
+def _completed(declared: Type, inferred: Type) -> Type:
+    """Return a Protobuf message's type, with the inferred type where its schema allows any."""
     if declared == VARIANT:
-        return shown
-    if declared.kind == "timestamp" and shown == TEXT:
+        return inferred
+    if declared.kind == "timestamp" and inferred == TEXT:  # A datetime cannot hold nanoseconds.
         return replace(declared, storage="ns")
-    inner = shown.columns
-    fields = (Field(f.name, _completed(f.type, inner.get(f.name, NULL))) for f in declared.fields)
+    members = inferred.columns
+    fields = (
+        Field(field.name, _completed(field.type, members.get(field.name, NULL)))
+        for field in declared.fields
+    )
     return replace(declared, fields=tuple(fields))
 
 
