@@ -2,40 +2,47 @@
 
 import runpy
 import sys
+from typing import Any
 
 import pytest
 
 from pabal._client.partitioners import check_partitioner
+from pabal.connect.config.fields import type_of
 from pabal.rows.class_fields import class_fields
 from pabal.streams.functions.signatures import UNKNOWN, Signature
 
 PROGRAM = """
-import dataclasses, typing
+import dataclasses, functools, multiprocessing, typing, xml
 
-def choose(topic, key: Key, value, partitions): ...
+def choose(topic, key: UNUSABLE, value, partitions): ...
 def price(cups: int, context: Context): ...
+
+@functools.wraps(choose)
+def wrapped(*arguments): ...
 
 @dataclasses.dataclass
 class Order:
-    guest: Guest
+    guest: UNUSABLE
 
 class Bill(typing.TypedDict):
-    guest: Guest
+    guest: UNUSABLE
 
 class Visit(typing.NamedTuple):
-    guest: Guest
+    guest: UNUSABLE
 """
 
 
-@pytest.fixture
-def program(tmp_path):
+# A missing name, a submodule that is not imported, and a class that is generic only in its stub.
+@pytest.fixture(params=["Guest", "xml.guests.Guest", "multiprocessing.Queue[int]"])
+def program(request, tmp_path):
     future = "" if sys.version_info >= (3, 14) else "from __future__ import annotations"
-    (tmp_path / "program.py").write_text(future + PROGRAM)
+    (tmp_path / "program.py").write_text(future + PROGRAM.replace("UNUSABLE", request.param))
     return runpy.run_path(str(tmp_path / "program.py"))
 
 
 def test_a_partitioner_is_judged_by_its_arguments(program):
     check_partitioner(program["choose"])
+    check_partitioner(program["wrapped"])
     with pytest.raises(TypeError, match="four arguments"):
         check_partitioner(program["price"])
 
@@ -49,3 +56,7 @@ def test_the_other_annotations_of_a_step_still_count(program):
 @pytest.mark.parametrize("name", ["Order", "Bill", "Visit"])
 def test_a_class_has_its_fields(program, name):
     assert [field.column for field in class_fields(program[name]).fields] == ["guest"]
+
+
+def test_such_a_setting_of_a_connector_takes_any_value(program):
+    assert type_of(program["Order"], "guest") is Any

@@ -1,6 +1,6 @@
 """Reads annotations that may name something which is imported only for type checkers.
 
-Since Python 3.14, such a name needs no quotes, and raises `NameError` when it is read (PEP 649).
+Since Python 3.14, such a name needs no quotes, and raises an error when it is read (PEP 649).
 All annotations of that function or class are then returned as strings, as if they were quoted.
 """
 
@@ -14,14 +14,17 @@ from typing import Any
 if sys.version_info >= (3, 14):
     from annotationlib import Format
 
-__all__ = ["annotations_of", "signature_of"]
+__all__ = ["UNRESOLVED", "annotations_of", "signature_of"]
+
+# For a missing name, submodule or lazy import, and for a class that is generic only in its stub.
+UNRESOLVED = (NameError, AttributeError, ImportError, TypeError)
 
 
 def annotations_of(cls: type) -> dict[str, Any]:
     """Return the annotations of a class, without those of its bases."""
     try:
         return inspect.get_annotations(cls)
-    except NameError:
+    except UNRESOLVED:
         if sys.version_info >= (3, 14):
             return inspect.get_annotations(cls, format=Format.STRING)
         raise
@@ -31,7 +34,7 @@ def signature_of(function: Callable[..., Any], *, follow_wrapped: bool = True) -
     """Return what `inspect.signature` does."""
     try:
         return inspect.signature(function, follow_wrapped=follow_wrapped)
-    except NameError:
+    except UNRESOLVED:
         if sys.version_info >= (3, 14):
             return inspect.signature(
                 function, follow_wrapped=follow_wrapped, annotation_format=Format.STRING

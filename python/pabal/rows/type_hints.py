@@ -37,7 +37,7 @@ def resolve(annotation: object, owner: object) -> Any:
     holder = types.SimpleNamespace(__annotations__={"value": annotation})
     try:
         return typing.get_type_hints(holder, {}, _names(owner), include_extras=True)["value"]
-    except (NameError, AttributeError, SyntaxError) as error:
+    except (NameError, AttributeError, ImportError, SyntaxError) as error:
         raise TypeError(
             f"the annotation {annotation!r} cannot be resolved ({error}): define or import it first"
         ) from None

@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any, Literal, TypeVar, Union, get_args, get_origin, get_type_hints
 
 from pabal._base.arguments import named
+from pabal._base.deferred_annotations import UNRESOLVED
 from pabal._base.duration import duration_in
 from pabal.connect.api import ConfigError
 from pabal.connect.config.kafka_config import comma_separated, suggestion
@@ -62,7 +63,7 @@ def type_of(kind: type, name: str) -> Any:
     names = getattr(sys.modules.get(owner.__module__), "__dict__", {})
     try:
         return get_type_hints(holder, names)[name]
-    except NameError:
+    except UNRESOLVED:
         return Any
 
 
