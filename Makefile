@@ -16,6 +16,7 @@ PYTHON ?= python3
 CONTAINER_ENGINE ?= docker
 VENV := .venv
 BIN := $(VENV)/bin
+BUILD := build/release
 JOBS ?= $(shell nproc 2>/dev/null || echo 2)
 DATABASES = postgresql mariadb-server-core mariadb-client-core
 SOURCES = $(shell find cpp cmake python -type f -not -name '*.pyc') CMakeLists.txt pyproject.toml \
@@ -39,6 +40,8 @@ PYTEST = env -u PYTHONDONTWRITEBYTECODE $(BIN)/python -m pytest -n $$(($(JOBS) +
     --dist loadgroup --no-loadscope-reorder
 PYTEST_WITH_EXHAUSTIVE = $(PYTEST) -m ""
 SERVERS = $(CURDIR)/build/servers
+NEWEST = $(CURDIR)/build/newest
+CONDA_CREATE = micromamba create --yes --quiet --override-channels --channel conda-forge
 SPARK = build/pyspark-4.3.0
 MINUTES ?= 10
 SEEDED = PYTHONPATH=tests $(BIN)/python -m connect.seeded --minutes $(MINUTES)
@@ -54,7 +57,7 @@ SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
     sanitize-build check-all check-compilers check-wheels check-aarch64 check-databases check-seeds \
     check-faults check-exhaustive check-macos check-shop check-reports check-bare bench bench-short \
     bench-summary check-buckets lab sdist dist image check-image micromamba clean test-released \
-    image-libraries check-engines check-passage check-kubernetes promtool
+    image-libraries check-engines check-passage check-kubernetes check-newest promtool
 
 demo: $(VENV)/.demo $(PRODUCT)
 	$(BIN)/pabal demo
@@ -129,7 +132,7 @@ sanitize-build: build/.system-clang
 
 check-all: demo lint wheel test-all sanitize check-seeds check-wheels check-databases check-aarch64 \
     check-exhaustive check-macos check-compilers check-faults check-shop check-reports check-bare \
-    check-buckets check-image check-engines check-passage check-kubernetes test-released
+    check-buckets check-image check-engines check-passage check-kubernetes check-newest test-released
 
 check-exhaustive: databases $(VENV)/.test build/.tests
 	$(CTEST) build/release -L exhaustive
@@ -162,6 +165,17 @@ check-compilers: build/.system-clang
 	    $(call CHECK_WITH,$$compiler,PABAL_SANITIZE) -LE exhaustive && \
 	    $(call CHECK_WITH,$$compiler,PABAL_THREAD_SANITIZE) -L short || exit 1; \
 	done
+
+# `make test` with the newest Python, compiler and libraries that conda-forge has together. Its
+# Python may need an older OpenSSL, so the code that calls OpenSSL is also compiled against version 4.
+check-newest: export PATH := $(NEWEST)/conda/bin:$(PATH)
+check-newest: $(NEWEST)/.created $(SERVERS)/openssl-4
+	@micromamba list --prefix $(NEWEST)/conda '^(python|gxx|openssl|rocksdb)$$'
+	$(MAKE) test PYTHON=python3 CXX=g++ VENV=$(NEWEST)/venv BUILD=$(NEWEST)/release \
+	    PABAL_BUILD=$(NEWEST)/release
+	printf '#include "%s"\n' cpp/security/*.cc cpp/os/tls_session.cc | \
+	    g++ -std=c++20 -fsyntax-only -DOPENSSL_NO_DEPRECATED -I $(SERVERS)/openssl-4/include \
+	    -I cpp -I $(NEWEST)/release/generated -x c++ -
 
 check-wheels: micromamba wheels
 	$(BIN)/python cmake/check_wheels.py $(PYTHONS)
@@ -272,8 +286,12 @@ micromamba:
 
 # The folder's name is that of a package of conda-forge, followed by its version.
 $(SERVERS)/%: | micromamba
-	micromamba create --yes --quiet --prefix $@ --override-channels --channel conda-forge \
-	    $$(echo $* | sed 's/-\([0-9.]*\)$$/=\1/') || { rm -rf $@; exit 1; }
+	$(CONDA_CREATE) --prefix $@ $$(echo $* | sed 's/-\([0-9.]*\)$$/=\1/') || { rm -rf $@; exit 1; }
+
+$(NEWEST)/.created: environment.yml | micromamba
+	rm -rf $(NEWEST)
+	$(CONDA_CREATE) --prefix $(NEWEST)/conda --file environment.yml
+	touch $@
 
 build/pyspark-%: | $(VENV)/.created
 	$(BIN)/pip install --quiet --no-compile --target $@ pyspark==$* || { rm -rf $@; exit 1; }
@@ -302,7 +320,7 @@ $(addprefix $(VENV)/.,cross demo dist lab lint test test-short wheel): $(VENV)/.
 
 # Sources that change during a build are newer than it: the mark gets the time at which it started.
 # build/release keeps its PABAL_WARNINGS. No target changes it, which would compile everything again.
-INSTALL = CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) $(BIN)/python cmake/install.py \
+INSTALL = CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) $(BIN)/python cmake/install.py $(BUILD) \
     $(if $(PABAL_WARNINGS),-Ccmake.define.PABAL_WARNINGS=$(PABAL_WARNINGS))
 
 $(VENV)/.product: $(VENV)/.created $(SOURCES)

@@ -1,7 +1,8 @@
 """Install pabal into this environment and show how far the compiler is.
 
 pip prints nothing while it builds a package. This script reads pip's verbose output, shows one line
-of progress, and keeps the rest in build/install.log. Its arguments are passed on to pip.
+of progress, and keeps the rest in install.log beside the build folder. The first argument is that
+folder, and the others are passed on to pip.
 """
 
 from __future__ import annotations
@@ -14,7 +15,6 @@ import threading
 import time
 from pathlib import Path
 
-LOG = Path("build/install.log")
 PIP = [sys.executable, "-m", "pip", "install", "--verbose", "--no-build-isolation", "--no-deps"]
 NINJA_STEP = re.compile(r"\s*\[(\d+)/(\d+)\] (?:Building|Linking)")
 
@@ -69,12 +69,14 @@ def minutes(seconds: float) -> str:
 
 
 def main() -> int:
-    LOG.parent.mkdir(exist_ok=True)
+    build, *options = sys.argv[1:]
+    log_path = Path(build).with_name("install.log")
+    log_path.parent.mkdir(exist_ok=True)
     progress = Progress()
-    command = [*PIP, "--force-reinstall", "-Cbuild-dir=build/release", *sys.argv[1:], "."]
+    command = [*PIP, "--force-reinstall", f"-Cbuild-dir={build}", *options, "."]
     output: list[str] = []
     with (
-        LOG.open("w", encoding="utf-8") as log,
+        log_path.open("w", encoding="utf-8") as log,
         subprocess.Popen(
             command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace"
         ) as pip,
@@ -89,7 +91,7 @@ def main() -> int:
         progress.finish("Installed pabal")
     else:
         progress.finish("The build failed")
-        print("".join(errors(output)), f"The whole output is in {LOG}.", sep="")
+        print("".join(errors(output)), f"The whole output is in {log_path}.", sep="")
     return pip.returncode
 
 
