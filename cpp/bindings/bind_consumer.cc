@@ -12,10 +12,12 @@
 #include "bindings/module.h"
 #include "bindings/options.h"
 #include "bindings/pending_call.h"
+#include "bindings/reader.h"
 #include "bindings/record_object.h"
 #include "bindings/record_sieve.h"
 #include "bindings/released.h"
 #include "bindings/waiting.h"
+#include "bindings/watched_list.h"
 #include "embedded/consumer.h"
 #include "embedded/notice.h"
 #include "embedded/producer.h"
@@ -32,7 +34,10 @@ using client::FetchedSlice;
 using client::NamedPartition;
 
 using Place = std::pair<std::string, int>;
-using Holder = client::UnfinishedRecords::Holder;
+using Holder = ReaderSource::Holder;
+
+// How long a loop takes the records of a backlog without looking at anything else.
+constexpr Duration quick_steps_length = Duration::milliseconds(10);
 
 NamedPartition named(const Place& place) {
     return {place.first, PartitionIndex(place.second)};
@@ -110,8 +115,9 @@ struct LoopAlarm {
     bool is_set = false;
 };
 
-// Only `wait`, `needs_poll`, `sift` and `stop` block, so that an event loop can use the consumer.
-class Consumer {
+// Only `wait`, `needs_poll`, `sift`, `stop` and a reader's waits block, so that an event loop can
+// use the consumer.
+class Consumer final : public ReaderSource {
 public:
     Consumer(const std::string& bootstrap, const py::dict& options, py::object key_deserializer,
              py::object value_deserializer)
@@ -138,20 +144,13 @@ public:
     }
 
     py::list poll(std::size_t most, Holder holder, bool deserializes) {
-        const auto slices = take(most, holder);
         py::list list;
-        try {
-            append_until_failure(slices, deserializes ? deserializers_ : Deserializers(), list);
-            if (PyErr_CheckSignals() != 0) throw py::error_already_set();
-        } catch (...) {
-            records_->put_back(records_->lock(), slices, 0);
-            throw;
-        }
-        records_->put_back(records_->lock(), slices, list.size());
+        const auto slices = take(begin_poll(false), most, holder);
+        append_taken(slices, deserializes ? deserializers_ : Deserializers(), list, nullptr);
         return list;
     }
     py::object poll_arrow(std::size_t most, Holder holder) {
-        const auto slices = take(most, holder);
+        const auto slices = take(begin_poll(false), most, holder);
         try {
             py::object batch = arrow_batch(slices);
             if (PyErr_CheckSignals() != 0) throw py::error_already_set();
@@ -205,7 +204,7 @@ public:
         const Instant deadline = embedded::Producer::now() + duration(timeout);
         for (;;) {
             const std::uint64_t seen = changes();
-            const auto slices = take(most, std::nullopt);
+            const auto slices = take(begin_poll(false), most, std::nullopt);
             if (!slices.empty() || embedded::Producer::now() >= deadline) {
                 return sieve.sift(slices);
             }
@@ -216,15 +215,9 @@ public:
         return deserialized_record(record, deserializers_);
     }
 
-    // Returns the next record of a loop, or None, and allows quick steps for some seconds.
-    py::object step(Holder holder, double seconds) {
-        auto lock = begin_poll(true);
-        quick_until_ = records_->polled_at(lock) + duration(seconds);
-        return next_record(std::move(lock), holder);
-    }
-    // Finishes the holder's record and returns the next one. Returns None instead if the consumer
-    // needs attention, so that the loop has to make a full step.
-    py::object quick_step(Holder holder) {
+    // Returns the next record of a loop, or None.
+    py::object step(Holder holder) { return begin_quick_steps(begin_poll(true), holder, nullptr); }
+    py::object quick_step(Holder holder) override {
         if (fork_count_ != fork_count() || stopped_) return py::none();
         const Instant now = coarse_now();
         auto lock = records_->lock();
@@ -232,13 +225,38 @@ public:
         if (now >= quick_until_) return py::none();
         if (records_->has_errors(lock) && !records_->is_within_turn(lock)) return py::none();
         records_->polled(lock, now);
-        return next_record(std::move(lock), holder);
+        return next_record(std::move(lock), holder, nullptr);
     }
+    bool ask_for_more(Holder holder, py::handle caller) override {
+        if (embedded::Producer::now() >= permit_.end_for(holder)) return false;
+        if (!permit_.admits(caller)) return false;
+        records_->unfinished(locked()).finish(holder);
+        warn_of(outages_.get());
+        return true;
+    }
+    py::object await_record(Holder holder, Instant deadline, const OnTaken& on_taken) override {
+        while (auto lock = await_turn(holder, deadline)) {
+            raise_next_error(&lock, true);
+            py::object record = begin_quick_steps(std::move(lock), holder, on_taken);
+            if (!record.is_none()) return record;
+        }
+        return py::none();
+    }
+    void await_records(Holder holder, Instant deadline, std::size_t most, const py::list& list,
+                       const OnTaken& on_taken) override {
+        while (auto lock = await_turn(holder, deadline)) {
+            raise_next_error(&lock, false);
+            const auto slices = take(std::move(lock), most, holder);
+            if (!slices.empty()) return append_taken(slices, deserializers_, list, on_taken);
+        }
+    }
+    StepPermit& permit() { return permit_; }
     // Ends all waits and quick steps, so that their callers look at the consumer's state again.
     void wake() {
         if (fork_count_ != fork_count()) return;
         const auto lock = records_->lock();
         quick_until_ = Instant();
+        permit_.expire();
         records_->changed();
     }
     void stop_taking() {
@@ -585,32 +603,74 @@ private:
             if (list.empty() || !error.matches(PyExc_ValueError)) throw;
         }
     }
+    // Puts back the records that do not reach the caller.
+    void append_taken(const std::vector<FetchedSlice>& slices, const Deserializers& deserializers,
+                      const py::list& list, const OnTaken& on_taken) {
+        try {
+            append_until_failure(slices, deserializers, list);
+            if (on_taken) on_taken();
+            if (PyErr_CheckSignals() != 0) throw py::error_already_set();
+        } catch (...) {
+            records_->put_back(records_->lock(), slices, 0);
+            throw;
+        }
+        records_->put_back(records_->lock(), slices, list.size());
+    }
 
-    // Notes a poll, logs the client's events, and raises its next error. A loop first gets the
-    // rest of its turn, as a poll would have.
+    // Waits until a partition may have records. Returns no lock if the deadline or the end of the
+    // permit comes first. Counts as a poll.
+    FetchedRecords::Lock await_turn(Holder holder, Instant deadline) {
+        for (;;) {
+            const Instant now = embedded::Producer::now();
+            auto lock = locked();
+            if (!is_taking_ || records_->has_errors(lock) || records_->exclusion(lock) ||
+                records_->rebalance(lock)) {
+                permit_.expire();
+            }
+            const Instant end = permit_.end_for(holder);
+            if (now >= end) return {};
+            records_->polled(lock, now);
+            if (records_->needs_poll(lock)) return lock;
+            if (now >= deadline) return {};
+            const std::uint64_t seen = records_->changes(lock);
+            lock.unlock();
+            wait_until(seen, std::min({deadline, end, now + between_signals}));
+        }
+    }
+    // Notes a poll, logs the client's events, and raises its next error.
     FetchedRecords::Lock begin_poll(bool is_loop) {
         live();
         warn_of(outages_.get());
         auto lock = records_->lock();
         records_->polled(lock, embedded::Producer::now());
-        if (is_loop && records_->is_within_turn(lock)) return lock;
-        auto error = records_->take_error(lock);
-        if (!error && !records_->rebalance(lock)) error = records_->exclusion(lock);
-        if (!error) return lock;
+        raise_next_error(&lock, is_loop);
+        return lock;
+    }
+    // A loop first gets the rest of its turn, as a poll would have.
+    void raise_next_error(FetchedRecords::Lock* lock, bool is_loop) {
+        if (is_loop && records_->is_within_turn(*lock)) return;
+        auto error = records_->take_error(*lock);
+        if (!error && !records_->rebalance(*lock)) error = records_->exclusion(*lock);
+        if (!error) return;
         // Python answers this one with the classic protocol.
         if (error->code != ErrorCode::unsupported_version) ++raised_count_;
-        lock.unlock();
+        lock->unlock();
         raise(*error);
     }
     // Returns no records while the group waits for the poller.
-    std::vector<FetchedSlice> take(std::size_t most, std::optional<Holder> holder) {
-        const auto lock = begin_poll(false);
+    std::vector<FetchedSlice> take(FetchedRecords::Lock lock, std::size_t most,
+                                   std::optional<Holder> holder) {
         if (!is_taking_ || records_->rebalance(lock)) return {};
         auto slices = records_->take(lock, most);
         if (holder) records_->hand_out(lock, slices, *holder);
         return slices;
     }
-    py::object next_record(FetchedRecords::Lock lock, Holder holder) {
+    py::object begin_quick_steps(FetchedRecords::Lock lock, Holder holder,
+                                 const OnTaken& on_taken) {
+        quick_until_ = records_->polled_at(lock) + quick_steps_length;
+        return next_record(std::move(lock), holder, on_taken);
+    }
+    py::object next_record(FetchedRecords::Lock lock, Holder holder, const OnTaken& on_taken) {
         if (!is_taking_ || records_->rebalance(lock)) return py::none();
         // Moved out, because a deserializer can let another thread make a step.
         std::vector<FetchedSlice> slices = std::move(spare_slices_);
@@ -622,6 +682,7 @@ private:
         lock.unlock();
         try {
             py::object record = first_record(slices.front(), deserializers_);
+            if (on_taken) on_taken();
             slices.clear();
             spare_slices_ = std::move(slices);
             return record;
@@ -646,6 +707,7 @@ private:
     const std::size_t turn_length_;
     bool stopped_ = false;
     std::atomic<bool> is_taking_ = true;
+    StepPermit permit_;
     Instant quick_until_;           // Guarded by the lock of the records.
     std::size_t raised_count_ = 0;  // Likewise.
     std::shared_ptr<LoopAlarm> alarm_ = std::make_shared<LoopAlarm>();
@@ -658,36 +720,14 @@ private:
     std::shared_ptr<client::Outages> outages_;
 };
 
-// Returns `quick_step` for one holder as a plain function, because it runs for each record.
-py::object quick_step_function(const py::object& consumer, Holder holder) {
-    struct Bound {
-        py::object owner;
-        Consumer* consumer;
-        Holder holder;
-    };
-    const PyCFunction step = [](PyObject* capsule, PyObject*) -> PyObject* {
-        const auto* bound = static_cast<Bound*>(PyCapsule_GetPointer(capsule, nullptr));
-        try {
-            return bound->consumer->quick_step(bound->holder).release().ptr();
-        } catch (py::error_already_set& error) {
-            error.restore();
-            return nullptr;
-        } catch (const std::bad_alloc&) {
-            return PyErr_NoMemory();
-        }
-    };
-    static PyMethodDef definition = {"quick_step", step, METH_NOARGS, nullptr};
-    const py::capsule bound(new Bound{consumer, consumer.cast<Consumer*>(), holder},
-                            [](void* ended) { delete static_cast<Bound*>(ended); });
-    return py::reinterpret_steal<py::object>(PyCFunction_NewEx(&definition, bound.ptr(), nullptr));
-}
-
 }  // namespace
 
 void bind_consumer(py::module_& module) {
     bind_record(module);
     bind_arrow_batch(module);
     bind_record_sieve(module);
+    bind_reader(module);
+    bind_watched_list(module);
     module.def("count_signals", [] {
         auto counts = embedded::count_signals();
         return std::pair(counts.new_handler_count, std::move(counts.by_signal));
@@ -731,7 +771,11 @@ void bind_consumer(py::module_& module) {
         .def("set_stops", &Consumer::set_stops)
         .def("unread", &Consumer::unread)
         .def("totals", &Consumer::totals)
-        .def("quick_step_function", &quick_step_function)
+        .def_property_readonly("permit", &Consumer::permit)
+        .def("reader",
+             [](const py::object& self, Holder holder, py::object holders) {
+                 return make_reader(self, self.cast<Consumer*>(), holder, std::move(holders));
+             })
         .def("sift", &Consumer::sift, py::arg("timeout"), py::arg("most"), py::arg("sieve"))
         .def("assign", &Consumer::assign, py::arg("partitions"), py::arg("committed") = py::tuple())
         .def("assignment", &Consumer::assignment)

@@ -82,9 +82,14 @@ double seconds_argument(PyObject* given, const char* name) {
     if (PyFloat_CheckExact(given) && PyFloat_AS_DOUBLE(given) >= 0) {
         return PyFloat_AS_DOUBLE(given);
     }
-    return py::module_::import("pabal._base.duration")
-        .attr("seconds")(py::handle(given), name)
-        .cast<double>();
+    if (PyLong_CheckExact(given)) {
+        int overflow = 0;
+        const long value = PyLong_AsLongAndOverflow(given, &overflow);
+        if (value >= 0) return static_cast<double>(value);
+    }
+    PyObject* seconds = call_python("pabal._base.duration", "seconds", "Os", given, name);
+    if (seconds == nullptr) throw py::error_already_set();
+    return py::reinterpret_steal<py::object>(seconds).cast<double>();
 }
 
 std::int64_t integer_argument(PyObject* given, const char* name) {

@@ -13,6 +13,8 @@ struct SignalCounts {
     // How often a handler was found to be new. The signals that it got before are not counted.
     std::size_t new_handler_count = 0;
     std::map<int, unsigned> by_signal;  // Only those that have arrived.
+
+    bool operator==(const SignalCounts&) const = default;
 };
 
 // Starts or continues counting. No other thread may call this or set a handler meanwhile.

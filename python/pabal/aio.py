@@ -44,12 +44,12 @@ from pabal._base.guesses import guiding
 from pabal._base.local_clusters import Address
 from pabal._base.real_time import is_true_by, monotonic, time_until
 from pabal._client import consumer_calls as calls
-from pabal._client.holders import POLLS, Holder
+from pabal._client.holders import Holder
 from pabal._client.loop_driver import LoopDriver, TaskWorker, in_thread, outlast
 from pabal._client.loop_sender import AwaitedDelivery, LoopSender
 from pabal._client.poller import ARROW_RECORDS, LONGEST_END
 from pabal._client.ranges import RangeReader, Ranges
-from pabal._client.steps import Steps
+from pabal._client.steps import LONGEST_WAIT, Steps
 from pabal._core import ArrowBatch, Record, RecordMetadata
 from pabal._running.order import Order
 from pabal._running.work import check_run
@@ -472,7 +472,10 @@ class _LoopOverConsumer:
         self._worker = TaskWorker.current()
         consumer._poller.commits.track_sends()  # wait_for() may make each step in another task.
         self._topic_changes = consumer._poller.follower.pending
-        self._quick_step = consumer._quick_step_of(self._holder)
+        reader = consumer._poller.core.reader(self._holder.number, consumer._poller.holders)
+        self._quick_step = consumer._unless_blocking(reader.quick_step)
+        self._begin_step = reader.begin_step
+        self._end_step = consumer._unless_blocking(reader.end_step)
 
     def __aiter__(self) -> Self:
         return self
@@ -481,10 +484,16 @@ class _LoopOverConsumer:
         is_quick = self._holder.is_noted and not self._topic_changes
         if is_quick and (record := self._quick_step()):
             return record
-        consumer = self._consumer
-        will_wait = is_quick and not consumer._poller.core.needs_poll(0)
-        steps = consumer._poller.next_record(self._holder, self._worker)
-        record = await consumer._take(steps, will_wait=will_wait)
+        consumer, poller = self._consumer, self._consumer._poller
+        if not poller.is_closed:
+            consumer._check_loop()
+        has_asked = self._begin_step(self._worker)
+        while has_asked and (left := poller.permit.seconds_left(self._holder.number)):
+            await consumer._driver.wait_for_records(min(left, LONGEST_WAIT))
+            if record := self._end_step():
+                return record
+        steps = poller.next_record(self._holder, self._worker, has_asked=has_asked)
+        record = await consumer._take(steps)
         if record is None:
             raise StopAsyncIteration
         return record
@@ -540,7 +549,8 @@ class Consumer(_Client[blocking_consumer.Consumer]):
         """Stop reading, and leave the group."""
         self._topics = ()
         await self._begin()
-        await self._driver.complete(self._poller.unsubscribe(TaskWorker.current()), "unsubscribing")
+        steps = calls.unsubscribe(self._poller, TaskWorker.current())
+        await self._driver.complete(steps, "unsubscribing")
 
     async def assign(self, partitions: Iterable[tuple[str, int]]) -> None:
         """Read exactly these partitions."""
@@ -573,7 +583,7 @@ class Consumer(_Client[blocking_consumer.Consumer]):
         """
         poller = self._poller
         reader = RangeReader(poller, timeout, limit)
-        quick_step = self._quick_step_of(POLLS)
+        quick_step = self._unless_blocking(poller.reader.quick_step)
         is_quick = reader.limit is None  # Quick steps are not counted.
         try:
             await self._take(reader.begin(ranges, TaskWorker.current()))
@@ -623,21 +633,19 @@ class Consumer(_Client[blocking_consumer.Consumer]):
     def __aiter__(self) -> AsyncIterator[Record]:
         return _LoopOverConsumer(self)
 
-    def _quick_step_of(self, holder: Holder) -> Callable[[], Record | None]:
-        step = self._poller.core.quick_step_function(holder.number)
-
+    def _unless_blocking(self, step: Callable[[], Record | None]) -> Callable[[], Record | None]:
         def unless_blocking() -> Record | None:
             try:
                 return without_blocking(step)
             except WouldBlock:
-                return None  # A full step waits for the look-up.
+                self._poller.permit.expire()  # A full step waits for the look-up.
+                return None
 
         return unless_blocking if self._poller.defers_lookups else step
 
-    async def _take(self, steps: Steps[T], *, will_wait: bool = False) -> T:
+    async def _take(self, steps: Steps[T]) -> T:
         await self._begin()
-        if not will_wait:
-            await asyncio.sleep(0)  # A backlog must not keep other tasks from running.
+        await asyncio.sleep(0)  # A backlog must not keep other tasks from running.
         return await self._driver.run(steps)
 
     seek = _stepped(blocking_consumer.Consumer.seek, calls.seek)

@@ -29,6 +29,7 @@ from pabal._client.interruptions import is_in_handler
 from pabal._client.metrics import Meter
 from pabal._client.poller import ARROW_RECORDS, LONGEST_END, Partition, Poller
 from pabal._client.ranges import RangeReader, Ranges
+from pabal._client.read_positions import PartitionState
 from pabal._client.steps import Steps, run_steps
 from pabal._core import ArrowBatch, Record
 from pabal._running.consumers import ConsumerRuns
@@ -48,6 +49,7 @@ __all__ = ["ArrowBatch", "Consumer", "OffsetAndMetadata", "Record", "TopicPartit
 _T = TypeVar("_T")
 # The keys of a mapping are invariant, and may be plain tuples or `TopicPartition`.
 _ByPartition = Mapping[Partition, _T] | Mapping[TopicPartition, _T]
+_BUSY = "another thread is polling this consumer; use one consumer per thread"
 
 
 @guiding()
@@ -151,7 +153,6 @@ class Consumer(Connected):
         self._poller = Poller(self._core, options, listeners, start, "auto_offset_reset" in given)
         self._runs = ConsumerRuns(self._poller, self._bootstrap, options, spans)
         self._meter = Meter(self._core.outages)
-        self._polling = threading.RLock()
         self._earlier_error = sys.exc_info()[1]  # It says nothing about the work on the records.
         ending.register(self, ending.Stage.CONSUMERS, Consumer._close_at_exit)
         followers[self._poller.follower] = self._bootstrap
@@ -166,18 +167,12 @@ class Consumer(Connected):
         return run_steps(self._core, steps)
 
     def _take(self, steps: Steps[_T]) -> _T:
-        return self._alone(lambda: self._call(steps))
-
-    def _alone(self, take: Callable[..., _T], *arguments: object) -> _T:
-        polling = self._polling
-        if not polling.acquire(blocking=False):
-            raise RuntimeError(
-                "another thread is polling this consumer; use one consumer per thread"
-            )
+        if not self._poller.lock.acquire(False):
+            raise RuntimeError(_BUSY)
         try:
-            return take(*arguments)
+            return self._call(steps)
         finally:
-            polling.release()
+            self._poller.lock.release()
 
     def subscribe(
         self, *topics: TopicName | Iterable[TopicName], pattern: str | re.Pattern[str] | None = None
@@ -210,7 +205,7 @@ class Consumer(Connected):
         ...     consumer.assignment()
         []
         """
-        self._call(self._poller.unsubscribe(ThreadWorker.current()))
+        self._call(calls.unsubscribe(self._poller, ThreadWorker.current()))
 
     def assign(self, partitions: Iterable[Partition]) -> None:
         """Read exactly these partitions, without joining a group.
@@ -273,7 +268,22 @@ class Consumer(Connected):
         [b'tea']
         """
         most = max_records if limit is None else either(limit=limit, max_records=max_records)
-        return self._alone(self._poller.poll_blocking, timeout, most, ThreadWorker.current())
+        poller, thread = self._poller, threading.current_thread()
+        most, was_closed = poller.max_poll_records if most is None else most, poller.is_closed
+        if not poller.lock.acquire(False):
+            raise RuntimeError(_BUSY)
+        try:
+            got = poller.reader.poll(thread, timeout, most)
+            if isinstance(got, list):
+                return got
+            # Other work is due, and `got` is the rest of the time-out.
+            return self._call(poller.poll(poller.take_records, got, most, ThreadWorker(thread)))
+        except RuntimeError:
+            if was_closed or not poller.is_closed:
+                raise
+            return []  # Another thread has closed the consumer during the wait.
+        finally:
+            poller.lock.release()
 
     def poll_arrow(
         self, timeout: Duration = 0.0, max_records: int = ARROW_RECORDS, *, limit: int | None = None
@@ -348,7 +358,7 @@ class Consumer(Connected):
 
     def _yielded(self, reader: RangeReader) -> Iterator[Record]:
         # As a method, it keeps a consumer alive that nothing else refers to.
-        poller, quick_step = self._poller, self._core.quick_step_function(POLLS.number)
+        poller, quick_step = self._poller, self._poller.reader.quick_step
         is_quick = reader.limit is None  # Quick steps are not counted.
         with closing(reader):
             while record := self._take(reader.next_record(ThreadWorker.current())):
@@ -372,10 +382,10 @@ class Consumer(Connected):
         ...     consumer.position(("orders", 0))
         1
         """
-        holder, topic_changes = Holder(), self._poller.follower.pending
-        quick_step = self._core.quick_step_function(holder.number)
-        full_step = self._poller.next_record_blocking
-        while record := self._alone(full_step, holder, ThreadWorker.current()):
+        poller, holder, topic_changes = self._poller, Holder(), self._poller.follower.pending
+        reader = self._core.reader(holder.number, poller.holders)
+        quick_step = reader.quick_step
+        while record := _next_record(poller, reader, holder):
             yield record
             while holder.is_noted and not topic_changes and (record := quick_step()) is not None:
                 yield record
@@ -495,7 +505,8 @@ class Consumer(Connected):
         1
         """
         self._poller.follow()
-        return self._poller.lag(topic_partition(partition))
+        state = PartitionState(*self._core.state(topic_partition(partition)))
+        return state.lag(self._poller.reads_committed)
 
     def pause(self, *partitions: Partition | Iterable[Partition]) -> None:
         """Return no records of these partitions, which may be given as one list, until `resume`.
@@ -512,11 +523,11 @@ class Consumer(Connected):
         ...     consumer.resume(("orders", 0))
         [TopicPartition(topic='orders', partition=0)]
         """
-        self._poller.pause(partitions, True)
+        calls.pause(self._poller, partitions, True)
 
     def resume(self, *partitions: Partition | Iterable[Partition]) -> None:
         """Read these partitions again after `pause`, which takes the same arguments."""
-        self._poller.pause(partitions, False)
+        calls.pause(self._poller, partitions, False)
 
     def paused(self) -> list[TopicPartition]:
         """Return the partitions that are paused."""
@@ -749,6 +760,17 @@ class Consumer(Connected):
         return f"<pabal.Consumer {self._bootstrap}{group} {counted(count, 'partition')}>"
 
 
+def _next_record(poller: Poller, reader: _core.Reader, holder: Holder) -> Record | None:
+    if not poller.lock.acquire(False):
+        raise RuntimeError(_BUSY)
+    try:
+        if record := reader.step(thread := threading.current_thread()):
+            return record
+        return run_steps(poller.core, poller.next_record(holder, ThreadWorker(thread)))
+    finally:
+        poller.lock.release()
+
+
 def address_and_topics(given: tuple[Any, ...], keyword: Address) -> tuple[Address, tuple[Any, ...]]:
     """Split a consumer's positional arguments. No topic has a name that ends in ``:PORT``."""
     first = given[0] if given and isinstance(given[0], list | tuple) else given[:1]
@@ -794,9 +816,8 @@ def closing_steps(
     yield from consumer._runs.end(limit)
     followers.pop(poller.follower, None)
     try:
-        yield from poller.close(
-            limit, None if interrupts else caller, is_nested=interrupts or poller.in_listener
-        )
+        is_nested = interrupts or poller.in_listener
+        yield from calls.close(poller, limit, None if interrupts else caller, is_nested=is_nested)
     finally:
         ending.unregister(consumer)
         consumer._security.close()

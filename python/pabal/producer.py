@@ -489,11 +489,12 @@ class Producer(Connected):
         if self._transaction != "open":
             raise RuntimeError("send_offsets() needs an open transaction")
         from pabal import errors
+        from pabal._client.consumer_calls import of_transaction
         from pabal.consumer import poller_of
 
         limit = seconds(timeout, "timeout")
         try:
-            group, member, generation, positions = poller_of(consumer).of_transaction(offsets)
+            group, member, generation, positions = of_transaction(poller_of(consumer), offsets)
         except errors.KafkaError:
             self._transaction = "broken"
             raise

@@ -118,6 +118,8 @@ def checking_keywords(function: F, shown_as: str | None = None) -> F:
     @functools.wraps(function)
     def call(*values: Any, **keywords: Any) -> Any:
         __tracebackhide__ = True
+        if not keywords:  # This saves a poll the loop, and a copy of the dict.
+            return function(*values)
         for name in keywords:
             if name not in arguments:
                 refuse_keyword(shown_as or function.__qualname__, name, known)

@@ -84,10 +84,30 @@ class OpenQueue(Protocol):
     def settle(self, timeout: float, renews: bool = False) -> bool: ...
 
 
+class Sleeper(Protocol):
+    """A consumer's core, which waits in real time for its next renewal."""
+
+    def wake(self) -> None: ...
+
+
 class ClockAdvances:
     """How far this process has moved the clocks of its clusters, in all."""
 
-    seconds = 0.0
+    def __init__(self) -> None:
+        self.seconds = 0.0
+        # Unlike a WeakSet, this can be copied while another thread adds to it.
+        self._sleepers: set[weakref.ref[Sleeper]] = set()
+
+    def wake_at_each(self, sleeper: Sleeper) -> None:
+        """Wake the sleeper at each advance, for as long as it exists."""
+        self._sleepers.add(weakref.ref(sleeper, self._sleepers.discard))
+
+    def add(self, seconds: float) -> None:
+        """Note an advance."""
+        self.seconds += seconds
+        for reference in self._sleepers.copy():
+            if sleeper := reference():
+                sleeper.wake()
 
 
 clock_advances = ClockAdvances()

@@ -1,15 +1,19 @@
-"""The methods of a consumer that wait for brokers, as steps. `pabal.Consumer` describes them."""
+"""The methods of a consumer that take no records. Those that wait for brokers are steps."""
 
 from __future__ import annotations
 
+import logging
+import math
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import date, timedelta
 from typing import Any
 
+from pabal import errors
 from pabal._base.arguments import (
     LOG_END,
     LOG_START,
+    TopicHandle,
     TopicName,
     flag,
     mapping_of,
@@ -22,11 +26,18 @@ from pabal._base.arguments import (
 from pabal._base.duration import Duration, seconds
 from pabal._base.positions import Position, bound, timestamp_of
 from pabal._base.real_time import monotonic, time_until
+from pabal._client.holders import Worker
 from pabal._client.offset_commits import positions_of
 from pabal._client.offset_lookups import list_offsets, offsets_of
-from pabal._client.poller import Partition, Poller
+from pabal._client.poller import LONGEST_END, Partition, Poller
+from pabal._client.read_positions import ReadPosition, finished, handed_out
 from pabal._client.steps import LONGEST_WAIT, Steps, answer
 from pabal.descriptions import OffsetAndMetadata, TopicPartition
+
+# Seconds for leaving the group, even if the commit has used up the time.
+_SHORTEST_LEAVE = 0.5
+# Seconds for closing the connections, which needs no broker.
+_LONGEST_STOP = 0.05
 
 
 def subscribe(
@@ -57,7 +68,7 @@ def seek(poller: Poller, partition: Partition, offset: Position) -> Steps[None]:
     """Move one partition."""
     wanted = topic_partition(partition)
     target = bound(offset, "offset") if isinstance(offset, str | date | timedelta) else None
-    yield from poller.rejoin([wanted])
+    yield from _rejoin(poller, [wanted])
     if target is None or isinstance(target, int):
         poller.seek(wanted, whole(offset, "an offset"))
     else:
@@ -76,8 +87,8 @@ def seek_to_end(poller: Poller, *partitions: Partition) -> Steps[None]:
 
 
 def _reset(poller: Poller, partitions: Sequence[Partition], to: int) -> Steps[None]:
-    yield from poller.rejoin(partitions)
-    wanted = poller.seek_targets(partitions)
+    yield from _rejoin(poller, partitions)
+    wanted = _seek_targets(poller, partitions)
     offsets = yield from list_offsets(poller.core, wanted, to, poller.call_seconds)
     for partition, offset in offsets.items():
         poller.seek(partition, offset, to)
@@ -86,13 +97,60 @@ def _reset(poller: Poller, partitions: Sequence[Partition], to: int) -> Steps[No
 def seek_to_time(poller: Poller, moment: Position, *partitions: Partition) -> Steps[None]:
     """Move partitions to a time."""
     since = timestamp_of(moment)
-    yield from poller.rejoin(partitions)
-    wanted = poller.seek_targets(partitions)
+    yield from _rejoin(poller, partitions)
+    wanted = _seek_targets(poller, partitions)
     # The ends come first, so that a record that arrives in between is not skipped.
     ends = yield from end_offsets(poller, *wanted)
     found = yield from list_offsets(poller.core, list(ends), since, poller.call_seconds)
     for partition, end in ends.items():
         poller.seek(partition, end if found[partition] < 0 else found[partition])
+
+
+def _these_or_all(poller: Poller, partitions: Sequence[Partition]) -> list[Partition]:
+    """Return the partitions that the user has named, or else all that are assigned."""
+    poller.follow()
+    return topic_partitions(partitions) or poller.core.assignment()
+
+
+def _seek_targets(poller: Poller, partitions: Sequence[Partition]) -> list[Partition]:
+    """Do the same, but refuse a seek that comes too early to have any effect."""
+    if wanted := _these_or_all(poller, partitions):
+        return wanted
+    if not poller.subscription.joins_group:
+        raise RuntimeError(
+            "cannot seek: the consumer has no partitions; subscribe() or assign() first"
+        )
+    raise RuntimeError(
+        f"cannot seek: group {poller.group} has assigned no partitions to this consumer "
+        "yet; seek in an on_assigned listener"
+    )
+
+
+def _rejoin(poller: Poller, partitions: Sequence[Partition]) -> Steps[None]:
+    """Get back these partitions, or any, if the consumer has left after a failed run."""
+    failed_at, deadline = poller.failed_at, monotonic() + poller.call_seconds
+    if not failed_at or poller.in_listener or poller.taker is not None:
+        return
+    poller.core.expect_poll(math.inf)
+    if poller.core.assignment():
+        return
+    wanted = failed_at.keys() & topic_partitions(partitions)
+    while not (assigned := poller.core.assignment()) or not wanted.issubset(assigned):
+        if not (left := time_until(deadline)):
+            topic, index = min(wanted.difference(assigned) or failed_at)
+            missing = (
+                f"{topic}-{index} is not assigned to this consumer, which left group "
+                f"{poller.group} after its failed run; if another member has it, stop that one"
+            )
+            raise ValueError(poller.core.outages.explain(missing))
+        poller.core.expect_poll(math.inf)
+        if not (yield from poller.rebalance()):
+            yield min(left, LONGEST_WAIT)
+    # Without a commit, these would start at their ends.
+    unplaced = sorted(poller.start.unplaced.intersection(assigned))
+    for stored in (yield from answer(poller.core.committed(unplaced, poller.call_seconds))):
+        if stored.offset < 0 <= failed_at.get(stored.partition, -1):
+            poller.seek(stored.partition, failed_at[stored.partition])
 
 
 def offsets_for_times(
@@ -107,12 +165,12 @@ def offsets_for_times(
 
 def beginning_offsets(poller: Poller, *partitions: Partition) -> Steps[dict[TopicPartition, int]]:
     """Look up log start offsets."""
-    return _listed(poller, dict.fromkeys(poller.these_or_all(partitions), LOG_START))
+    return _listed(poller, dict.fromkeys(_these_or_all(poller, partitions), LOG_START))
 
 
 def end_offsets(poller: Poller, *partitions: Partition) -> Steps[dict[TopicPartition, int]]:
     """Look up the ends of the readable records."""
-    return _listed(poller, dict.fromkeys(poller.these_or_all(partitions), LOG_END))
+    return _listed(poller, dict.fromkeys(_these_or_all(poller, partitions), LOG_END))
 
 
 def _listed(poller: Poller, times: dict[Partition, int]) -> Steps[dict[TopicPartition, int]]:
@@ -128,8 +186,8 @@ def position(poller: Poller, partition: Partition, timeout: Duration) -> Steps[i
     topic, index = wanted = topic_partition(partition)
     poller.follow()
     limit = seconds(timeout, "timeout")
-    if poller.commits.are_automatic and poller.has_lost_partitions():
-        yield from poller.rejoin([wanted])  # A failed run has committed its position.
+    if poller.commits.are_automatic and _has_lost_partitions(poller):
+        yield from _rejoin(poller, [wanted])  # A failed run has committed its position.
     deadline = monotonic() + limit
     while (offset := poller.core.state(wanted)[0]) < 0:
         if not (left := time_until(deadline)):
@@ -137,6 +195,40 @@ def position(poller: Poller, partition: Partition, timeout: Duration) -> Steps[i
             raise TimeoutError(poller.core.outages.explain(late))
         yield min(left, LONGEST_WAIT)
     return offset
+
+
+def pause(poller: Poller, arguments: Sequence[Any], is_paused: bool) -> None:
+    """Pause or resume partitions for the user."""
+    poller.follow()
+    partitions = _named(arguments) if arguments else poller.core.assignment()
+    if not arguments:
+        _warn_of_no_arguments(poller, is_paused)
+    poller.core.pause(partitions, is_paused)
+    poller.held.difference_update(partitions)
+
+
+def _warn_of_no_arguments(poller: Poller, is_paused: bool) -> None:
+    """Warn that the call affects all partitions, although ``pause(*[])`` may mean none."""
+    method = "pause" if is_paused else "resume"
+    if method in poller.warned_methods or not (is_paused or poller.core.paused()):
+        return
+    poller.warned_methods.add(method)
+    logging.getLogger("pabal").warning(
+        "%(method)s() without arguments applies to all partitions that are assigned now "
+        "(%(count)d): write %(method)s(consumer.assignment()) for all, or "
+        "%(method)s(partitions), without a star, for a list that may be empty",
+        {"method": method, "count": len(poller.core.assignment())},
+    )
+
+
+def _named(arguments: Sequence[Any]) -> list[Partition]:
+    """Return the partitions that a call has named one by one, or as one list."""
+    first, *others = arguments
+    if others or isinstance(first, str | bytes | TopicHandle) or not isinstance(first, Iterable):
+        return topic_partitions(arguments)
+    entries = list(first)
+    is_list = all(isinstance(entry, tuple | list) for entry in entries)
+    return topic_partitions(entries if is_list else arguments)
 
 
 def commit(
@@ -154,14 +246,14 @@ def commit(
     if offsets is None and poller.taker is None and poller.subscription.joins_group:
         positions, on_success = commits.changed_positions()
     else:
-        positions = poller.positions() if offsets is None else positions_of(offsets)
+        positions = _positions(poller) if offsets is None else positions_of(offsets)
         commits.reset_revisions()
         on_success = commits.reset_revisions  # Another thread may commit meanwhile.
     if offsets is None:
         positions = commits.described(positions)
     # Lost partitions have no positions any more; the core reports that as an error.
-    if positions or (poller.has_lost_partitions() and not poller.in_listener):
-        poller.finish_before(positions)
+    if positions or (_has_lost_partitions(poller) and not poller.in_listener):
+        _finish_before(poller, positions)
         yield from commits.commit(positions, limit, on_success, wait=waits)
     else:
         yield from commits.finish(limit if waits else None)
@@ -178,3 +270,113 @@ def committed(
     if found.offset < 0:
         return None
     return OffsetAndMetadata(found.offset, found.metadata, found.leader_epoch)
+
+
+def _finish_before(poller: Poller, positions: list[ReadPosition]) -> None:
+    """Note that the user has declared the records before these positions finished."""
+    for position in positions:
+        poller.core.finish_before(position.partition, position.offset)
+
+
+def _positions(poller: Poller) -> list[ReadPosition]:
+    """Return what a commit of the user covers by default: all that was handed out to them."""
+    return handed_out(poller.core) if poller.taker is None else finished(poller.core)
+
+
+def _has_lost_partitions(poller: Poller) -> bool:
+    """Whether the group has removed the consumer since the last poll."""
+    rebalance = poller.core.rebalance()
+    return rebalance is not None and rebalance[0] == "lost"
+
+
+def of_transaction(
+    poller: Poller, offsets: Mapping[Any, int | OffsetAndMetadata] | None
+) -> tuple[str, str, int, list[ReadPosition]]:
+    """Group, member, generation and offsets, for a transaction that commits them."""
+    if poller.group is None:
+        raise ValueError("a transaction can only commit offsets of a consumer with a group_id")
+    if poller.commits.are_automatic:
+        raise ValueError(
+            "the consumer commits its offsets itself: create it with enable_auto_commit=False "
+            "to commit them with transactions"
+        )
+    if offsets is None and poller.taker is not None and not poller.in_listener:
+        raise ValueError(
+            "send_offsets() needs offsets during run(), whose current record is unfinished: "
+            'use order="partition", and pass '
+            "{(record.topic, record.partition): record.offset + 1}"
+        )
+    # Read before the check below: the coordinator refuses a generation that ends after this.
+    member, generation = poller.core.member()
+    positions = _positions(poller) if offsets is None else positions_of(offsets)
+    if _has_lost_partitions(poller) or (
+        poller.subscription.joins_group and generation <= 0 and positions
+    ):
+        raise errors.UnknownMemberIdError(
+            f"the consumer was removed from group {poller.group}, and its partitions belong to "
+            "other members: abort the transaction and poll again"
+        )
+    if generation <= 0:
+        member, generation = "", -1  # Partitions were assigned by hand, without membership.
+    _finish_before(poller, positions)
+    poller.commits.reset_revisions()
+    return poller.group, member, generation, positions
+
+
+def unsubscribe(poller: Poller, caller: Worker) -> Steps[None]:
+    """Give up all partitions."""
+    yield from _release(poller, LONGEST_END, caller)
+    with poller.reassigning():
+        yield from poller.subscription.end(math.inf)
+
+
+def close(poller: Poller, limit: float, caller: Worker | None, *, is_nested: bool) -> Steps[None]:
+    """Stop, commit what is finished, and leave the group.
+
+    ``caller`` has finished its records, unless it is None. A nested call has interrupted
+    another call of this consumer, and cannot wait for it.
+    """
+    deadline = monotonic() + limit
+    if poller.is_closed:  # The process must not exit before another thread's commit.
+        while not (poller.has_ended or is_nested) and (left := time_until(deadline)):
+            yield min(left, LONGEST_WAIT)
+        return
+    poller.is_closed = True
+    try:
+        poller.stop()
+        while poller.is_rebalancing and not is_nested and time_until(deadline) > limit / 2:
+            yield LONGEST_WAIT
+        try:
+            yield from _release(poller, time_until(deadline), caller)
+            yield from poller.commits.finish(time_until(deadline))
+            poller.raise_rebalance_error()
+        except Exception:
+            yield from _leave(poller, deadline)
+            raise
+        yield from _leave(poller, deadline)
+    finally:
+        poller.has_ended = True
+        poller.commits.close()
+        # After Ctrl-C during these steps, the core still has to leave.
+        poller.core.stop(_SHORTEST_LEAVE if poller.subscription.joins_group else _LONGEST_STOP)
+        poller.core.outages.warn()
+
+
+def _leave(poller: Poller, deadline: float) -> Steps[None]:
+    yield from poller.subscription.end(max(_SHORTEST_LEAVE, time_until(deadline)))
+
+
+def _release(poller: Poller, limit: float, caller: Worker | None) -> Steps[None]:
+    """Commit the finished records, and report the partitions as revoked."""
+    if poller.group is None:
+        return
+    deadline, poller.failed_at = monotonic() + limit, {}
+    poller.holders.end(caller)
+    poller.core.take_back(None)  # The listener may commit the positions.
+    partitions = poller.core.assignment()
+    is_normal = caller is not None and not poller.holders.has_exception
+    yield from poller.commits.commit_at_end(partitions, limit, is_normal=is_normal)
+    if poller.subscription.joins_group and partitions:
+        yield from poller.notify("revoked", partitions)
+    if not poller.has_ended:  # The listener may have closed the consumer.
+        yield from poller.renewals.renew_last(partitions, time_until(deadline))

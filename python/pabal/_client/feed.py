@@ -7,14 +7,14 @@ from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from pabal import _core, errors
-from pabal._base import greenlets
+from pabal._base import ending, greenlets
 from pabal._base.arguments import LOG_END
 from pabal._base.real_time import is_readable_by, monotonic
 from pabal._client.finished_ahead import FinishedRanges
 from pabal._client.holders import Holder, ThreadWorker
 from pabal._client.offset_lookups import list_offsets
 from pabal._client.poller import Partition, Poller, Taker
-from pabal._client.read_positions import finished, handed_out
+from pabal._client.read_positions import finished, handed_out, states
 from pabal._client.steps import Steps, call_plain, run_steps
 from pabal._core import Record
 
@@ -62,7 +62,6 @@ class Feed:
         self._is_woken = False
         self._had_partitions_at = self._had_topics_at = self._topics_checked_at = monotonic()
         self.deserialized = self._core.deserialized
-        self.hold = poller.hold
         self.report = self._core.outages.report
         poller.check_may_take("run")
         poller.end_read()
@@ -89,6 +88,14 @@ class Feed:
             for partition, topic_id, records, size in taken
             if (unfinished := ahead.unfinished(partition, topic_id, records))
         ]
+
+    def hold(self, partitions: set[Partition]) -> None:
+        """Pause exactly these partitions, besides those that the user has paused."""
+        if partitions != self._poller.held:
+            new = partitions.difference(self._core.paused())
+            self._core.pause(list(self._poller.held - partitions), False, skips_lost=True)
+            self._core.pause(list(new), True, skips_lost=True)
+            self._poller.held = (self._poller.held & partitions) | new
 
     def must_release(self) -> bool:
         """Whether the group is taking partitions away."""
@@ -122,7 +129,7 @@ class Feed:
 
     def at_end(self) -> set[Partition]:
         """Return the partitions that are paused, or have no more records as of their last fetch."""
-        lags = self._poller.lags()
+        lags = self._lags()
         return {partition for partition in lags if lags[partition] == 0}.union(self._core.paused())
 
     def is_caught_up(self) -> bool:
@@ -130,7 +137,7 @@ class Feed:
         if self._core.needs_poll(0):
             self._had_partitions_at = monotonic()
             return False
-        lags, paused = self._poller.lags(), set(self._core.paused()) - self._poller.held
+        lags, paused = self._lags(), set(self._core.paused()) - self._poller.held
         unfetched = {topic for topic, index in lags.keys() - paused if lags[topic, index] is None}
         if unfetched or not lags:
             self._check_topics(unfetched or self._poller.subscription.named_topics())
@@ -159,6 +166,10 @@ class Feed:
             self.report(f"run(until_empty=True) has left out a topic: {missing}")
         return True
 
+    def _lags(self) -> dict[Partition, int | None]:
+        committed = self._poller.reads_committed
+        return {partition: state.lag(committed) for partition, state in states(self._core).items()}
+
     def _check_topics(self, awaited: set[str]) -> None:
         """Wait for missing topics only as long as any call would, since they may be misspelled."""
         if monotonic() < self._topics_checked_at + _TOPIC_CHECK_SECONDS:
@@ -186,9 +197,17 @@ class Feed:
         self._poller.commits.unfinished_epochs = {}
         self._core.take_back(self._holder.number)
         if has_failed:
-            self._poller.leave_unless_used()
+            self._leave_unless_used()
         if not self._poller.is_closed:
             self.hold(set())
+
+    def _leave_unless_used(self) -> None:
+        """Leave the group until the next poll or seek, unless that comes soon."""
+        if self._poller.subscription.joins_group:
+            self._poller.failed_at = {
+                partition: state.position for partition, state in states(self._core).items()
+            }
+        self._core.expect_poll(ending.LONGEST)
 
     def _run(self, steps: Steps[T]) -> T:
         return run_steps(self._core, steps, self._listen, self._wait)

@@ -71,6 +71,7 @@ class ConsumerFollower:
     def note(self, change: TopicChange) -> None:
         """Keep a change for `apply`."""
         self.pending.append(change)
+        self._core.permit.expire()
 
     def apply(self) -> None:
         """Apply the pending changes. This sends no request."""

@@ -72,14 +72,19 @@ POLLS = Holder()
 
 
 class Holders:
-    """The holders of one consumer that may have unfinished records."""
+    """The holders of one consumer that may have unfinished records.
+
+    `_core.Reader` uses `has_group`, `list_type`, `polled` and `mark_signals`.
+    """
 
     def __init__(self, core: _core.Consumer, *, has_group: bool, repeats_failed_work: bool) -> None:
         self._core = core
-        self._has_group = has_group
+        self._permit = core.permit
+        self.list_type = PolledRecords if repeats_failed_work else list
+        self.has_group = has_group
         self._repeats_failed_work = repeats_failed_work
         self._working: dict[int, tuple[weakref.ref[Holder], Worker]] = {}
-        self._polled: PolledRecords | None = None
+        self.polled: PolledRecords | None = None
         self._has_batch = False  # The last records came from a poll, not one by one.
         self._is_repeat_expected = False
         self.has_exception = False  # An exception is propagating while the consumer closes.
@@ -90,20 +95,32 @@ class Holders:
         """Return the records of a poll, in a list that tells `end` which were never seen."""
         if not (records and self._repeats_failed_work):
             return records
-        polled = self._polled = PolledRecords(records)
+        polled = self.polled = PolledRecords(records)
         return polled
 
     def note(self, holder: Holder, worker: Worker, *, is_batch: bool = False) -> None:
         """Note the holder and the worker that have just got records."""
-        if self._has_group and not (self.signals and self.signals.is_current()):
-            self.signals = SignalMark()
+        self._permit.revoke()
+        self.mark_signals()
         self._has_batch = is_batch
         self._working[holder.number] = (weakref.ref(holder), worker)
         holder.is_noted = True
 
+    def mark_signals(self) -> None:
+        """Note that earlier signals say nothing about the records that are handed out now."""
+        if self.has_group and not (self.signals and self.signals.is_current()):
+            self.signals = SignalMark()
+
+    def permit_steps(self, holder: Holder, worker: Worker) -> None:
+        """Let the core do `ask_for_more` and `note` for a noted holder, if there is no other."""
+        if len(self._working) == 1:
+            caller = worker.thread if isinstance(worker, ThreadWorker) else worker
+            self._permit.grant(holder.number, caller)
+
     def ask_for_more(self, asking: Holder, caller: Worker) -> None:
         """Finish all records, except those of loops that other workers are still in."""
-        self._polled = None
+        self._permit.revoke()
+        self.polled = None
         if asking.number not in self._working:  # An error may have come before `note`.
             self._core.finish(asking.number, {})
         for number, (reference, worker) in tuple(self._working.items()):
@@ -125,6 +142,7 @@ class Holders:
         self.has_exception = True
         self._is_repeat_expected = not isinstance(error, SystemExit)
         if not self._is_exit_after_batch(error):
+            self._permit.revoke()
             self._working.clear()
 
     def end(self, caller: Worker | None) -> None:
@@ -144,12 +162,12 @@ class Holders:
         """Whether this is a ``sys.exit(0)`` outside of handlers, and of loops over the records."""
         if not isinstance(error, SystemExit) or error.code not in (None, 0) or error.__context__:
             return False
-        is_in_loop = not self._has_batch or (self._polled and self._polled.has_open_loop())
+        is_in_loop = not self._has_batch or (self.polled and self.polled.open_loop_count)
         return not is_in_loop and self.signals is not None and self.signals.is_undisturbed()
 
     def _was_handed_over(self, poller: Worker) -> bool:
         """Whether another thread has polled for this one, as with `asyncio.to_thread`."""
-        reader = self._polled.thread if self._polled else None
+        reader = self.polled.thread if self.polled else None
         return isinstance(poller, ThreadWorker) and reader is threading.current_thread()
 
     def _report(self, before: dict[Partition, int]) -> None:
@@ -196,7 +214,7 @@ class Holders:
         """Return the first offsets of unseen records, unless a commit or a seek has passed them."""
         passed = {row.partition: row.offset for row in finished(self._core)}
         firsts: dict[tuple[str, int], int] = {}
-        for record in self._polled.unseen() if self._polled else ():
+        for record in self.polled.unseen() if self.polled else ():
             partition = record.topic, record.partition
             if record.offset >= passed.get(partition, 0):
                 firsts[partition] = min(record.offset, firsts.get(partition, record.offset))

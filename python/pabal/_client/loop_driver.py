@@ -8,7 +8,7 @@ import inspect
 import os
 import threading
 import weakref
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
 from contextlib import suppress
 from typing import Any, TypeVar
@@ -160,6 +160,11 @@ class LoopDriver:
                 raise
         if cancellations:
             raise cancellations[0]
+
+    def wait_for_records(self, limit: float) -> Awaitable[None]:
+        """Wait for the next change. With a backlog, only let the other tasks run."""
+        seen = self._core.changes()
+        return asyncio.sleep(0) if self._core.needs_poll(0) else self._wait(seen, limit)
 
     def close(self) -> None:
         """Cancel a listener that has outlived the consumer, and close the descriptor."""

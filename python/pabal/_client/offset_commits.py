@@ -139,14 +139,14 @@ class OffsetCommits:
             self._has_raised_send_error = False
             self._sends.excuse()
 
-    def due_at(self) -> float:
-        """Return when `keep_up` has work to do."""
+    def keep_up(self) -> float:
+        """Take a step of the automatic commits without waiting, and return when the next is due."""
         if not self.are_automatic:
             return math.inf
+        self._commit_if_due()
         return 0.0 if self._prepared or self._running else self._next
 
-    def keep_up(self) -> None:
-        """Take the next step of the automatic commits, without waiting."""
+    def _commit_if_due(self) -> None:
         self._collect()
         was_prepared = bool(self._prepared)
         if not (was_prepared or self._running) and (now := monotonic()) >= self._next:
@@ -267,6 +267,8 @@ class OffsetCommits:
     ) -> None:
         self._running.append(_Running(self._core.commit(positions, limit), on_success))
         self._remember(positions)
+        if self.are_automatic:
+            self._core.permit.expire()  # The next poll takes the outcome.
 
     def _remember(self, positions: list[ReadPosition]) -> None:
         self._renewals.note_commit(row.partition for row in positions)

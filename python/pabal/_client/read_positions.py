@@ -9,7 +9,14 @@ from typing import NamedTuple
 from pabal import _core
 from pabal._client.offset_lookups import Partition
 
-__all__ = ["CommittedRevision", "PartitionState", "ReadPosition", "finished", "handed_out"]
+__all__ = [
+    "CommittedRevision",
+    "PartitionState",
+    "ReadPosition",
+    "finished",
+    "handed_out",
+    "states",
+]
 
 
 class ReadPosition(NamedTuple):
@@ -34,6 +41,18 @@ class PartitionState(NamedTuple):
     high_watermark: int
     last_stable_offset: int
     log_start_offset: int
+
+    def lag(self, reads_committed: bool) -> int | None:
+        """Return how many offsets follow the position; None before the first fetch."""
+        position, end, stable, _ = self
+        if position < 0 or end < 0:
+            return None
+        return max(0, (stable if reads_committed and 0 <= stable < end else end) - position)
+
+
+def states(core: _core.Consumer) -> dict[Partition, PartitionState]:
+    """Return the states of all partitions."""
+    return {partition: PartitionState(*state) for partition, state in core.states().items()}
 
 
 def handed_out(core: _core.Consumer, since: int = 0) -> list[ReadPosition]:

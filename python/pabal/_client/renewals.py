@@ -55,18 +55,16 @@ class Renewals:
         self._committed_at: dict[Partition, float] = {}
         self._running: _Renewal | None = None
         self._transaction_count = 0
+        clock_advances.wake_at_each(core)
 
-    def due_at(self) -> float:
-        """Return when `keep_up` has work to do."""
+    def keep_up(self) -> float:
+        """Begin a renewal if it is due, without waiting. Return when the next is due."""
         if not self._has_group:
             return math.inf
-        return self._next - clock_advances.seconds if self._has_polled else 0.0
-
-    def keep_up(self) -> None:
-        """Begin a renewal if it is due, without waiting."""
         self._has_polled = True
-        if monotonic() >= self.due_at() and self._begin(self._core.assignment()):
+        if _now() >= self._next and self._begin(self._core.assignment()):
             self._next = _now() + _INTERVAL_SECONDS
+        return self._next - clock_advances.seconds
 
     def note_assignment(self) -> None:
         """Make up for a renewal that has come while the consumer lacked its partitions."""
@@ -79,7 +77,7 @@ class Renewals:
 
     def renew_last(self, partitions: Collection[Partition], limit: float) -> Steps[None]:
         """Renew the offsets of partitions that the consumer gives up, and wait briefly."""
-        if not (self._has_group and self._has_polled and (partitions or self.unassigned)):
+        if not (self._has_polled and (partitions or self.unassigned)):
             return
         if not (self._is_owner() or _now() >= self._first):
             return  # A brief look at another program's group writes nothing.

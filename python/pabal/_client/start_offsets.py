@@ -6,6 +6,7 @@ What stops at the end starts at the beginning. An endless consumer starts at the
 from __future__ import annotations
 
 import logging
+import math
 from collections.abc import Iterable
 from contextlib import suppress
 
@@ -27,7 +28,7 @@ class StartOffsets:
         self._core = core
         self._group = group
         self._is_given = is_given
-        self.checks: list[Steps[None]] = []  # The running checks for skipped records.
+        self._checks: list[Steps[None]] = []  # The running checks for skipped records.
         self._has_warned = False
 
     def add(self, partitions: Iterable[Partition]) -> None:
@@ -47,7 +48,7 @@ class StartOffsets:
             yield from self.place_at_beginning(limit)
             return
         if self._group is not None and not self._has_warned:
-            self.checks.append(self._warn_of_skipped(self._assigned(), limit))
+            self._checks.append(self._warn_of_skipped(self._assigned(), limit))
         self.discard(self.unplaced)
 
     def place_at_beginning(self, limit: float) -> Steps[None]:
@@ -65,10 +66,11 @@ class StartOffsets:
                 self._core.seek(partition, starts[partition], LOG_END)
         self.discard(starts)
 
-    def keep_up(self) -> None:
-        """Take the next step of the checks for skipped records. No poll waits for them."""
-        if self.checks:
-            self.checks = [check for check in self.checks if next(check, None) is not None]
+    def keep_up(self) -> float:
+        """Take a step of the checks for skipped records, and return when more work is due."""
+        if self._checks:
+            self._checks = [check for check in self._checks if next(check, None) is not None]
+        return 0.0 if self._checks or self.unplaced else math.inf
 
     def _assigned(self) -> list[Partition]:
         return sorted(self.unplaced.intersection(self._core.assignment()))

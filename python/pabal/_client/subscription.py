@@ -184,18 +184,16 @@ class Subscription:
         if self._pattern is not None and not self._has_group:
             self.resize(topic, 0)
 
-    def match_due_at(self) -> float:
-        """Return when to look for new topics, which classic members do themselves."""
-        is_own_job = self._pattern is not None and self._has_group and self._is_classic
-        return self._next_match if is_own_job else math.inf
-
-    def match_again(self) -> Steps[None]:
-        """Follow the topics that match the pattern now."""
-        pattern = self._pattern
-        names = yield from self._matching(pattern or "")
-        if names != self._names and pattern is self._pattern:
-            self._names = names
-            self._core.subscribe(names, "")
+    def keep_up(self) -> Steps[float]:
+        """Match the pattern again, as classic members have to. Return when that is due next."""
+        if (pattern := self._pattern) is None or not (self._has_group and self._is_classic):
+            return math.inf
+        if monotonic() >= self._next_match:
+            names = yield from self._matching(pattern)
+            if names != self._names and pattern is self._pattern:
+                self._names = names
+                self._core.subscribe(names, "")
+        return self._next_match
 
     def fall_back(self) -> bool:
         """Subscribe again in the classic protocol; False if the settings do not allow that."""
@@ -205,6 +203,7 @@ class Subscription:
         self._core.use_classic_protocol()
         self._core.subscribe(self._names, "")
         self._next_match = 0.0
+        self._core.permit.expire()
         return True
 
     def check_reached(self) -> Steps[None]:

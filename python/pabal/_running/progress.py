@@ -9,6 +9,7 @@ from pabal import _core, errors
 from pabal._base.arguments import LOG_END
 from pabal._base.real_time import monotonic
 from pabal._client.poller import Partition, Poller
+from pabal._client.read_positions import finished, states
 
 _STALL_SECONDS = 1.0
 
@@ -39,9 +40,17 @@ class Progress:
 
     def lags(self) -> dict[Partition, int | None]:
         """Return the consumer's lags; during a run, from the first unfinished records."""
-        if self._poller.taker is None:
-            return self._poller.lags()
-        return self._poller.lags_of_finished(self._ends)
+        poller, committed = self._poller, self._poller.reads_committed
+        current = states(poller.core)
+        if poller.taker is None:
+            return {partition: state.lag(committed) for partition, state in current.items()}
+        lags: dict[Partition, int | None] = dict.fromkeys(current)
+        with poller.unless_closed():
+            for row in finished(poller.core):
+                if (state := current.get(partition := row.partition)) is not None:
+                    fetched = state._replace(position=row.offset).lag(committed)
+                    lags[partition] = max(fetched or 0, self._ends.get(partition, 0) - row.offset)
+        return lags
 
     def _follow_ends(self) -> None:
         """A stalled run fetches nothing, so it would not learn that the logs grow."""

@@ -113,7 +113,7 @@ class Clock(Connected):
             self._before_advance()
             self._settle_queues()
             self._move(by)
-            clock_advances.seconds += by  # Consumers renew their offsets by this time.
+            clock_advances.add(by)  # Consumers renew their offsets by this time.
 
     def _settle_queues(self) -> None:
         """Delays begin, and the locks of running jobs are renewed, before the clock moves."""

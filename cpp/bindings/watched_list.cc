@@ -1,0 +1,125 @@
+#include "bindings/watched_list.h"
+
+#include <structmember.h>
+
+#include <algorithm>
+#include <cstddef>
+
+#include "bindings/released.h"
+
+namespace py = pybind11;
+
+namespace pabal::bindings {
+namespace {
+
+struct WatchedList {
+    PyListObject list;
+    PyObject* thread;          // That of the latest loop; null before the first.
+    Py_ssize_t reached_count;  // The items that the furthest loop has got.
+    Py_ssize_t open_loop_count;
+};
+
+struct WatchedLoop {
+    PyObject base;
+    WatchedList* list;  // Null after the end.
+    Py_ssize_t index;
+};
+
+// Never freed, because threads may loop while the interpreter ends.
+PyTypeObject* watched_loop_type = nullptr;
+PyObject* threading_module = nullptr;
+PyObject* current_thread_name = nullptr;
+
+PyObject* watched_list_iterate(WatchedList* self) {
+    PyObject* thread = unless_interpreter_ends(
+        [] { return PyObject_CallMethodNoArgs(threading_module, current_thread_name); });
+    if (thread == nullptr) return nullptr;
+    Py_XSETREF(self->thread, thread);
+    auto* loop = reinterpret_cast<WatchedLoop*>(PyType_GenericAlloc(watched_loop_type, 0));
+    if (loop == nullptr) return nullptr;
+    Py_INCREF(self);
+    loop->list = self;
+    ++self->open_loop_count;
+    return &loop->base;
+}
+
+int watched_list_traverse(WatchedList* self, visitproc visit, void* arg) {
+    Py_VISIT(Py_TYPE(self));
+    Py_VISIT(self->thread);
+    return PyList_Type.tp_traverse(reinterpret_cast<PyObject*>(self), visit, arg);
+}
+
+void watched_list_free(WatchedList* self) {
+    PyTypeObject* type = Py_TYPE(self);
+    PyObject* thread = self->thread;
+    PyList_Type.tp_dealloc(reinterpret_cast<PyObject*>(self));
+    Py_XDECREF(thread);
+    Py_DECREF(type);
+}
+
+PyObject* watched_loop_next(WatchedLoop* self) {
+    WatchedList* list = self->list;
+    if (list == nullptr) return nullptr;
+    if (self->index < Py_SIZE(list)) {
+        PyObject* item = list->list.ob_item[self->index++];
+        list->reached_count = std::max(list->reached_count, self->index);
+        return Py_NewRef(item);
+    }
+    list->reached_count = PY_SSIZE_T_MAX;  // Whatever is appended later.
+    --list->open_loop_count;
+    Py_CLEAR(self->list);
+    return nullptr;
+}
+
+int watched_loop_traverse(WatchedLoop* self, visitproc visit, void* arg) {
+    Py_VISIT(Py_TYPE(self));
+    Py_VISIT(self->list);
+    return 0;
+}
+
+void watched_loop_free(WatchedLoop* self) {
+    PyTypeObject* type = Py_TYPE(self);
+    PyObject_GC_UnTrack(self);
+    Py_XDECREF(self->list);
+    type->tp_free(self);
+    Py_DECREF(type);
+}
+
+}  // namespace
+
+void bind_watched_list(py::module_& module) {
+    threading_module = py::module_::import("threading").release().ptr();
+    current_thread_name = PyUnicode_InternFromString("current_thread");
+    constexpr unsigned flags = Py_TPFLAGS_DEFAULT | Py_TPFLAGS_HAVE_GC;
+
+    static PyType_Slot loop_slots[] = {
+        {Py_tp_iter, reinterpret_cast<void*>(PyObject_SelfIter)},
+        {Py_tp_iternext, reinterpret_cast<void*>(watched_loop_next)},
+        {Py_tp_traverse, reinterpret_cast<void*>(watched_loop_traverse)},
+        {Py_tp_dealloc, reinterpret_cast<void*>(watched_loop_free)},
+        {}};
+    static PyType_Spec loop_spec = {"pabal._core.WatchedLoop", sizeof(WatchedLoop), 0, flags,
+                                    loop_slots};
+    watched_loop_type = reinterpret_cast<PyTypeObject*>(PyType_FromSpec(&loop_spec));
+    if (watched_loop_type == nullptr) throw py::error_already_set();
+
+    static PyMemberDef members[] = {
+        {"thread", T_OBJECT, offsetof(WatchedList, thread), READONLY, nullptr},
+        {"reached_count", T_PYSSIZET, offsetof(WatchedList, reached_count), READONLY, nullptr},
+        {"open_loop_count", T_PYSSIZET, offsetof(WatchedList, open_loop_count), READONLY, nullptr},
+        {}};
+    static PyType_Slot slots[] = {{Py_tp_base, &PyList_Type},
+                                  {Py_tp_members, members},
+                                  {Py_tp_iter, reinterpret_cast<void*>(watched_list_iterate)},
+                                  {Py_tp_traverse, reinterpret_cast<void*>(watched_list_traverse)},
+                                  {Py_tp_clear, reinterpret_cast<void*>(PyList_Type.tp_clear)},
+                                  {Py_tp_dealloc, reinterpret_cast<void*>(watched_list_free)},
+                                  {}};
+    static PyType_Spec spec = {"pabal._core.WatchedList", sizeof(WatchedList), 0,
+                               flags | Py_TPFLAGS_BASETYPE, slots};
+    PyObject* type = PyType_FromSpec(&spec);
+    if (type == nullptr) throw py::error_already_set();
+    module.attr("WatchedList") = py::reinterpret_steal<py::object>(type);
+}
+
+}  // namespace pabal::bindings

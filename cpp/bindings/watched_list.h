@@ -1,0 +1,11 @@
+// A list that knows how far loops over it have come. It is the base of Python's `PolledRecords`,
+// and native because a loop over each poll's list would otherwise cost more than the poll.
+#pragma once
+
+#include <pybind11/pybind11.h>
+
+namespace pabal::bindings {
+
+void bind_watched_list(pybind11::module_& module);
+
+}  // namespace pabal::bindings
