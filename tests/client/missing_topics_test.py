@@ -1,11 +1,15 @@
 """A reader says when it creates a topic, and does not wait for ever for one."""
 
+import threading
+
 import pytest
 
 import pabal
 from pabal import errors
 from pabal._client import feed
-from support.clients_world import fresh
+from pabal._client.subscription import Subscription
+from running.members import running
+from support.clients_world import PATIENCE, fresh
 
 
 @pytest.fixture(autouse=True)
@@ -64,3 +68,22 @@ def test_a_run_names_the_topic_that_it_has_left_out(cluster, caplog):
         member.run(seen.append, until_empty=True)
     assert len(seen) == 1
     assert f"has left out a topic: there is no topic {missing}" in caplog.text
+
+
+def test_a_silent_broker_does_not_hold_up_the_check_for_topics(monkeypatch):
+    absence, has_checked = Subscription.absence, threading.Event()
+
+    def watched(*arguments):
+        reason = yield from absence(*arguments)
+        has_checked.set()
+        return reason
+
+    monkeypatch.setattr(Subscription, "absence", watched)
+    settings = {"allow_auto_create_topics": False, "request_timeout": "1h"}
+    with pabal.Cluster() as cluster, cluster.consumer("orders", group="till", **settings) as member:
+        member.poll(0.5)
+        cluster.brokers[0].pause()
+        with running(member, print, until_empty=True):
+            is_free = has_checked.wait(PATIENCE)  # Until then, the run could not stop.
+            cluster.brokers[0].resume()
+    assert is_free

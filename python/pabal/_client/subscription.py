@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from pabal import _core, errors
+from pabal._base import ending
 from pabal._base.arguments import LOG_END, LOG_START, short_text
 from pabal._base.guesses import did_you_mean
 from pabal._base.positions import Bound
@@ -156,7 +157,7 @@ class Subscription:
 
     def absence(self, awaited: set[str]) -> Steps[str | None]:
         """Say why there is nothing to read, if no awaited topic exists, or none has the pattern."""
-        existing = yield from self._existing()
+        existing = yield from self._existing(ending.BRIEF)  # The run cannot stop meanwhile.
         if existing is None:
             return None
         if awaited:
@@ -173,9 +174,12 @@ class Subscription:
         is_re2_match = isinstance(pattern, str) and _core.matches_topic_pattern(pattern, topic)
         return is_re2_match or self.includes(topic)
 
-    def _existing(self) -> Steps[set[str] | None]:
+    def _existing(self, limit: float = math.inf) -> Steps[set[str] | None]:
         try:
-            return set((yield from answer(self._core.topics())))
+            call, deadline = self._core.topics(), monotonic() + limit
+            while not call.done() and (left := time_until(deadline)):
+                yield min(left, LONGEST_WAIT)
+            return set(call.result()) if call.done() else None
         except (errors.KafkaError, TimeoutError):
             return None  # A hint is not worth failing for.
 
