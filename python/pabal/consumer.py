@@ -24,7 +24,7 @@ from pabal._base.topic_changes import followers
 from pabal._client import consumer_calls as calls
 from pabal._client.client_config import CONSUMER, bootstrap_text, group_options, resolve
 from pabal._client.client_security import ClientSecurity
-from pabal._client.holders import POLLS, Holder, ThreadWorker, Worker
+from pabal._client.holders import Holder, ThreadWorker, Worker
 from pabal._client.interruptions import is_in_handler
 from pabal._client.metrics import Meter
 from pabal._client.poller import ARROW_RECORDS, LONGEST_END, Partition, Poller
