@@ -153,6 +153,8 @@ std::optional<Damage> PartitionLog::damage_after(Offset offset) const {
 
 IoResult<CheckPlan> PartitionLog::State::plan_check(std::size_t index) {
     Segment& segment = *segments[index];
+    // Writing the indexes only to test them would keep two more files of each quiet log open.
+    const bool skips_indexes = segment.are_indexes_buffered() && !segment.is_suspected();
     CheckPlan plan{.disk = &disk,
                    .directory = directory,
                    .extent = {segment.base(), end_of_segment(index), 0, segment.size()},
@@ -160,7 +162,8 @@ IoResult<CheckPlan> PartitionLog::State::plan_check(std::size_t index) {
                    .checksums = segment.checksums(),
                    .epochs = epochs,
                    .index_interval_bytes = config.index_interval_bytes,
-                   .files = segment.written_indexes(),
+                   .files = skips_indexes ? SegmentFiles() : segment.written_indexes(),
+                   .skips_indexes = skips_indexes,
                    .rewrites = truncations + replacements};
     if (segment.size() == 0) return plan;
     auto file = segment.file();
@@ -195,8 +198,9 @@ IoStatus PartitionLog::State::conclude(const SegmentCheck& check, WallTime now) 
     if (lacks_checksums) segment.checksums() = check.checksums();
     if (has_changed || lacks_checksums) PABAL_TRY(write_list());
 
-    const bool lacks_indexes =
-        check.plan().files.offset_index == 0 && !check.indexes().offsets.empty();
+    const bool lacks_indexes = !check.plan().skips_indexes &&
+                               check.plan().files.offset_index == 0 &&
+                               !check.indexes().offsets.empty();
     if (has_changed || lacks_indexes || !check.stored_indexes_are_right()) {
         PABAL_TRY(segment.replace_indexes(check.indexes(), check.plan().extent.end_position));
         if (!is_damaged && !check.stored_indexes_are_right())

@@ -171,7 +171,9 @@ public:
     // Whether these bytes were appended or verified since the last `forget_recent`.
     bool is_recent(std::int64_t position, std::int64_t end) const;
     void forget_recent();
-    // Returns how much of the index files is written.
+    // Whether the indexes have entries, but too few to have files yet.
+    bool are_indexes_buffered() const;
+    // Writes the indexes, and returns how much of their files is written.
     SegmentFiles written_indexes();
     // `indexes` are those of the first `covered_bytes`.
     IoStatus replace_indexes(const SegmentIndexes& indexes, std::int64_t covered_bytes);

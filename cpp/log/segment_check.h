@@ -23,7 +23,8 @@ struct CheckPlan {
     OffsetChecksums checksums;
     LeaderEpochHistory epochs;
     std::int32_t index_interval_bytes = 0;
-    SegmentFiles files;  // How much of the index files is tested.
+    SegmentFiles files;          // How much of the index files is tested.
+    bool skips_indexes = false;  // They are only in memory.
     // The log's count of changes to stored batches. If it has changed, the check is void.
     std::uint32_t rewrites = 0;
 };

@@ -92,6 +92,11 @@ void Segment::forget_recent() {
     verified_from_ = verified_end_ = 0;
 }
 
+bool Segment::are_indexes_buffered() const {
+    return indexes_loaded_ && has_index_entries() && !offset_index_->file().file() &&
+           !time_index_->file().file();
+}
+
 SegmentFiles Segment::written_indexes() {
     if (!indexes_loaded_) return files_;
     if (!write_indexes().ok()) return {};
