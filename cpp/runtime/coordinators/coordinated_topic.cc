@@ -395,7 +395,7 @@ io::Task<void> CoordinatedTopic::expire() {
         if (!each->loaded_ || each->restoring_count_ > 0 || each->log_->closed()) continue;
         visited += each->id_count();
         if (partitions_->allows_expiry()) each->expire();
-        each->resident_->review_busy();
+        each->resident_->review();
         if (visited < ids_before_yield) continue;
         visited = 0;
         io::Turn turn(ports_->clock);

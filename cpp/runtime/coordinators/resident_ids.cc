@@ -232,10 +232,23 @@ void ResidentIds::refresh(Entries::iterator place) {
     cache_->schedule_eviction();
 }
 
-void ResidentIds::review_busy() {
-    for (auto entry = entries_.begin(); entry != entries_.end(); ++entry) {
-        if (entry->second.loaded && entry->second.bytes == 0) refresh(entry);
+void ResidentIds::review() {
+    Offset forgotten_end(0);
+    for (auto next = entries_.begin(); next != entries_.end();) {
+        const auto current = next++;
+        auto& [id, entry] = *current;
+        if (entry.loaded && entry.bytes == 0) refresh(current);
+        if (entry.pin_count > 0 || machine_->idle_bytes(id) != std::size_t{0}) continue;
+        if (depends_on_store_ && entry.written_end > copy_->applied()) continue;
+        forgotten_end = std::max(forgotten_end, entry.written_end);
+        uncount(&entry);
+        entries_.erase(current);
     }
+    if (depends_on_store_) return;
+    // After the first eviction, forgotten ids are looked up in the store. It must have their
+    // tombstones by then.
+    for (auto& [id, entry] : entries_)
+        entry.written_end = std::max(entry.written_end, forgotten_end);
 }
 
 void ResidentIds::try_evict(const std::string& id) {

@@ -29,7 +29,7 @@ public:
     virtual ~EvictableState() = default;
     // Takes over the ids of `state`, none of which the machine has.
     virtual void adopt(ReplayedState* state) = 0;
-    // Returns the estimated memory of the id, or nothing if it is busy.
+    // Returns the estimated memory of the id: 0 if it has no state, nothing if it is busy.
     virtual std::optional<std::size_t> idle_bytes(const std::string& id) const = 0;
     // Forgets an idle id. Returns whether the log has state for it.
     virtual bool evict(const std::string& id) = 0;
@@ -105,8 +105,8 @@ public:
     void begin_write(const std::string& id);
     void end_write(const std::string& id);
     void copy_advanced();
-    // Finds ids that have become idle without a record.
-    void review_busy();
+    // Finds ids that have become idle without a record, and forgets those that have no state.
+    void review();
 
     // Visits, on the disk pool, the ids that are not resident at the time of the call.
     io::Task<bool> visit_evicted(StoredIds::Visit visit);

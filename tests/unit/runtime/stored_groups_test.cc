@@ -161,6 +161,40 @@ TEST_F(StoredGroupsTest, idle_groups_leave_memory_and_return_on_demand) {
     EXPECT_LE(groups->cached_bytes(), cache_bytes);
 }
 
+TEST_F(StoredGroupsTest, expired_deleted_and_unknown_groups_leave_a_cache_that_has_room) {
+    EXPECT_EQ(world.run(groups->delete_group(name(0))), ErrorCode::none);
+    EXPECT_EQ(committed("unknown"), -1);
+    world.scheduler.run_for(Duration::seconds(13 * 60));
+    EXPECT_EQ(groups->cached_bytes(), 0u);
+    expect_group_count(0);
+    EXPECT_EQ(committed(name(1)), -1);
+}
+
+TEST_F(StoredGroupsTest, a_deleted_group_does_not_return_from_a_store_that_is_behind) {
+    world.machine.stores().begin()->second->refuses_writes = true;
+    EXPECT_EQ(world.run(groups->delete_group(name(0))), ErrorCode::none);
+    world.scheduler.run_for(Duration::seconds(2 * 60));
+    EXPECT_EQ(committed(name(0)), -1);
+}
+
+TEST_F(StoredGroupsTest, a_forgotten_group_does_not_return_with_the_first_eviction) {
+    world.delete_topic(offsets);
+    follow();
+    settle();
+    world.create_topic(std::string(group_topic));
+    follow();
+    // The log gets long enough for a copy, while both groups fit in the cache.
+    for (int i = 0; i < 100; ++i) commit(i % 2 == 0 ? "kept" : "deleted", i);
+    settle();
+    world.machine.stores().begin()->second->refuses_writes = true;
+    const std::size_t with_both = groups->cached_bytes();
+    EXPECT_EQ(world.run(groups->delete_group("deleted")), ErrorCode::none);
+    world.scheduler.run_for(Duration::seconds(2 * 60));
+    EXPECT_LE(groups->cached_bytes(), with_both / 2);
+    commit_all(200);
+    EXPECT_EQ(committed("deleted"), -1);
+}
+
 TEST_F(StoredGroupsTest, a_start_applies_the_tail_and_loads_no_idle_group) {
     commit("late", 7);
     restart();
