@@ -66,7 +66,7 @@ std::optional<Offset> Cleaner::loaded(const LogDirectory& directory,
 }
 
 void Cleaner::truncated(Partition& partition) {
-    truncated_.insert(partition.id());
+    if (is_cleaning(&partition)) truncated_.insert(partition.id());
     const auto clean = partition.compacted_end();
     if (!clean || !partition.log() || *clean <= partition.log()->log_end_offset()) return;
     partition.set_compacted_end(partition.log()->log_end_offset());
@@ -256,7 +256,7 @@ io::Task<bool> Cleaner::clean(Choice choice) {
     if (!fresh.ok() || fresh->end < end || partition->log()->recovery_point() < end)
         co_return false;
     choice.range.first_dirty = fresh->first_dirty;
-    truncated_.erase(partition->id());
+    truncated_.clear();
 
     auto prepared =
         partition->writable_log()->prepare_compaction(choice.range, means(*partition), now);

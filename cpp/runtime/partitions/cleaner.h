@@ -92,7 +92,7 @@ private:
     const Partition* cleaning_ = nullptr;
     // Damaged logs, until the next start or until their count of repairs differs from this one.
     std::map<TopicPartition, std::int32_t> uncleanable_;
-    // Truncated since the cleaning in progress began, or earlier.
+    // Has the partition that is being cleaned, if it was truncated meanwhile.
     std::set<TopicPartition> truncated_;
     std::set<TopicPartition> passed_over_;  // Could not be cleaned in this round.
     std::string load_failure_;
