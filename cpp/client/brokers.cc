@@ -331,15 +331,19 @@ io::Task<Status> Brokers::refresh(std::vector<std::string> topics, Instant deadl
     const auto is_new = [&](const std::string& name) { return topic_id(name) == TopicId(); };
     const bool creates = options_.create_topics && std::ranges::any_of(topics, is_new);
     if (!creates) return refresh_some(Lookup::named, std::move(topics), deadline);
-    if (options_.reports_creation) return refresh_then_create(std::move(topics), deadline);
+    if (options_.reports_creation || !std::ranges::all_of(topics, is_new))
+        return refresh_then_create(std::move(topics), deadline);
     return refresh_some(Lookup::named_or_create, std::move(topics), deadline);
 }
 
-// A response does not say whether it has created a topic, so the first request only looks.
+// A request creates all of its missing topics or none, and the response does not say which it has
+// created. So the first request only looks.
 io::Task<Status> Brokers::refresh_then_create(std::vector<std::string> topics, Instant deadline) {
     std::vector<std::string> missing = topics;
     auto refreshed = co_await refresh_some(Lookup::named, std::move(topics), deadline);
-    std::erase_if(missing, [&](const std::string& name) { return !is_gone(name, TopicId()); });
+    std::erase_if(missing, [&](const std::string& name) {
+        return topic_id(name) != TopicId() || !is_gone(name, TopicId());
+    });
     if (!refreshed.ok() || missing.empty()) co_return refreshed;
     for (const std::string& name : missing) expect_creation(name);
     co_return co_await refresh_some(Lookup::named_or_create, std::move(missing), deadline);

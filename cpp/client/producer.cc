@@ -710,8 +710,11 @@ void Producer::metadata_refreshed(const std::vector<std::string>& topics, const 
             accumulator_->set_partitions(name, topic->partitions.size(), with_leader(*topic));
         } else {
             accumulator_->set_error(name, Error{code, refusal_text(code, "WRITE", name)});
-            tasks_.start(recreate_if_deleted(&brokers_, name, Instant::never()));
         }
+    }
+    // By now, a deleted topic is listed only if a record waits for it.
+    for (const auto& name : accumulator_->topic_names()) {
+        if (status.ok()) tasks_.start(recreate_if_deleted(&brokers_, name, Instant::never()));
     }
     pump();
 }

@@ -65,13 +65,17 @@ const std::uint8_t* copy_record(const std::uint8_t* from, const std::uint8_t* en
     return next;
 }
 
+// For the shard only.
+bool has_unfinished_batches(const ProducedTopic& topic) {
+    return std::ranges::any_of(topic.lanes, [](const Lane& lane) {
+        return lane.open || !lane.closed.empty() || !lane.retries.empty() || lane.in_flight > 0;
+    });
+}
+
 // Returns true if the topic has changed, which empties `available`, and no record needs its new
 // metadata yet. Asking for that would create a deleted topic again. For the shard only.
 bool is_dormant(const ProducedTopic& topic) {
-    if (topic.metadata_missing || !topic.available.empty()) return false;
-    return std::ranges::none_of(topic.lanes, [](const Lane& lane) {
-        return lane.open || !lane.closed.empty() || !lane.retries.empty() || lane.in_flight > 0;
-    });
+    return !topic.metadata_missing && topic.available.empty() && !has_unfinished_batches(topic);
 }
 
 }  // namespace
@@ -308,7 +312,10 @@ void RecordAccumulator::set_error(const std::string& name, Error error) {
     Lock lock(mutex_);
     const auto found = topics_.find(name);
     if (found == topics_.end()) return;
-    found->second->error = std::move(error);
+    ProducedTopic& topic = *found->second;
+    if (error.code == ErrorCode::unknown_topic_or_partition && !has_unfinished_batches(topic))
+        topic.available.clear();
+    topic.error = std::move(error);
     changed();
 }
 
