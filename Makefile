@@ -171,8 +171,8 @@ check-compilers: build/.system-clang
 check-newest: export PATH := $(NEWEST)/conda/bin:$(PATH)
 check-newest: $(NEWEST)/.created $(SERVERS)/openssl-4
 	@micromamba list --prefix $(NEWEST)/conda '^(python|gxx|openssl|rocksdb)$$'
-	$(MAKE) test PYTHON=python3 CXX=g++ VENV=$(NEWEST)/venv BUILD=$(NEWEST)/release \
-	    PABAL_BUILD=$(NEWEST)/release
+	$(MAKE) test PYTHON=$(NEWEST)/conda/bin/python CXX=$(NEWEST)/conda/bin/g++ \
+	    VENV=$(NEWEST)/venv BUILD=$(NEWEST)/release PABAL_BUILD=$(NEWEST)/release
 	printf '#include "%s"\n' cpp/security/*.cc cpp/os/tls_session.cc | \
 	    g++ -std=c++20 -fsyntax-only -DOPENSSL_NO_DEPRECATED -I $(SERVERS)/openssl-4/include \
 	    -I cpp -I $(NEWEST)/release/generated -x c++ -
