@@ -91,21 +91,27 @@ io::Task<Dialer::Opened> Dialer::try_each(const std::vector<io::Address>* addres
 }
 
 io::Task<Dialer::Opened> Dialer::open(Attempt attempt, bool* was_cut_short) {
-    if (closed_) co_return Error{ErrorCode::network_exception, "the client is closed"};
-    attempt.deadline = std::min(attempt.deadline, now() + options_.timeout);
-    const Instant reach_by = attempt.is_quick ? now() + quick_attempt : Instant::never();
-    options_.outages->connecting(attempt.broker, attempt.address, now(), attempt.deadline);
-    auto opened = co_await rpc::Connection::open(ports_, attempt.address, options_.client_id,
-                                                 attempt.deadline, options_.credentials, reach_by);
-    if (!opened.ok()) {
-        if (opened.error().code == ErrorCode::broker_not_available && now() >= reach_by)
-            *was_cut_short = true;
-        co_return opened;
+    for (bool is_first = true; !closed_; is_first = false) {
+        const Instant open_by = std::min(attempt.deadline, now() + options_.timeout);
+        const Instant reach_by = attempt.is_quick ? now() + quick_attempt : Instant::never();
+        options_.outages->connecting(attempt.broker, attempt.address, now(), open_by);
+        auto opened = co_await rpc::Connection::open(ports_, attempt.address, options_.client_id,
+                                                     open_by, options_.credentials, reach_by);
+        if (!opened.ok()) {
+            if (opened.error().code == ErrorCode::broker_not_available && now() >= reach_by)
+                *was_cut_short = true;
+            co_return opened;
+        }
+        const Status verified = co_await verify(opened->get(), attempt);
+        if (verified.ok()) {
+            options_.outages->connected(attempt.broker, attempt.address);
+            co_return opened;
+        }
+        // The caller did not ask for the check, so one lost response must not fail its call.
+        if (!is_first || verified.error().code != ErrorCode::network_exception)
+            co_return verified.error();
     }
-    const Status verified = co_await verify(opened->get(), attempt);
-    if (!verified.ok()) co_return verified.error();
-    options_.outages->connected(attempt.broker, attempt.address);
-    co_return opened;
+    co_return Error{ErrorCode::network_exception, "the client is closed"};
 }
 
 io::Task<Status> Dialer::verify(rpc::Connection* connection, Attempt attempt) {
@@ -113,7 +119,8 @@ io::Task<Status> Dialer::verify(rpc::Connection* connection, Attempt attempt) {
     const std::optional<std::string> cluster_id = home->id();
     if (cluster_id ? cluster_id->empty() : !attempt.learns_cluster) co_return Status();
     const rpc::Identity expected{cluster_id.value_or(""), attempt.broker};
-    auto reached = co_await rpc::identify(connection, expected, attempt.deadline);
+    const Instant deadline = std::min(attempt.deadline, now() + options_.timeout);
+    auto reached = co_await rpc::identify(connection, expected, deadline);
     if (!reached.ok()) co_return reached.error();
     Status admitted = home->admit(attempt.address, reached->cluster_id, now());
     if (!admitted.ok()) co_return admitted;

@@ -112,3 +112,20 @@ def test_a_replaced_cluster_is_followed_at_once_with_a_warning(host, caplog):
     with pabal.Cluster(port=port), admin:
         assert admin.list_topics() == []
     assert f"following {host}:{port} from cluster" in caplog.text
+
+
+def test_the_check_takes_none_of_the_time_for_connecting(other):
+    limits = {"socket_connection_setup_timeout_ms": 1500, "delivery_timeout_ms": 40_000}
+    with (
+        other.delay_response("ApiVersions", 0.8, client_id="till"),
+        other.producer(client_id="till", **limits) as producer,
+    ):
+        assert producer.send("orders", "tea").result().offset == 0
+
+
+def test_a_check_whose_response_is_lost_fails_no_call(other):
+    with (
+        other.lose_response("Metadata", client_id="operator"),
+        pabal.Admin(other.bootstrap_servers, client_id="operator") as admin,
+    ):
+        assert admin.describe_configs("topic", "orders")["cleanup.policy"].value == "delete"
