@@ -77,7 +77,8 @@ std::vector<BrokerId> Sessions::elapsed(const metadata::ClusterImage& image, Ins
     std::vector<BrokerId> ended;
     for (auto session = sessions_.begin(); session != sessions_.end();) {
         const metadata::BrokerImage* broker = image.broker(session->first);
-        const bool may_be_kafka = broker && metadata::may_be_kafka(*broker);
+        const bool may_be_kafka =
+            !session->second.is_pabal && broker && metadata::may_be_kafka(*broker);
         if (now - session->second.last_spoke <= (may_be_kafka ? kafka_timeout_ : timeout_)) {
             ++session;
             continue;

@@ -32,6 +32,8 @@ public:
     void begin(const metadata::ClusterImage& image, Instant now);
     // Records a registration or heartbeat. `metadata_offset` is the broker's last applied offset.
     void spoke(BrokerId broker, BrokerEpoch epoch, Offset metadata_offset, Instant now);
+    // Records that its last heartbeat had pabal's own fields. Nothing else tells 0.3 from Kafka.
+    void spoke_as_pabal(BrokerId broker) { sessions_.at(broker).is_pabal = true; }
     // Records that the broker's heartbeat connection was closed: it may be dead.
     void connection_lost(BrokerId broker, BrokerEpoch epoch);
     void fenced(BrokerId broker);
@@ -62,6 +64,7 @@ private:
         Offset metadata_offset{-1};
         bool connected = true;
         std::optional<Offset> shutdown_offset;
+        bool is_pabal = false;
     };
     Duration timeout_;
     Duration kafka_timeout_;

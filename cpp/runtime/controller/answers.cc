@@ -473,6 +473,7 @@ io::Task<wire::BrokerHeartbeatResponse> Controller::answer(wire::BrokerHeartbeat
     if (known && known->epoch == request.broker_epoch) {
         state_->sessions.spoke(id, request.broker_epoch, request.current_metadata_offset,
                                ports_.clock.now());
+        if (request.reports_waits) state_->sessions.spoke_as_pabal(id);
         arm_tick();
         if (options_.time) options_.time->heard(request, state_->head);
         auto outcome = plan(state_->head);

@@ -8,8 +8,11 @@
 namespace pabal::controller {
 namespace {
 
+// By what a broker shows that it is pabal.
+enum class Sign : std::uint8_t { none, feature, heartbeat };
+
 // Returns after how many whole seconds a new controller ends the session of a silent broker.
-std::int64_t session_seconds(bool is_pabal, std::map<std::string, std::string> settings = {}) {
+std::int64_t session_seconds(Sign sign, std::map<std::string, std::string> settings = {}) {
     settings.insert({{"node.id", "0"},
                      {"process.roles", "controller"},
                      {"listeners", "CONTROLLER://:0"},
@@ -17,24 +20,27 @@ std::int64_t session_seconds(bool is_pabal, std::map<std::string, std::string> s
     wire::RegisterBrokerRecord broker;
     broker.broker_id = BrokerId(1);
     broker.fenced = false;
-    if (is_pabal) broker.features.push_back({std::string(metadata::pabal_feature.name), 0, 1});
+    if (sign == Sign::feature)
+        broker.features.push_back({std::string(metadata::pabal_feature.name), 0, 1});
     metadata::ClusterImage image;
     EXPECT_TRUE(image.replay(broker, nullptr).ok());
     Sessions sessions(*metadata::BrokerConfig::parse(settings));
     Instant now;
     sessions.begin(image, now);
+    if (sign == Sign::heartbeat) sessions.spoke_as_pabal(broker.broker_id);
     while (sessions.elapsed(image, now).empty()) now = now + Sessions::tick;
     return (now - Instant()).to_milliseconds() / 1000;
 }
 
 TEST(BrokerSessions, a_broker_of_kafka_gets_the_default_of_kafka) {
-    EXPECT_EQ(session_seconds(true), 3);
-    EXPECT_EQ(session_seconds(false), 9);
+    EXPECT_EQ(session_seconds(Sign::feature), 3);
+    EXPECT_EQ(session_seconds(Sign::heartbeat), 3);
+    EXPECT_EQ(session_seconds(Sign::none), 9);
 }
 
 TEST(BrokerSessions, a_timeout_that_is_set_holds_for_all) {
-    EXPECT_EQ(session_seconds(true, {{"broker.session.timeout.ms", "5000"}}), 5);
-    EXPECT_EQ(session_seconds(false, {{"broker.session.timeout.ms", "5000"}}), 5);
+    EXPECT_EQ(session_seconds(Sign::feature, {{"broker.session.timeout.ms", "5000"}}), 5);
+    EXPECT_EQ(session_seconds(Sign::none, {{"broker.session.timeout.ms", "5000"}}), 5);
 }
 
 }  // namespace
