@@ -143,10 +143,10 @@ Status refuse_foreign_data(io::Disk& disk, const metadata::BrokerConfig& config)
     MetadataOutline outline;
     static_cast<void>(outline.read(disk, folder));  // What could be read is judged.
     Status known = outline.later_version();
-    if (known.ok() && runtime::QuorumFiles(&disk, folder).is_from_kafka())
-        known = check_takeover(outline.image(), config.node_id());
+    const bool takes_over = runtime::QuorumFiles(&disk, folder).is_from_kafka();
+    if (known.ok() && takes_over) known = check_takeover(outline.image(), config.node_id());
     if (!known.ok()) return Error{known.error().code, folder + ": " + known.error().message};
-    if (outline.is_migrating() && config.is_controller()) {
+    if (takes_over && outline.is_migrating() && config.is_controller()) {
         return Error{ErrorCode::invalid_config,
                      folder +
                          " belongs to a cluster that is migrating from ZooKeeper: finish the "

@@ -123,6 +123,20 @@ def test_what_is_not_understood_is_refused_before_a_byte_is_written(server, reco
     assert contents(folder(server)) == before
 
 
+@pytest.mark.parametrize(
+    "record", [frame(21, b"\1"), feature("vendor.version", 1)], ids=["migration", "feature"]
+)
+def test_what_pabal_has_run_on_without_harm_still_starts(server, record):
+    server.stop()
+    state = folder(server) / "__cluster_metadata-0" / "quorum-state"
+    written_by_pabal = state.read_text()
+    store(server, record)
+    state.write_text(written_by_pabal)
+    start(server)
+    with pabal.Admin(server.address) as admin:
+        assert admin.list_topics() == ["orders"]
+
+
 def test_what_was_taken_back_is_no_obstacle(server):
     store(
         server, tiered(), feature("share.version", 9), tiered("false"), feature("share.version", 2)
