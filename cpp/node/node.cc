@@ -47,6 +47,15 @@ Duration handover_time(const metadata::ClusterImage& image) {
     return Duration::seconds(5);
 }
 
+// A stall is a delay that no test outlasts.
+bool stalls_disk(const std::vector<broker::Fault>& faults, BrokerId node) {
+    return std::ranges::any_of(faults, [node](const broker::Fault& fault) {
+        return fault.effect == broker::FaultEffect::delay_disk &&
+               fault.delay >= Duration::seconds(3600) &&
+               (fault.broker < 0 || fault.broker == node.value());
+    });
+}
+
 struct Bound {
     metadata::ListenerConfig config;
     std::unique_ptr<io::Listener> listener;
@@ -402,7 +411,8 @@ void Node::Parts::make_broker(runtime::ControllerOptions controller_options,
         [this](const std::vector<BrokerId>& successors) {
             first->siblings.notify_each(
                 [successors](BrokerShard* each) { each->set_successors(successors); });
-        });
+        },
+        [this] { return first->faults && stalls_disk(first->faults->faults(), config.node_id()); });
     runtime::BrokerLifecycle::Options broker_options;
     broker_options.health = health.get();
     broker_options.cluster_id = directories.cluster_id;

@@ -20,12 +20,14 @@ constexpr Duration hung_after = Duration::seconds(30);
 
 BrokerHealth::BrokerHealth(Partitions* partitions, Peers* peers, const ControllerLink* link,
                            const metadata::BrokerConfig* config, const Logger* log,
-                           SuccessorsChanged successors_changed)
+                           SuccessorsChanged successors_changed,
+                           std::function<bool()> is_disk_stalled)
     : clock_(&partitions->clock()),
       link_(link),
       config_(config),
       log_(log),
       successors_changed_(std::move(successors_changed)),
+      is_disk_stalled_(std::move(is_disk_stalled)),
       waits_(partitions, peers, config),
       stopped_(!config->boolean("pabal.shortcuts.enable")),
       current_at_(clock_->now()) {}
@@ -91,9 +93,10 @@ void BrokerHealth::fill(wire::BrokerHeartbeatRequest* heartbeat) const {
     for (const CommitWaits::Part* part : waits_.parts()) {
         const Duration longest = part->stall.longest_wait();
         if (longest < shortest_reported_wait) continue;
+        const bool is_only_trial =
+            part->is_only_trial && !link_->is_committing() && !is_disk_stalled_();
         heartbeat->waits.push_back({part->name, part->broker, longest.to_milliseconds(),
-                                    part->stall.is_stalled(),
-                                    part->is_only_trial && !link_->is_committing()});
+                                    part->stall.is_stalled(), is_only_trial});
     }
 }
 

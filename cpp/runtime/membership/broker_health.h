@@ -25,10 +25,11 @@ public:
     using SickBroker = wire::BrokerHeartbeatResponse::SickBroker;
     using SuccessorsChanged = std::function<void(const std::vector<BrokerId>&)>;
 
-    // All arguments outlive this object.
+    // All arguments outlive this object. `is_disk_stalled` tells whether a test has stalled the
+    // disk, which is then known not to be merely slow.
     BrokerHealth(Partitions* partitions, Peers* peers, const ControllerLink* link,
                  const metadata::BrokerConfig* config, const Logger* log,
-                 SuccessorsChanged successors_changed);
+                 SuccessorsChanged successors_changed, std::function<bool()> is_disk_stalled);
 
     // To be called when the broker serves, and then with each new image. The only broker of a
     // cluster is checked only if it has probes that could show the result.
@@ -68,6 +69,7 @@ private:
     const metadata::BrokerConfig* config_;
     const Logger* log_;
     SuccessorsChanged successors_changed_;
+    std::function<bool()> is_disk_stalled_;
     CommitWaits waits_;
     io::TimerId timer_ = 0;
     bool stopped_ = false;
