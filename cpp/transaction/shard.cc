@@ -9,6 +9,9 @@
 namespace pabal::transaction {
 namespace {
 
+// Kafka marks a two-phase commit by this timeout. Only its producer may end it (KIP-939).
+constexpr std::int32_t two_phase_timeout_ms = INT32_MAX;
+
 constexpr int first_end_version_with_bump = 5;
 constexpr Duration overdue_pause = Duration::milliseconds(100);
 
@@ -61,8 +64,7 @@ void Shard::set(const std::string& transactional_id, Transaction next, Moment mo
     Entry& entry = transactions_[transactional_id];
     entry.transaction = std::move(next);
     Instant due = Instant::never();
-    // Kafka marks a two-phase commit by this timeout. Only its producer may end it (KIP-939).
-    const bool times_out = entry.transaction.timeout_ms != INT32_MAX;
+    const bool times_out = entry.transaction.timeout_ms != two_phase_timeout_ms;
     if (entry.transaction.state == State::ongoing && times_out) {
         const std::int64_t ends = entry.transaction.start_timestamp + entry.transaction.timeout_ms;
         // The clock of the previous coordinator may have been far ahead.
@@ -228,7 +230,7 @@ wire::InitProducerIdResponse Shard::init_producer_id(const wire::InitProducerIdR
         next.producer_epoch = ProducerEpoch(0);
     }
     next.state = State::empty;
-    next.timeout_ms = request.transaction_timeout_ms;
+    next.timeout_ms = std::min(request.transaction_timeout_ms, two_phase_timeout_ms - 1);
     next.partitions.clear();
     next.start_timestamp = -1;
     response.producer_id = next.producer_id;
