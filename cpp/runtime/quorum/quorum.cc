@@ -362,6 +362,11 @@ Status Quorum::start() {
     next_incomplete_warning_ = ports_.clock.now() + options_.settings.fetch_timeout;
     auto begun = machine_.start(found_on_disk(), std::move(voters), now());
     if (!begun.ok()) return Error{begun.error().code, directory_ + ": " + begun.error().message};
+    if (options_.log && options_.votes && machine_.voters().empty() && log_end_offset() > Offset(0))
+        options_.log->warning(
+            "this controller knows no voters, so it cannot help to elect a leader: set "
+            "controller.quorum.voters. controller.quorum.bootstrap.servers can replace that "
+            "setting only after the feature kraft.version was raised to 1");
     if (!carry_out())
         return Error{ErrorCode::kafka_storage_error,
                      directory_ + ": the first record of a new epoch cannot be written"};
