@@ -63,7 +63,11 @@ def run(options: Options) -> None:
     group_count = max((options.records or 100_000) // PARTITIONS, 1)
     address = f"127.0.0.1:{free_ports(1)[0]}"
     report = Report(f"A scrape of {group_count:,} groups every {INTERVAL_SECONDS} s")
-    settings = {"pabal.metrics.listener": address, "offsets.topic.replication.factor": "1"}
+    settings = {
+        "pabal.metrics.listener": address,
+        "pabal.metrics.max.group.offsets": "200000",
+        "offsets.topic.replication.factor": "1",
+    }
     with running(1, settings) as (server,):
         with pabal.Admin(server.address) as admin:
             admin.create_topic("orders", partitions=PARTITIONS)

@@ -223,6 +223,7 @@ groups:
           summary: "Link {{ $labels.link }} cannot copy everything"
           description: "pabal link describe says why, and the way out."
 
+  # These rules need pabal.metrics.max.group.offsets on every broker.
   # Each rule of this group uses the results of those before it.
   - name: pabal-consumer-lag
     rules:

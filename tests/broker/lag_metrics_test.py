@@ -8,6 +8,7 @@ import pytest
 
 import pabal
 
+WITH_LAG = {"pabal.metrics.max.group.offsets": 1000}
 EVICTING = {"pabal.coordinator.cache.bytes": 0, "offsets.topic.num.partitions": 3}
 
 
@@ -31,7 +32,7 @@ def record_end(cluster):
 @pytest.mark.parametrize("config", [{}, EVICTING | {"pabal.shards": 2}], ids=["cached", "evicted"])
 def test_committed_offsets_follow_a_random_history(config):
     chance, expected = random.Random(1), {}
-    with pabal.Cluster(config=config) as cluster, cluster.admin() as admin:
+    with pabal.Cluster(config=WITH_LAG | config) as cluster, cluster.admin() as admin:
         for topic in "ab":
             cluster.create_topic(topic, 3)
         for step in range(1, 61):
@@ -55,7 +56,10 @@ def test_committed_offsets_follow_a_random_history(config):
 @pytest.mark.parametrize("seed", range(2))
 def test_the_end_is_that_of_the_last_record_that_a_consumer_gets(seed):
     chance, expected = random.Random(seed), 0
-    with pabal.Cluster() as cluster, cluster.producer(transactional_id="till") as till:
+    with (
+        pabal.Cluster(config=WITH_LAG) as cluster,
+        cluster.producer(transactional_id="till") as till,
+    ):
         cluster.create_topic("orders", config={"segment.bytes": 1 << 20})
         for step in range(1, 31):
             till.begin_transaction()
@@ -74,7 +78,7 @@ def test_the_end_is_that_of_the_last_record_that_a_consumer_gets(seed):
 
 
 def test_deleted_records_and_topics_go():
-    with pabal.Cluster() as cluster, cluster.admin() as admin:
+    with pabal.Cluster(config=WITH_LAG) as cluster, cluster.admin() as admin:
         cluster.create_topic("orders").write(["tea"] * 3)
         assert record_end(cluster) == 3
         admin.delete_records({("orders", 0): 3})
@@ -85,7 +89,7 @@ def test_deleted_records_and_topics_go():
 
 
 def test_a_group_with_members_and_an_odd_name_outlasts_its_coordinator():
-    with pabal.Cluster(3) as cluster:
+    with pabal.Cluster(3, config=WITH_LAG) as cluster:
         cluster.create_topic("orders").write(["tea"])
         with cluster.consumer("orders", group_id='a"\\\n', auto_offset_reset="earliest") as member:
             assert member.poll(timeout=60)
@@ -112,7 +116,7 @@ def test_whole_groups_are_left_out_beyond_the_limit(config):
         cluster.wait_until(lambda: shown() == (4, 0))
 
 
-def test_a_limit_of_zero_turns_them_off():
-    with pabal.Cluster(config={"pabal.metrics.max.group.offsets": 0}) as cluster:
+def test_they_are_off_by_default():
+    with pabal.Cluster() as cluster:
         cluster.create_topic("orders")
         assert not re.search("consumergroup|topic_partition", cluster.broker(0).metrics())

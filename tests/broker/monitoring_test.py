@@ -26,7 +26,7 @@ def served() -> str:
     """What Prometheus reads from a broker that has refused a request, throttled a client,
     delivered a job and copied a topic."""
     address = f"127.0.0.1:{free_ports(1)[0]}"
-    config = {"pabal.metrics.listener": address}
+    config = {"pabal.metrics.listener": address, "pabal.metrics.max.group.offsets": 1000}
     with pabal.Cluster(config=config, security=pabal.Security(users=["ann"])) as cluster:
         cluster.allow("ann", "produce", topic="orders")
         cluster.set_quota("ann", producer_byte_rate=1)

@@ -72,7 +72,8 @@ def test_only_a_group_that_has_lag_and_does_not_advance_is_stuck(tmp_path, serie
 
 
 def test_an_idle_group_on_a_transactional_topic_is_not_stuck(tmp_path):
-    with pabal.Cluster() as cluster, cluster.producer(transactional_id="till") as till:
+    config = {"pabal.metrics.max.group.offsets": 1000}
+    with pabal.Cluster(config=config) as cluster, cluster.producer(transactional_id="till") as till:
         cluster.create_topic("orders")
         for end in (till.commit_transaction, till.abort_transaction, till.flush):
             till.begin_transaction()

@@ -95,6 +95,8 @@ spec:
               value: PLAINTEXT://$(POD).$(DOMAIN):9092,CONTROLLER://$(POD).$(DOMAIN):9093
             - name: KAFKA_PABAL_METRICS_LISTENER
               value: 0.0.0.0:9644
+            - name: KAFKA_PABAL_METRICS_MAX_GROUP_OFFSETS  # Turns the metrics of consumer lag on.
+              value: "200000"
             - name: KAFKA_LOG_DIRS
               value: /var/lib/kafka/data
             - name: KAFKA_DEFAULT_REPLICATION_FACTOR
