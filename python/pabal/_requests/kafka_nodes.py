@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from contextlib import suppress
 
 from pabal import errors
@@ -10,7 +11,7 @@ from pabal._requests.client import Client
 from pabal._requests.sending import Api, send
 from pabal._requests.topics import setting
 
-__all__ = ["PABAL_SETTING", "lacking_group_setting", "why_mixed"]
+__all__ = ["PABAL_SETTING", "lacking_group_setting", "why_mixed", "why_mixed_given"]
 
 PABAL_SETTING = "pabal.shards"  # Kafka shows no value for it, even if its file has one.
 
@@ -20,14 +21,20 @@ _VALIDATE = Api("CreateTopics", "validating topics", "2.4", "CREATE", lowest_ver
 
 def why_mixed(client: Client, feature: str) -> str | None:
     """Return a refusal of ``feature`` if a running broker or the active controller is Kafka."""
+    brokers = list(map(str, cluster.running_brokers(client)))
+    impatient = client.without_retries(_ANSWER_SECONDS)
+    found = configs.values(impatient, "broker", brokers, [PABAL_SETTING]).found
+    return why_mixed_given(impatient, feature, {broker: found.get(broker) for broker in brokers})
+
+
+def why_mixed_given(client: Client, feature: str, answers: Mapping[str, object]) -> str | None:
+    """Like `why_mixed`, given what each running broker shows of a setting that Kafka lacks."""
     # Invariant: kafka-is-an-older-pabal.
-    brokers = cluster.running_brokers(client)
     client = client.without_retries(_ANSWER_SECONDS)
-    found = configs.values(client, "broker", list(map(str, brokers)), [PABAL_SETTING]).found
-    nodes = [f"broker {broker}" for broker in brokers if found.get(str(broker)) == {}]
+    nodes = [f"broker {broker}" for broker, settings in answers.items() if settings == {}]
     with suppress(errors.KafkaError):
         active = quorum.describe(client).leader
-        if active not in brokers and _is_controller_kafka(client):
+        if str(active) not in answers and _is_controller_kafka(client):
             nodes.append(f"controller {active}")
     if not nodes:
         return None

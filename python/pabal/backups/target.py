@@ -11,7 +11,7 @@ from pabal._base.notices import warn
 from pabal._base.real_time import since_1970
 from pabal._requests import Client, configs, group_offsets, transactions
 from pabal._requests.configs import RESTORE_LINK
-from pabal._requests.kafka_nodes import why_mixed
+from pabal._requests.kafka_nodes import why_mixed_given
 from pabal._requests.results import Message
 from pabal.backups.manifest import Manifest, Position, SavedGroup, SavedTopic
 from pabal.backups.reports import BackupError, names_of
@@ -53,7 +53,7 @@ class Target:
         statuses = configs.values(self._client, "broker", ids, [configs.LINK_STATUS]).all()
         if not any(statuses.values()):
             raise BackupError("only pabal's brokers can restore records with their offsets")
-        if refusal := why_mixed(self._client, "a restore"):
+        if refusal := why_mixed_given(self._client, "a restore", statuses):
             raise BackupError(refusal)
         if taken := self._manifest.topics.keys() & existing:
             found = configs.values(self._client, "topic", taken, [_LINK, _STATE]).found
