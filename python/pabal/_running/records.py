@@ -203,7 +203,7 @@ class RecordWork:
                 item.count
                 for window in self.schedule.drop(partitions)
                 for item in window.items
-                if not item.size_bytes and item.offset not in (kept.get(window.partition) or ())
+                if item.is_handled and item.offset not in (kept.get(window.partition) or ())
             )
         if repeated_count:
             _log.warning(

@@ -16,6 +16,7 @@ class Item:
     """What one call gets: a record, or a `Batch` that begins with it."""
 
     tries = 0
+    is_handled = False  # Its last call has ended, and its records are freed.
     first_failed_at = math.inf
     is_singled_out = False  # It is one record of a batch that was split.
     has_timed_out = False  # Its last call has, and that has not counted as a try yet.
@@ -29,7 +30,7 @@ class Item:
         self.leader_epoch = record.leader_epoch
         self.count = 1
         self.number = number  # In the order of arrival, which a seek does not change.
-        self.size_bytes = size_bytes  # Zero once it is handled.
+        self.size_bytes = size_bytes
         self.taken_at = taken_at
         self.key: object = None  # None if it need not wait for any other record.
         self.next: Item | None = None  # The next record of its key.
@@ -38,7 +39,7 @@ class Item:
     def release(self) -> None:
         """Free the memory of a handled item, which may stay behind an unfinished one."""
         self.window.size_bytes -= self.size_bytes
-        self.size_bytes = 0
+        self.is_handled = True
         del self.record
 
     def __str__(self) -> str:
