@@ -46,7 +46,7 @@ class Repository:
         self._is_folder = isinstance(store, LocalStore)
         self._timeout = timeout
         self._abandoned = Event()
-        self._line = Lock()
+        self._retry_lock = Lock()  # Held while a transfer that has timed out is repeated.
         self._window = Window(timeout / 8)  # Half the time that a first attempt gets.
         self._outages: dict[str, list[str]] = {"read": [], "write": []}
 
@@ -186,11 +186,11 @@ class Repository:
     def _request(self, request: Callable[[Store], T], size_bytes: int = 0, kind: str = "read") -> T:
         """Repeat a request while its failure may pass, as a client does with brokers.
 
-        Transfers that time out are repeated one at a time, since the line may have become slow.
+        Transfers that time out are repeated one at a time, since the network may have become slow.
         If one meets an outage, the waiting ones of its kind fail too, instead of each in turn.
         """
         outages = self._outages[kind] if size_bytes else []
-        known_count, has_line = len(outages), False
+        earlier_outage_count, has_lock = len(outages), False
         stretch, reason = max(size_bytes / _BYTES_PER_TIMEOUT, 1), "the run was interrupted"
         with ExitStack() as stack:
             if size_bytes and not self._is_folder:
@@ -199,7 +199,7 @@ class Repository:
             for failures in count(1):
                 if self._abandoned.wait(pause):
                     break
-                if len(outages) > known_count:
+                if len(outages) > earlier_outage_count:
                     reason = outages[-1]
                     break
                 began, limit = monotonic(), answer_seconds(self._timeout, deadline) * stretch
@@ -214,8 +214,8 @@ class Repository:
                 if pause >= time_until(deadline):
                     outages.append(reason)
                     break
-                if size_bytes and ended - began >= limit and not has_line:
-                    has_line = stack.enter_context(self._line)
+                if size_bytes and ended - began >= limit and not has_lock:
+                    has_lock = stack.enter_context(self._retry_lock)
                     deadline += monotonic() - ended
         if refusal := re.search(r"403 Forbidden(?:.*<Code>(\w+)</Code>)?", reason):
             reason = (

@@ -89,7 +89,11 @@ class Mover:
     def run(
         self, deadline: float, show: Callable[[Progress], object], impatient: Client | None = None
     ) -> None:
-        """Return when all have ended. After any exception, ``impatient`` cancels its own."""
+        """Return when all moves have ended.
+
+        After any exception, this run's moves are cancelled through ``impatient``, a client that
+        does not wait for brokers to restart.
+        """
         cleaner = self._admin
         is_heir = self._throttles.take_over()
         if is_heir:

@@ -109,8 +109,9 @@ class ConnectedCluster(BaseCluster):
         self._backend.exit_stack(ends_block=True).__exit__(kind, error, traceback)
 
     def __repr__(self) -> str:
-        state = " read-only" * self._backend.is_read_only + " closed" * self.is_closed
-        return f"<pabal.Cluster connected to {self.bootstrap_servers}{state}>"
+        mode = " read-only" if self._backend.is_read_only else ""
+        state = " closed" if self.is_closed else ""
+        return f"<pabal.Cluster connected to {self.bootstrap_servers}{mode}{state}>"
 
     def _repr_html_(self) -> str:
         return connected_html(self._backend)

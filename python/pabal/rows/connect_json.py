@@ -47,6 +47,7 @@ _INFINITIES: dict[int | None, list[tuple[object, object]]] = {
         ("+294247-01-10T04:00:25.2Z", "-290308-12-21T19:59:27.6Z"),
     ],
 }
+DEBEZIUM_FIELDS = frozenset({"after", "source", "op"})  # These identify its envelope.
 UNAVAILABLE = "__debezium_unavailable_value"  # Stands for a large value that has not changed.
 UNAVAILABLE_NUMBERS = list(UNAVAILABLE.encode())  # The same for an array of integers or times.
 # The encodings that the core reads; see cpp/columns/envelope_reader.h.
@@ -83,7 +84,7 @@ def fields_of(schema: Schema) -> dict[str, Schema]:
 def row_schema(schema: Schema) -> Schema:
     """Return the schema of the row in Debezium's envelope, and any other as it is."""
     fields = fields_of(schema)
-    return fields["after"] if fields.keys() >= {"after", "source", "op"} else schema
+    return fields["after"] if fields.keys() >= DEBEZIUM_FIELDS else schema
 
 
 def field_types(schema: Schema, reads_iso: bool = False) -> dict[str, str]:

@@ -16,6 +16,7 @@ from pabal.rows import changes
 from pabal.rows.changes import OPERATIONS, Change, Row
 from pabal.rows.connect_json import UNAVAILABLE as UNAVAILABLE
 from pabal.rows.connect_json import (
+    DEBEZIUM_FIELDS,
     UNAVAILABLE_NUMBERS,
     Schema,
     field_types,
@@ -172,7 +173,7 @@ def is_debezium(document: object) -> bool:
 def is_envelope(fields: Iterable[str]) -> bool:
     """Return whether these names include those of JsonConverter's or of Debezium's envelope."""
     names = set(fields)
-    return names >= {"schema", "payload"} or names >= {"after", "source", "op"}
+    return names >= {"schema", "payload"} or names >= DEBEZIUM_FIELDS
 
 
 def is_from_connect(document: Any, headers: Iterable[tuple[str, bytes | None]]) -> bool:

@@ -144,7 +144,10 @@ class Unwrapper:
 
 
 class _Planner:
-    """Unless ``is_strict``, it leaves the errors of the registry to whatever decodes the values."""
+    """Tells the core how to unwrap the records of each schema.
+
+    Unless ``is_strict``, an error of the registry is raised only when the values are decoded.
+    """
 
     def __init__(self, translator: Translator, *, is_strict: bool, is_requested: bool) -> None:
         self._is_requested = is_requested
@@ -216,7 +219,7 @@ def _plan_for(schema: Schema, part: Part, headers: Headers) -> _Plan:
 
 
 def _is_certain(record: Record, document: object) -> bool:
-    """Return whether a record is a change without doubt, and log a doubt."""
+    """Return whether a record is certainly a change; log it if it only looks like one."""
     is_certain = is_from_connect(document, record.headers)
     if not is_certain and _looks_like_change(document):
         log_once(

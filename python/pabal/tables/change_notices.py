@@ -13,7 +13,7 @@ from pabal.rows.registry_formats import framed
 
 
 def log_envelopes(topic: str, columns: Iterable[str]) -> None:
-    """For a frame that was read without the option ``unwrap``."""
+    """Point to ``unwrap=True`` if a frame has the columns of an envelope."""
     if is_envelope(columns):
         log_once(
             f"the records of {topic} are in envelopes of Debezium or JsonConverter: unwrap=True "
@@ -31,7 +31,7 @@ def log_hidden_deletes(topic: str, fields: Container[str]) -> None:
 
 
 def log_limits(record: Record, *, lacks_deletes: bool) -> None:
-    """For an unwrapped record that has a row."""
+    """Say if an unwrapped record suggests that types or deletes are missing."""
     headers = dict(record.headers)
     if COLUMNS not in headers and not framed(record, "value"):
         log_once(
@@ -46,7 +46,7 @@ def log_limits(record: Record, *, lacks_deletes: bool) -> None:
 
 
 def log_unchanged(topic: str, headers: Headers, columns: Container[str]) -> None:
-    """For the distinct headers of records that become a frame without ``latest``."""
+    """Point to ``latest=True`` if these headers show that updates left a column out."""
     for header, value in headers:
         with suppress(ValueError):  # Other producers have headers of this name too.
             for name in names_in({header: value}, UNCHANGED):

@@ -253,7 +253,9 @@ class Scan:
             return
         self._unchanged = UnchangedValues(histories, partial(self._pass, Sieve()), decoder.registry)
         used = None if self.columns is None or callable(self.where) else self.columns | self.fields
-        self._warn(*self._unchanged.notes(None if used and used & {"payload", "after"} else used))
+        if used and used & {"payload", "after"}:
+            used = None  # These fields of an envelope contain all columns.
+        self._warn(*self._unchanged.notes(used))
 
     def _pass(
         self,

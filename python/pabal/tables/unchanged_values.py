@@ -97,7 +97,9 @@ class _Version:
         self._prefix, self._avro = b"", None
         if frame := framed(record, "value"):
             schema_id, data, id_bytes = frame
-            self._prefix, value = data[:id_bytes] if data == value else b"", data[id_bytes:]
+            if data == value:  # Otherwise the schema's id is in a header.
+                self._prefix = data[:id_bytes]
+            value = data[id_bytes:]
             if translator.unless_avro(record.value or b"", record.headers, "value") is None:
                 reading = translator.avro.reading_of(schema_id)
                 self._avro = reading.payload_schema or reading.schema
@@ -110,7 +112,9 @@ class _Version:
         self._format = bool(self._avro), change.had_schema
 
     def complete_from(self, earlier: _Version) -> None:
-        for name in self.missing.copy() if earlier._format == self._format else ():
+        if earlier._format != self._format:
+            return
+        for name in self.missing.copy():
             stored = field_name(name) if self._avro and name not in self._row else name
             is_known = stored in earlier._row and name not in earlier.missing
             if is_known and earlier._types.get(name) == self._types.get(name):

@@ -45,13 +45,18 @@ class Query(NamedTuple):
     def fields(self) -> list[str]:
         """Return the columns that were chosen, or else the fields that the filter reads."""
         chosen = [name for one in self.columns.split(",") if (name := one.strip())]
+        filtered = self.filtered_fields()
+        return chosen or filtered
+
+    def filtered_fields(self) -> list[str]:
+        """Return the fields that the filter reads."""
         paths = paths_in(parse(self.condition)) if self.condition else []
-        return chosen or list(map(".".join, paths))
+        return list(map(".".join, paths))
 
     @property
     def unwraps(self) -> bool:
         """Whether it shows the rows of change records: unless it names a part of their envelope."""
-        named = [*self.fields(), *self._replace(columns="").fields()]
+        named = [*self.fields(), *self.filtered_fields()]
         return not (self.format or any(map(_OF_ENVELOPE.fullmatch, named)))
 
     def options(self) -> dict[str, Any]:

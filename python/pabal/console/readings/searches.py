@@ -154,7 +154,7 @@ def _search(
     running = Search(
         topic=query.topic,
         where=query.condition,
-        unwrap=query.unwraps and bool(query._replace(columns="").fields()),
+        unwrap=query.unwraps and bool(query.filtered_fields()),
         limit=None if is_live else PAGE_COUNT,
         max_bytes=None if is_live else _PAGE_BYTES,
         registry=source.registry,
@@ -204,12 +204,12 @@ def _search(
 
 def unwrapped(record: Record, unwrapper: Unwrapper | None, decoder: RecordDecoder | None) -> Record:
     """Return the change record for an envelope, and otherwise the record itself."""
-    if record.value == b"null":  # It may be a text.
+    if unwrapper is None or record.value == b"null":  # That may be a text instead of a delete.
         return record
     with suppress(ValueError, OSError, RegistryError):  # The view of the record tells the problem.
-        if unwrapper and decoder:
+        if decoder:
             decoder.decode(record, "value")  # It asks a registry that is down only once.
-        return unwrapper.record(record) if unwrapper else record
+        return unwrapper.record(record)
     return record
 
 
@@ -227,6 +227,5 @@ def _row(
     with_others = not query.columns and query.format not in ("text", "json", "hex")
     fields = fields_of(value, wanted, with_others=with_others)
     lines = key.line(120), value.line(240, null=null)
-    return Row(
-        record, *lines, fields, value.problem, shown.value != record.value, value.data is None
-    )
+    is_unwrapped, is_delete = shown.value != record.value, value.data is None
+    return Row(record, *lines, fields, value.problem, is_unwrapped, is_delete)
