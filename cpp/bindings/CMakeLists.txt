@@ -1,6 +1,7 @@
 find_package(Python3 3.10 REQUIRED COMPONENTS Interpreter Development.Module)
 set(PYBIND11_FINDPYTHON ON)
 find_package(pybind11 2.13 CONFIG REQUIRED)
+include(PabalRuntime)
 
 # pabal_extension(TARGET HEADERS SUFFIX COMPONENT): the extension module for the Python with these
 # headers and this suffix of module files.
@@ -26,6 +27,7 @@ function(pabal_extension target headers suffix component)
 endfunction()
 
 pabal_extension(_core "${Python3_INCLUDE_DIRS}" ${PYTHON_MODULE_EXTENSION} python)
+pabal_prefer_newer_libstdcxx(_core ${Python3_STDLIB}/../..)
 if(PABAL_SHARED)
     pabal_link_map(_core)
     # Loads the extension, which fails if it uses a symbol that libpabal.so does not export
