@@ -16,7 +16,7 @@ TABLES = (
     *("start", "data_path", "replication", "latency", "durability", "partitions"),
     *("many_leaders", "failover", "groups", "group_scale", "clients", "simulator"),
     *("security", "lake", "change_capture", "verify", "faults", "waits", "balancing"),
-    *("services", "roll", "replacing"),
+    *("services", "roll", "replacing", "single_records"),
 )
 # Modules with a function run(options) that prints a table.
 TABLES_WITH_OPTIONS = {
@@ -89,8 +89,9 @@ def parse_arguments() -> argparse.Namespace:
         "--records",
         type=int,
         metavar="N",
-        help="offsets in offsets, partitions in large_image, or each input of summary, streams, "
-        "links, queues, quiet, failing_jobs, search, advice, csv_files, reading and tables",
+        help="offsets in offsets, partitions in large_image, cycles in soak, or each input of "
+        "summary, streams, links, queues, quiet, failing_jobs, search, advice, csv_files, reading "
+        "and tables",
     )
     add = parser.add_argument_group("options of streams --cell keys").add_argument
     add("--jobs", nargs="+", choices=JOBS, default=JOBS, help="the jobs of pabal (default all)")

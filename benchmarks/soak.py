@@ -1,17 +1,19 @@
-"""Memory and latency over time, at a fixed rate while retention deletes segments."""
+"""Costs over time: at a fixed rate while retention deletes segments, and under churn."""
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 
+from benchmarks import churn, clusters
 from benchmarks.load import Clients, Figures, loading, medians
 from benchmarks.matrix import is_worse, warm_up
 from benchmarks.options import Options
 from benchmarks.plots import timelines
 from benchmarks.report import number, progress, ratio, table
-from benchmarks.servers import resident_bytes
+from benchmarks.servers import cpu_seconds, resident_bytes
 from benchmarks.targets import Brokers, started
 from benchmarks.workload import Workload
 
@@ -30,6 +32,7 @@ LISTED = {**PLOTTED, "p50": "p50 ms", "server_cores": "cores", "requests": "requ
 COSTS = ("memory", "p99", "p99.9", "p50", "server_cores")
 # A cost counts as flat up to this ratio of the last quarter to the second.
 FLAT_RATIO = 1.5
+CHURN_COSTS = {"memory": "resident MB", "descriptors": "descriptors", "cpu": "CPU ms per cycle"}
 
 
 def segment_bytes(log_dir: Path, topic: str) -> int:
@@ -54,6 +57,36 @@ def take_turn(broker: Brokers, clients: Clients, seconds: float) -> Figures:
 
 
 def measure(options: Options) -> Iterator[dict[str, list[Figures]]]:
+    """Yields the intervals of each broker at the fixed rate, and those of pabal under "churn"."""
+    results: dict[str, list[Figures]] = {}
+    if "churn" not in options.cells:
+        for results in measure_fixed_rate(options):
+            yield results
+    for points in measure_churn(options.records or (500 if options.short else 110_000)):
+        yield {**results, "churn": points}
+
+
+def measure_churn(cycle_count: int) -> Iterator[list[Figures]]:
+    """Yields the intervals so far. Each figure is the sum over three brokers."""
+    points: list[Figures] = []
+    with closing(clusters.Pabal(churn.CONFIG)) as cluster:
+        pids, last_count, last_cpu = cluster.pids, 0, 0.0
+        for count in churn.run_cycles(cluster.ports, cycle_count):
+            if count * INTERVAL_COUNT < (len(points) + 1) * cycle_count:
+                continue
+            cpu = sum(map(cpu_seconds, pids))
+            figures = {
+                "cycles": count,
+                "memory": sum(map(resident_bytes, pids)) / 1e6,
+                "descriptors": sum(len(os.listdir(f"/proc/{pid}/fd")) for pid in pids),
+                "cpu": 1000 * (cpu - last_cpu) / (count - last_count),
+            }
+            points.append(figures)
+            last_count, last_cpu = count, cpu
+            yield points
+
+
+def measure_fixed_rate(options: Options) -> Iterator[dict[str, list[Figures]]]:
     """Yields the intervals of each broker. The short form has no time to warm Kafka up."""
     minutes = options.soak_minutes or (0.5 if options.short else 30)
     count = max(4, min(INTERVAL_COUNT, round(minutes * 30)))
@@ -104,6 +137,31 @@ def rises(points: list[Figures]) -> Iterator[str]:
 def describe(results: dict[str, list[Figures]], folder: Path) -> Iterator[str]:
     """Yields the paragraphs of the page."""
     yield "## Soak"
+    if brokers := {name: points for name, points in results.items() if name != "churn"}:
+        yield from describe_fixed_rate(brokers, folder)
+    if "churn" in results:
+        yield from describe_churn(results["churn"])
+
+
+def describe_churn(points: list[Figures]) -> Iterator[str]:
+    """Yields the method, and a table with about ten rows."""
+    yield (
+        "Under churn, each cycle has a new topic, transactional id, client id and connections, and "
+        "a new classic, consumer or share group. All are deleted, or expire within about a minute. "
+        "A quarter of the topics have three replicas. Figures are sums over three pabal servers, "
+        "and medians of the intervals since the previous row."
+    )
+    size = max(1, len(points) // 10)
+    parts = [points[first : first + size] for first in range(0, len(points), size)]
+    rows = [
+        [number(part[-1]["cycles"]), *(number(medians(part)[key]) for key in CHURN_COSTS)]
+        for part in parts
+    ]
+    yield table(["cycles", *CHURN_COSTS.values()], rows)
+
+
+def describe_fixed_rate(results: dict[str, list[Figures]], folder: Path) -> Iterator[str]:
+    """Yields the method, the plots and the comparison of the brokers."""
     yield (
         f"For {results['pabal'][-1]['minute']:g} minutes, {WORKLOAD.producers} producers write "
         f"{RATE:,} batches of 16 KB per second to {WORKLOAD.partitions} partitions. A group reads "

@@ -255,6 +255,12 @@ def test_heartbeats_and_commits_are_measured() -> None:
     run_benchmarks("coordinators", "--runs", "1", "--records", "200")
 
 
+def test_the_brokers_accept_every_request_of_the_churn(tmp_path: Path) -> None:
+    folder = tmp_path / "figures"
+    run_benchmarks("soak", "--no-kafka", "--cell", "churn", "--records", "60", "--output", folder)
+    assert "\n| 60 | " in (tmp_path / "figures.md").read_text(encoding="utf-8")
+
+
 def test_the_soak_marks_figures_that_rise_or_are_behind_kafka(tmp_path: Path) -> None:
     def intervals(*tails: float) -> list[dict[str, float]]:
         same = dict.fromkeys(("memory", "disk", "p50", "p99", "server_cores", "requests"), 1.0)
