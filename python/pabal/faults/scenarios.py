@@ -320,7 +320,8 @@ class _Application:
         piling = [fault for fetches in inputs for fault in _piling(fetches)]
         if not piling or mishap.steps[0].action not in ("crash", "restart", "expel", "rebalance"):
             return mishap._replace(aim=aim)
-        if aim.request == "Fetch":  # The fetch that is held back counts, too.
+        # A consumer that fetches ahead sends its next request before it has begun with the batch.
+        if aim.request == "Fetch" and mishap.steps[0].method == "before":
             mishap = mishap._replace(steps=mishap.at(1), places=max(1, mishap.places - 1))
         return mishap._replace(aim=aim, piling=piling, best_place=mishap.best_place or 0)
 
