@@ -534,11 +534,11 @@ RARE = """
         (
             "is_lost and len(with_faults) % 4 == 1",
             "failed",
-            "*failed 4 of 13 runs*0 of 18 without*",
+            "*failed 5 of 17 runs*0 of 26 without*",
         ),
         ("len(runs) == 3", "passed", "*failed 1 of 8 runs with the faults, and 0 of 4 without*"),
         # This period lets all failures of the alternating runs meet the fault.
-        ("len(runs) % 4 == 3 and len(runs) < 24", "passed", "*faults, and [12] of * without*"),
+        ("len(runs) % 4 == 3 and len(runs) < 32", "passed", "*faults, and [12] of * without*"),
         ("len(runs) == 3 or 'NotEnoughReplicas' in faults", "failed", "*fails under*(round 2,*"),
     ],
 )
@@ -589,6 +589,14 @@ def test_a_failure_of_an_unclear_client_warns_until_the_advice_is_followed(run, 
     run(unclear(argument), only=only).stdout.fnmatch_lines(["The test fails under 1 fault*"])
     (line,) = pasted(result)
     run(unclear("rounds=0", first=line)).assert_outcomes(failed=1)
+
+
+def test_what_may_be_the_input_is_lost_only_in_the_advised_rounds(run):
+    only = gentle_and("UnknownServer", "times=1")
+    result = run(unclear(group="'cooks'"), only=only)
+    result.assert_outcomes(passed=1, warnings=0)
+    argument = re.search(r"role is unclear; (\S+) sets each", result.stdout.str())[1]
+    run(unclear(argument, group="'cooks'"), only=only).assert_outcomes(passed=1, warnings=1)
 
 
 def test_the_warning_ends_once_the_marker_names_the_application(run):

@@ -41,12 +41,15 @@ class Coverage:
             text += f"; only by delays: {delayed}"
         return f"The search disturbed: {text}."
 
-    def untried(self, tentative_rounds: int) -> Iterator[str]:
+    def untried(self, tentative: int, tentative_left: int) -> Iterator[str]:
         """Lines about the faults that have not fired. Each counts once for each of its requests."""
         mishaps = [mishap for mishap in self.mishaps if mishap.rank != "gentle"]
         plans = {tuple(mishap.at(place)) for mishap in mishaps for place in range(mishap.places)}
+        rounds = 1 + len(plans) + tentative  # The first is the gentle one.
+        if tentative_left:
+            faults = counted(tentative_left, "fault")
+            yield f"not tried: {faults} of clients whose role is unclear; rounds={rounds} sets each"
         if left := plans - self.tried - self.unreached - self.skipped:
-            rounds = 1 + len(plans) + tentative_rounds  # The first is the gentle one.
             yield f"not tried: {len(left)} of {len(plans)} faults; rounds={rounds} sets each"
             if kinds := _kinds(left) - _kinds(self.tried):
                 yield f"  never tried: {', '.join(sorted(kinds))}"
@@ -78,8 +81,8 @@ class Coverage:
         """How to declare that requests are the application's; empty if the marker cannot say so."""
         option, name = "disturb", sent.activity.name
         if sent.activity.kind == "reading":
-            if groups := groups_reading(name, self.traffic) - {"*"}:
-                name = min(groups)
+            if len(groups := groups_reading(name, self.traffic)) == 1 and "*" not in groups:
+                (name,) = groups
             elif sent.role == "unclear":
                 option = "spare"  # A topic stands for its writer, so this leaves the reader.
             else:

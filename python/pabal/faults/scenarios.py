@@ -26,6 +26,7 @@ __all__ = [
     "is_for_good",
     "is_gentle",
     "is_refusal",
+    "may_lose_input",
     "mishaps_of",
     "needs_batch",
     "omissions_of",
@@ -160,25 +161,27 @@ def tentative_mishaps(
 ) -> Iterator[Mishap]:
     """The best further mishaps that unclear readers, or writers, would get as the application."""
     known = [mishap.steps for mishap in mishaps_for(traffic)]
-    readers = [sent for sent in traffic if sent.is_unclear and sent.request != "Produce"]
-    # What a group with a fixed name reads is mostly the test's input, whose loss fails any test.
-    writers = [
-        sent
-        for sent in filter(_is_unclear_write, traffic)
-        if all(group.endswith("*") for group in groups_reading(sent.activity.name, traffic))
-    ]
-    for unclear in (readers, writers):
-        assumed = {replace(sent, role="application"): sent for sent in unclear}
+    writes = [sent for sent in traffic if sent.request == "Produce"]
+    outputs = [sent.activity.name for sent in writes if sent.role == "application"]
+    others = [sent for sent in traffic if sent not in writes and not any(map(sent.names, outputs))]
+    for side in (others, writes):
+        assumed = {replace(sent, role="application"): sent for sent in side if sent.is_unclear}
+        rest = [sent for sent in traffic if sent not in assumed.values()]
         further = [
-            mishap._replace(aim=assumed[mishap.aim], sweeps=False)
-            for mishap in mishaps_for(
-                [*assumed, *(sent for sent in traffic if sent not in unclear)]
-            )
+            mishap._replace(aim=assumed[mishap.aim])
+            for mishap in mishaps_for([*assumed, *rest])
             if mishap.aim in assumed and mishap.steps not in known
         ]
         yield from (mishap for mishap in further if mishap.rank == "telling")
-        if unclear is readers:  # Many clients notice a rebalance only during a long pause.
+        if side is others:  # Many clients notice a rebalance only during a long pause.
             yield from [mishap for mishap in further if mishap.rank == "slow"][:1]
+
+
+def may_lose_input(mishap: Mishap, traffic: Sequence[Traffic]) -> bool:
+    """Whether it drops what a group with a fixed name reads. That is mostly the test's input."""
+    fault = mishap.steps[-1]
+    groups = groups_reading(fault.option("topic"), traffic) if is_for_good(fault) else set()
+    return any(not group.endswith("*") for group in groups)
 
 
 def omissions_of(traffic: Sequence[Traffic], children: Children) -> Iterator[str]:
@@ -192,7 +195,7 @@ def omissions_of(traffic: Sequence[Traffic], children: Children) -> Iterator[str
         yield "two instances that share the input (give it two partitions, with records in both)"
     spans = map(_trickling_seconds, application.sending("Fetch"))
     if application.groups and max(spans, default=0) > _LONGEST_GAP_SECONDS:
-        yield "all input in one batch (it comes slowly, as on a busy machine; write it in one call)"
+        yield "all input in one batch (it took over a second to arrive, as on a busy machine)"
     if children.may_restart and children.die_of_sigterm:
         yield "a clean shutdown (the program does not handle SIGTERM, which therefore crashes it)"
 
@@ -429,8 +432,8 @@ class _Application:
         sizes = sorted(ends.values()) or [0]
         instances = len({fetch.process for fetch in fetches.requests})
         # Each partition keeps one record for the second instance, and one for afterwards.
-        count = max(1, min(sizes[-1] // 2, (sizes[0] - 2) * instances, _MOST_SHORT_FETCHES))
-        return range(count, 0, -1)[: 1 if instances == 1 else _ROUNDS_OF_CHANCE]
+        count = min(sizes[-1] // 2, (sizes[0] - 2) * instances, _MOST_SHORT_FETCHES)
+        return range(count, 1, -1)[: 1 if instances == 1 else _ROUNDS_OF_CHANCE]
 
     def _deployments(self, aim: Traffic) -> Iterator[Mishap]:
         before, restart = partial(aim.step, "before", from_records=True), step("restart")
@@ -449,7 +452,8 @@ class _Application:
         for second in [*leaving, staying] if self.children.are_services else leaving:
             if self.children.crashable or second.option("then") not in ("crash", "take_over"):
                 rank: Rank = "other" if second == add() and is_covered else "slow"
-                for count in self._halfway(aim) if second == add(then="stop") else [1]:
+                later = self._halfway(aim) if second == add(then="stop") else ()
+                for count in (1, *later):
                     steps = [singly.changed(times=count), before(skip=count, do=second)]
                     yield Mishap(rank, 1, [*setting, *steps])
         yield Mishap(self._if_shutting_down("telling"), 1, [before(skip=1, do=restart)])

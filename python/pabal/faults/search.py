@@ -10,7 +10,7 @@ from typing import Generic, TypeVar
 from pabal.faults.scenarios import Mishap
 from pabal.faults.steps import Step
 
-__all__ = ["Finding", "default_rounds", "needed_rounds", "plans", "search"]
+__all__ = ["Finding", "default_rounds", "plans", "search"]
 
 Failure = TypeVar("Failure")
 
@@ -27,14 +27,10 @@ class Finding(Generic[Failure]):
         self.failure = failure
 
 
-def needed_rounds(mishaps: Sequence[Mishap]) -> int:
-    """Enough rounds for each telling mishap and for the sweeps."""
-    return sum(mishap.places if mishap.sweeps else mishap.rank != "other" for mishap in mishaps)
-
-
 def default_rounds(mishaps: Sequence[Mishap]) -> int:
-    """The needed rounds, within limits."""
-    return min(max(needed_rounds(mishaps), _FEWEST_ROUNDS), _MOST_ROUNDS)
+    """Enough rounds for each telling mishap and for the sweeps, if the test is short."""
+    needed = sum(one.places if one.sweeps else one.rank != "other" for one in mishaps)
+    return min(max(needed, _FEWEST_ROUNDS), _MOST_ROUNDS)
 
 
 def plans(mishaps: Sequence[Mishap], seed: int | str) -> Iterator[list[Step]]:

@@ -87,10 +87,7 @@ class SecondInstance:
             for commit in ("OffsetCommit", "EndTxn") if then == "crash" else ():
                 self._set("hold", commit, second)
             if not self._wait(second, _STARTING_SECONDS, second.memberships):
-                if second.status() is None:
-                    self.obstacle = "it was too late, as it may be on a busy machine"
-                elif not self._supervisor.is_stopped:
-                    self.obstacle = "it ended; pass alone=True if the program cannot run twice"
+                self.obstacle = "it did not join the group in time; pass alone=True if it never can"
             elif then == "take_over":
                 self._supervisor.crash()
             elif works:

@@ -58,6 +58,10 @@ class Traffic:
     def _selection(self) -> dict[str, str | None]:
         return {"client_id": self.client_id, _SELECTED_BY[self.activity.kind]: self.activity.name}
 
+    def names(self, topic: str) -> bool:
+        """Whether any of these requests names a topic that a pattern selects."""
+        return any(is_selected(name, by=topic) for sent in self.requests for name in sent.topics)
+
     def step(self, method: str, *arguments: object, **options: object) -> Step:
         """A fault on these requests."""
         return step(method, self.request, *arguments, **self._selection, **options)
@@ -104,7 +108,7 @@ def groups_reading(topic: str, traffic: Iterable[Traffic]) -> set[str]:
         sent.activity.name
         for sent in traffic
         if sent.activity.kind == "the group" and sent.is_selectable and sent.role != "spared"
-        if any(is_selected(name, by=topic) for request in sent.requests for name in request.topics)
+        if sent.names(topic)
     }
 
 
