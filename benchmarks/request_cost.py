@@ -10,8 +10,9 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
-from benchmarks import request_counts
+from benchmarks import request_counts, request_instructions
 from benchmarks.load import Figures, loading, medians
 from benchmarks.options import Options
 from benchmarks.plots import stacks
@@ -108,15 +109,22 @@ def measure_times(options: Options) -> Table:
         }
 
 
-def measure(options: Options) -> Iterator[dict[str, Table]]:
+def measure(options: Options) -> Iterator[dict[str, Any]]:
     """Yields the counts, and the times unless ``--cell`` selects some of the counts."""
-    counts = request_counts.measure(options)
-    yield {"counts": counts, "times": {} if options.cells else measure_times(options)}
+    cells = options.select([*request_counts.LOADS, *request_instructions.ROWS])
+    yield {
+        "counts": request_counts.measure(options, cells),
+        "instructions": request_instructions.measure(options, cells),
+        "times": {} if options.cells else measure_times(options),
+    }
 
 
-def describe(results: dict[str, Table], folder: Path) -> Iterator[str]:
+def describe(results: dict[str, Any], folder: Path) -> Iterator[str]:
     """Yields the paragraphs of the page."""
-    yield from request_counts.describe(results["counts"])
+    if results["counts"]:
+        yield from request_counts.describe(results["counts"])
+    if results.get("instructions"):
+        yield from request_instructions.describe(results["instructions"])
     if results["times"]:
         yield from describe_times(results["times"], folder)
 

@@ -124,8 +124,9 @@ class CountedServer:
         return added["pabal_shard_messages_total"] / max(added["pabal_requests_total"], 1)
 
 
-def measure(options: Options) -> dict[str, dict[str, Figures]]:
-    """Returns the counts by load and server."""
+def measure(options: Options, cells: list[str]) -> dict[str, dict[str, Figures]]:
+    """Returns the counts of those cells that are in `LOADS`, by load and server."""
+    loads = [cell for cell in cells if cell in LOADS]
     with ExitStack() as stack:
         counted = {"pabal": CountedServer(stack, is_raw=False)}
         if options.baseline:
@@ -136,7 +137,7 @@ def measure(options: Options) -> dict[str, dict[str, Figures]]:
                 name: server.per_request(*LOADS[load], options.seconds or 0.5)
                 for name, server in counted.items()
             }
-            for load in progress("request_cost, counts", options.select(LOADS))
+            for load in progress("request_cost, counts", loads)
         }
 
 

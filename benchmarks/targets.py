@@ -81,7 +81,7 @@ class Brokers:
     def topic(self, workload: Workload, name: str = "") -> Iterator[Topic]:
         """Creates a topic. Afterwards, deletes it and waits until its files are gone."""
         name = name or f"load{next(_topic_numbers)}"
-        leaders = self._create(name, workload)
+        leaders = self.create(name, workload)
         try:
             yield Topic(name, self.pids, lambda _, partition: self.ports[leaders[partition]])
         finally:
@@ -93,7 +93,7 @@ class Brokers:
                 f"the files of the deleted topic {name} still exist",
             )
 
-    def _create(self, name: str, workload: Workload) -> dict[int, int]:
+    def create(self, name: str, workload: Workload) -> dict[int, int]:
         """Returns the leader of each partition, once all of them have accepted a batch."""
         sizes = {
             "retention.bytes": workload.retention_bytes,
