@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <variant>
 #include <vector>
 
@@ -36,36 +37,33 @@ public:
     using Piece = std::variant<Bytes, FileRange>;
 
     Rope() = default;
-    Rope(Bytes bytes) { append(std::move(bytes)); }
+    Rope(Bytes bytes) : size_(bytes.size()), pieces_(std::in_place_type<Piece>, std::move(bytes)) {}
 
-    void append(Bytes bytes) {
-        if (bytes.empty()) return;
-        size_ += bytes.size();
-        pieces_.emplace_back(std::move(bytes));
-    }
-    void append(FileRange range) {
-        if (range.length == 0) return;
-        size_ += range.length;
-        pieces_.emplace_back(std::move(range));
-    }
-    void append(Rope rope) {
-        size_ += rope.size_;
-        for (auto& piece : rope.pieces_) pieces_.push_back(std::move(piece));
-    }
+    void append(Piece piece);
+    void append(Bytes bytes) { append(Piece(std::move(bytes))); }
+    void append(Rope rope);
 
     std::size_t size() const { return size_; }
     bool empty() const { return size_ == 0; }
-    const std::vector<Piece>& pieces() const { return pieces_; }
+    std::span<const Piece> pieces() const {
+        if (const auto* several = std::get_if<std::vector<Piece>>(&pieces_)) return *several;
+        return {std::get_if<Piece>(&pieces_), empty() ? 0u : 1u};
+    }
 
     // Returns all bytes in one piece, without a copy if there is only one slice. Returns nothing if
     // a file range cannot be read. Blocks on files; for tests and rare cases.
     std::optional<Bytes> flatten() const;
 
-    bool operator==(const Rope&) const = default;
+    bool operator==(const Rope& other) const;
 
 private:
-    std::vector<Piece> pieces_;
     std::size_t size_ = 0;
+    std::variant<Piece, std::vector<Piece>> pieces_;  // Most ropes have one, and allocate nothing.
 };
+
+inline std::size_t size_of(const Rope::Piece& piece) {
+    const auto* bytes = std::get_if<Bytes>(&piece);
+    return bytes ? bytes->size() : std::get<FileRange>(piece).length;
+}
 
 }  // namespace pabal

@@ -154,9 +154,10 @@ Task<IoResult<bool>> wait_readable(std::shared_ptr<Socket> socket, const TlsSess
 }
 
 Task<IoStatus> write_all(std::shared_ptr<Socket> socket, std::shared_ptr<TlsSession> tls,
-                         Machine* machine, Address peer, Rope rope, Instant deadline) {
-    const auto what = [&peer] { return "sending to " + text(peer); };
-    SendCursor cursor(std::move(rope));
+                         Machine* machine, std::shared_ptr<const Address> peer, Rope rope,
+                         Instant deadline) {
+    const auto what = [&peer] { return "sending to " + text(*peer); };
+    SendCursor cursor(&rope);
     if (tls && !tls->kernel_encrypts()) cursor.tls = tls.get();
     // Sending may wake the peer on this core, so the other sockets that are ready are read first.
     if (socket->shard().poller().has_events()) {
@@ -199,7 +200,7 @@ public:
         : socket_(std::move(registry), std::move(socket)),
           machine_(std::move(machine)),
           local_(local_address(socket_->descriptor())),
-          peer_(std::move(peer)) {}
+          peer_(std::make_shared<Address>(std::move(peer))) {}
     ~Stream() override { close(); }
 
     // The steps run on a pool: one signature can take milliseconds.
@@ -244,7 +245,7 @@ public:
 
     IoResult<io::ReadSome> read_some(MutableByteView into) override {
         for (;;) {
-            if (!socket_->is_open()) return closed_here("receiving from " + text(peer_));
+            if (!socket_->is_open()) return closed_here("receiving from " + text(*peer_));
             if (tls_) {
                 const auto read = tls_->read(into);
                 return read.ok() ? read : tls_error(read.error());
@@ -255,7 +256,7 @@ public:
             if (count == 0) return io::ReadSome{0, !into.empty()};
             if (errno == EINTR) continue;
             if (errno == EAGAIN || errno == EWOULDBLOCK) return io::ReadSome{};
-            return system_error(errno, "receiving from " + text(peer_));
+            return system_error(errno, "receiving from " + text(*peer_));
         }
     }
 
@@ -283,18 +284,18 @@ public:
     }
 
     const Address& local() const override { return local_; }
-    const Address& peer() const override { return peer_; }
+    const Address& peer() const override { return *peer_; }
 
 private:
     IoError tls_error(const IoError& error) const {
-        return {error.errno_value, "TLS with " + text(peer_) + " failed: " + error.message};
+        return {error.errno_value, "TLS with " + text(*peer_) + " failed: " + error.message};
     }
 
     RegisteredSocket socket_;
     std::shared_ptr<TlsSession> tls_;  // From the end of the handshake on.
     std::shared_ptr<Machine> machine_;
     Address local_;
-    Address peer_;
+    std::shared_ptr<const Address> peer_;  // A write may outlive the stream.
     int moving_descriptor_ = -1;
     int low_water_mark_ = 1;
 };

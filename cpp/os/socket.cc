@@ -50,11 +50,6 @@ bool would_block(int error) {
     return error == EAGAIN || error == EWOULDBLOCK;
 }
 
-std::size_t size_of(const Rope::Piece& piece) {
-    const auto* bytes = std::get_if<Bytes>(&piece);
-    return bytes ? bytes->size() : std::get<FileRange>(piece).length;
-}
-
 const File& file_of(const FileRange& range) {
     const auto* file = dynamic_cast<const File*>(range.file.get());
     ASSERT(file, "a file range that is sent belongs to a file of this disk");
@@ -279,7 +274,7 @@ SendStep Socket::send(SendCursor& cursor) {
 // Sends the next pieces with one sendmsg, including small file ranges. `done` means that the caller
 // should continue.
 SendStep Socket::send_gathered(SendCursor& cursor) {
-    const auto& pieces = cursor.rope.pieces();
+    const auto pieces = cursor.rope.pieces();
     iovec vectors[most_pieces_per_send];
     std::size_t count = 0;
     std::size_t wanted = 0;

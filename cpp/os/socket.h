@@ -27,11 +27,11 @@ enum class Readiness { ready, deadline_passed, closed };
 
 // The progress of sending a rope.
 struct SendCursor {
-    explicit SendCursor(Rope rope_to_send) : rope(std::move(rope_to_send)) {}
+    explicit SendCursor(const Rope* rope_to_send) : rope(*rope_to_send) {}
 
     void next_piece();
 
-    Rope rope;
+    const Rope& rope;
     TlsSession* tls = nullptr;  // Null unless this process has to encrypt.
     std::size_t piece = 0;
     std::size_t done_in_piece = 0;

@@ -4,6 +4,7 @@
 #include <cstdio>
 
 #include "base/big_endian.h"
+#include "base/varint.h"
 #include "wire/array_types.h"
 #include "wire/utf8.h"
 
@@ -12,16 +13,6 @@ namespace {
 
 constexpr std::size_t first_buffer_bytes = 512;
 constexpr std::size_t copied_below_bytes = 256;  // Smaller slices are copied instead of attached.
-
-std::size_t put_varint(std::uint8_t* into, std::uint32_t value) {
-    std::size_t size = 0;
-    while (value >= 0x80) {
-        into[size++] = static_cast<std::uint8_t>(value | 0x80);
-        value >>= 7;
-    }
-    into[size++] = static_cast<std::uint8_t>(value);
-    return size;
-}
 
 [[gnu::noinline]] void enlarge(Buffer* buffer, std::size_t used, std::size_t needed) {
     std::size_t capacity = buffer->size() ? buffer->size() * 2 : first_buffer_bytes;
@@ -68,9 +59,7 @@ void Writer::uuid(const Uuid& value) {
 }
 
 void Writer::unsigned_varint(std::uint32_t value) {
-    std::uint8_t bytes[5];
-    const std::size_t size = put_varint(bytes, value);
-    std::memcpy(grow(size), bytes, size);
+    write_unsigned_varint(grow(unsigned_varint_size(value)), value);
 }
 
 void Writer::raw(ByteView bytes) {
@@ -123,12 +112,7 @@ void Writer::records(const std::optional<Rope>& value, bool null_allowed) {
         return;
     }
     length(static_cast<std::int64_t>(value->size()), false);
-    for (const Rope::Piece& piece : value->pieces()) {
-        if (const auto* slice = std::get_if<Bytes>(&piece))
-            attach(piece, slice->size());
-        else
-            attach(piece, std::get<FileRange>(piece).length);
-    }
+    for (const Rope::Piece& piece : value->pieces()) attach(piece, size_of(piece));
 }
 
 void Writer::attach(Rope::Piece piece, std::size_t size) {
@@ -228,13 +212,12 @@ std::size_t Writer::begin_tag(std::size_t tags, std::uint32_t tag) {
 void Writer::end_tag(std::size_t start) {
     --open_tags_;
     const auto size = static_cast<std::uint32_t>(used_ - start);
-    std::uint8_t prefix[5];
-    const std::size_t prefix_size = put_varint(prefix, size);
+    const std::size_t prefix_size = unsigned_varint_size(size);
     if (prefix_size > 1) {
         grow(prefix_size - 1);
         std::memmove(buffer_.data() + start + prefix_size - 1, buffer_.data() + start, size);
     }
-    std::memcpy(buffer_.data() + start - 1, prefix, prefix_size);
+    write_unsigned_varint(buffer_.data() + start - 1, size);
 }
 
 void Writer::begin_frame() {
@@ -247,23 +230,19 @@ Rope Writer::take() {
     if (framed_) {
         store_big_endian(buffer_.data(), static_cast<std::uint32_t>(size() - 4));
     }
-    const std::size_t end = std::exchange(used_, 0);
     const Bytes small(std::move(buffer_));
-    Rope rope;
-    std::size_t position = 0;
-    for (Attachment& attachment : attachments_) {
-        rope.append(small.slice(position, attachment.position - position));
-        position = attachment.position;
-        if (auto* slice = std::get_if<Bytes>(&attachment.piece))
-            rope.append(std::move(*slice));
-        else
-            rope.append(std::move(std::get<FileRange>(attachment.piece)));
+    const auto position_of = [this](std::size_t index) {
+        return index < attachments_.size() ? attachments_[index].position : used_;
+    };
+    Rope rope(small.slice(0, position_of(0)));
+    for (std::size_t index = 0; index < attachments_.size(); ++index) {
+        rope.append(std::move(attachments_[index].piece));
+        rope.append(small.slice(position_of(index), position_of(index + 1) - position_of(index)));
     }
-    rope.append(small.slice(position, end - position));
+    used_ = 0;
     attachments_.clear();
     attached_bytes_ = 0;
     framed_ = false;
-    buffer_ = Buffer();
     return rope;
 }
 
