@@ -21,21 +21,22 @@ class [[nodiscard]] Task;
 
 namespace detail {
 
+// A detached coroutine has no awaiter. It does not stop at its end, and so frees its frame.
 struct ResumeAwaiter {
-    bool await_ready() const noexcept { return false; }
-    template <class Promise>
-    std::coroutine_handle<> await_suspend(std::coroutine_handle<Promise> self) const noexcept {
-        auto awaiter = self.promise().awaiter;
-        return awaiter ? awaiter : std::noop_coroutine();
+    bool await_ready() const noexcept { return !awaiter; }
+    std::coroutine_handle<> await_suspend(std::coroutine_handle<>) const noexcept {
+        return awaiter;
     }
     void await_resume() const noexcept {}
+
+    std::coroutine_handle<> awaiter;
 };
 
 struct PromiseBase : InCachedBlock {
     std::coroutine_handle<> awaiter;
 
     std::suspend_always initial_suspend() const noexcept { return {}; }
-    ResumeAwaiter final_suspend() const noexcept { return {}; }
+    ResumeAwaiter final_suspend() const noexcept { return {awaiter}; }
     // The core throws no exceptions: one that arrives here is a bug or a failed allocation.
     void unhandled_exception() const noexcept { std::terminate(); }
 };
@@ -59,7 +60,8 @@ public:
         Task get_return_object() {
             return Task(std::coroutine_handle<promise_type>::from_promise(*this));
         }
-        void return_value(T result) {
+        void return_value(const T& result) { return_value(T(result)); }
+        void return_value(T&& result) {
             ::new (&value) T(std::move(result));
             has_value = true;
         }
@@ -115,11 +117,15 @@ public:
     void await_resume() const noexcept {}
 
 private:
+    friend void detach(Task task);
+
     explicit Task(std::coroutine_handle<promise_type> handle) : handle_(handle) {}
     std::coroutine_handle<promise_type> handle_;
 };
 
 // Runs `task` to its end without a waiter. The coroutine frame frees itself.
-void detach(Task<void> task);
+inline void detach(Task<void> task) {
+    std::exchange(task.handle_, nullptr).resume();
+}
 
 }  // namespace pabal::io
