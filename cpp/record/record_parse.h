@@ -67,7 +67,8 @@ struct NoParts {
 // body. Returns null, or what is wrong with the record. Calls `parts` when the cursor is at the
 // key, the value and the headers.
 template <class Cursor, class Parts>
-inline const char* parse_record_body(Cursor& cursor, RecordShape& shape, Parts& parts) {
+[[gnu::always_inline]] inline const char* parse_record_body(Cursor& cursor, RecordShape& shape,
+                                                            Parts& parts) {
     constexpr const char* cut_off = "is truncated or has a malformed varint";
     if (!cursor.byte() || !cursor.varlong(shape.timestamp_delta) ||
         !cursor.varint(shape.offset_delta) || !cursor.varint(shape.key_size)) {

@@ -15,9 +15,39 @@ namespace {
 constexpr std::size_t memory_factor = 16;
 constexpr std::size_t memory_floor = 1 << 20;
 
+// Messages are built out of line, so that the functions that read need no room for them.
 [[gnu::noinline]] void fail_short(Reader* reader, std::size_t size, const char* field) {
     reader->fail(field, counted(size, "byte is", "bytes are") + " needed, but " +
                             counted(reader->remaining(), "is", "are") + " left");
+}
+
+[[gnu::noinline]] void fail_announced(Reader* reader, std::int64_t count, const char* singular,
+                                      const char* plural, const char* field) {
+    reader->fail(field, counted(count, singular, plural) + " announced, but " +
+                            counted(reader->remaining(), "byte is", "bytes are") + " left");
+}
+
+[[gnu::noinline]] void fail_long(Reader* reader, std::int64_t size, const char* field) {
+    reader->fail(field, counted(size, "byte is", "bytes are") + " announced, but " +
+                            counted(reader->remaining(), "is", "are") + " left");
+}
+
+[[gnu::noinline]] void fail_negative(Reader* reader, std::int64_t value, const char* meaning,
+                                     const char* field) {
+    reader->fail(field, value == -1 ? "must not be null in this version"
+                                    : meaning + (" is " + std::to_string(value)));
+}
+
+[[gnu::noinline]] std::uint32_t read_long_varint(Reader* reader, const char* field) {
+    std::uint32_t value = 0;
+    for (int shift = 0; shift < 35; shift += 7) {
+        const auto byte = static_cast<std::uint8_t>(reader->int8(field));
+        if (!reader->ok()) return 0;
+        value |= static_cast<std::uint32_t>(byte & 0x7F) << shift;
+        if (!(byte & 0x80)) return value;
+    }
+    reader->fail(field, "a varint is longer than five bytes");
+    return 0;
 }
 
 }  // namespace
@@ -107,15 +137,7 @@ Uuid Reader::uuid(const char* field) {
 }
 
 std::uint32_t Reader::unsigned_varint(const char* field) {
-    std::uint32_t value = 0;
-    for (int shift = 0; shift < 35; shift += 7) {
-        const std::uint8_t* byte = take(1, field);
-        if (!byte) return 0;
-        value |= static_cast<std::uint32_t>(*byte & 0x7F) << shift;
-        if (!(*byte & 0x80)) return value;
-    }
-    fail(field, "a varint is longer than five bytes");
-    return 0;
+    return at_ != end_ && *at_ < 0x80 ? *at_++ : read_long_varint(this, field);
 }
 
 std::int64_t Reader::length(bool compact, bool short_length, bool null_allowed, const char* field) {
@@ -123,23 +145,15 @@ std::int64_t Reader::length(bool compact, bool short_length, bool null_allowed, 
                               : short_length ? int16(field)
                                              : int32(field);
     if (error_) return 0;
-    if (size >= 0) {
-        if (static_cast<std::uint64_t>(size) > remaining()) {
-            fail(field, counted(size, "byte is", "bytes are") + " announced, but " +
-                            counted(remaining(), "is", "are") + " left");
-            return 0;
-        }
-        return size;
-    }
-    if (size < -1) {
-        fail(field, "the length is " + std::to_string(size));
+    if (size < (null_allowed ? -1 : 0)) {
+        fail_negative(this, size, "the length", field);
         return 0;
     }
-    if (!null_allowed) {
-        fail(field, "must not be null in this version");
+    if (size > end_ - at_) {
+        fail_long(this, size, field);
         return 0;
     }
-    return -1;
+    return size;
 }
 
 void Reader::read_text(std::string& out, std::size_t size, const char* field) {
@@ -209,14 +223,12 @@ std::int64_t Reader::array_count(std::size_t least_bytes, std::size_t element_by
     if (error_) return 0;
     if (count < 0) {
         if (count == -1 && null_allowed) return -1;
-        fail(field, count == -1 ? std::string("must not be null in this version")
-                                : "the number of elements is " + std::to_string(count));
+        fail_negative(this, count, "the number of elements", field);
         return 0;
     }
     const std::size_t elements = static_cast<std::size_t>(count);
-    if (elements > remaining() / least_bytes) {
-        fail(field, counted(count, "element is", "elements are") + " announced, but " +
-                        counted(remaining(), "byte is", "bytes are") + " left");
+    if (elements * least_bytes > remaining()) {
+        fail_announced(this, count, "element is", "elements are", field);
         return 0;
     }
     if (elements * element_bytes > memory_left_) {
@@ -350,8 +362,7 @@ std::uint32_t Reader::tag_count() {
     if (!flexible_) return 0;
     const std::uint32_t count = unsigned_varint("tagged fields");
     if (count > remaining() / 2) {
-        fail("tagged fields", counted(count, "is", "are") + " announced, but " +
-                                  counted(remaining(), "byte is", "bytes are") + " left");
+        fail_announced(this, count, "is", "are", "tagged fields");
         return 0;
     }
     return count;
@@ -361,8 +372,7 @@ Reader::Tag Reader::begin_tag() {
     Tag tag{unsigned_varint("tag"), end_};
     const std::uint32_t size = unsigned_varint("size of a tagged field");
     if (size > remaining()) {
-        fail("size of a tagged field", counted(size, "byte is", "bytes are") + " announced, but " +
-                                           counted(remaining(), "is", "are") + " left");
+        fail_long(this, size, "size of a tagged field");
         return tag;
     }
     end_ = at_ + size;
@@ -378,6 +388,7 @@ void Reader::end_tag(const Tag& tag) {
 }
 
 void Reader::skip_tags() {
+    if (!flexible_) return;
     for (std::uint32_t count = tag_count(); count > 0 && ok(); --count) {
         const Tag tag = begin_tag();
         skip();
