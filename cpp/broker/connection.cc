@@ -132,18 +132,17 @@ io::Task<std::optional<io::ShardId>> Connection::run() {
             io::Turn turn(shared_.context->clock);
             co_await turn;
         }
-        if (may_read()) read_input();
+        if (has_input() && may_read()) read_input();
         start_work();
         if (calls_.size() > 1 || end_of_stream_ || input_ended_ || destination_) release_delayed();
         collect_replies();
         if (should_write()) {
             release_read_buffer();
             shared_.bytes_out->add(output_.size());
-            Rope output = std::move(output_);
-            output_ = Rope();
             writing_ = true;
             last_active_ = shared_.context->clock.now();
-            IoStatus written = co_await stream_->write(std::move(output), Instant::never());
+            auto write = stream_->write(std::exchange(output_, {}), Instant::never());
+            IoStatus written = co_await write;
             writing_ = false;
             if (!written.ok()) {
                 shared_.context->log.debug(
@@ -154,7 +153,7 @@ io::Task<std::optional<io::ShardId>> Connection::run() {
             continue;
         }
         if (broken_ || closing_) break;
-        if (may_read() && (input_ready_ || !unparsed_.empty())) continue;
+        if (has_input() && may_read()) continue;
         release_read_buffer();
         since_turn_bytes_ = 0;
         if (calls_.empty() && !is_throttled()) {
@@ -185,7 +184,7 @@ io::Task<std::optional<io::ShardId>> Connection::run() {
                 input_ready_ = true;
                 continue;
             }
-        } else if (may_read() && !watching_ && !end_of_stream_) {
+        } else if (!watching_ && !end_of_stream_ && may_read()) {
             // While requests are handled, watch for the next one and for the peer's close.
             watching_ = true;
             io::detach(watch_input());
@@ -471,8 +470,7 @@ void Connection::start_work() {
         };
         ++started_count_;
         ++running_count_;
-        work->call.request.may_be_followed =
-            started_count_ < calls_.size() || !unparsed_.empty() || input_ready_;
+        work->call.request.may_be_followed = started_count_ < calls_.size() || has_input();
         io::detach(work_on(work));
     }
 }
@@ -537,19 +535,21 @@ void Connection::collect_replies() {
         const auto favourite = peer_.affinity.request_ended(home_);
         if (favourite && shared_.connections_move && *favourite != shared_.context->siblings.here())
             destination_ = favourite;
-        Dispatch::Answer answer = std::move(work->answer);
+        if (!closing_) add_output(&work->answer);
         Bytes buffer = std::move(work->buffer);
         work.reset();
         if (!buffer.empty()) shared_.frame_buffers->give_back(std::move(buffer));
-        if (closing_) continue;
-        if (!answer.close_because.empty()) {
-            refuse(answer.close_because);
-            closing_ = true;
-        } else if (output_.empty()) {
-            output_ = std::move(answer.reply);
-        } else {
-            output_.append(std::move(answer.reply));
-        }
+    }
+}
+
+void Connection::add_output(Dispatch::Answer* answer) {
+    if (!answer->close_because.empty()) {
+        refuse(answer->close_because);
+        closing_ = true;
+    } else if (output_.empty()) {
+        output_ = std::move(answer->reply);
+    } else {
+        output_.append(std::move(answer->reply));
     }
 }
 

@@ -112,6 +112,7 @@ private:
     bool lacks_memory() const { return peer_.is_identified() && budget()->exhausted(); }
     bool needs_reservation(std::size_t frame_bytes) const;
     void identify(const RequestContext& request);
+    bool has_input() const { return input_ready_ || !unparsed_.empty(); }
     bool may_read() const;
     bool has_room() const {
         return calls_.size() + output_count_ < (logged_in_ ? read_ahead_frames : 1);
@@ -131,6 +132,7 @@ private:
     void take_frame(Bytes frame, std::size_t reserved_bytes, Bytes buffer = Bytes());
     void start_work();
     void collect_replies();
+    void add_output(Dispatch::Answer* answer);
     void release(const Work& work);
     void release_delayed();
     void refuse(std::string_view reason);

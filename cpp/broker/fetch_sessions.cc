@@ -90,11 +90,14 @@ FetchSession::Key FetchSession::key_of(std::string_view topic_name, const TopicI
 
 FetchedPartition* FetchSession::add(std::string_view topic_name, const TopicId& topic_id,
                                     PartitionIndex index) {
-    const auto found = partitions_.find(key_of(topic_name, topic_id, index));
-    if (found != partitions_.end()) {
-        add_pending(found->second.get());
-        return found->second.get();
-    }
+    FetchedPartition* partition = find(topic_name, topic_id, index);
+    if (!partition) partition = insert(topic_name, topic_id, index);
+    add_pending(partition);
+    return partition;
+}
+
+FetchedPartition* FetchSession::insert(std::string_view topic_name, const TopicId& topic_id,
+                                       PartitionIndex index) {
     auto partition = std::make_shared<FetchedPartition>();
     partition->home_ = mailbox_;
     partition->session_ = this;
@@ -108,7 +111,6 @@ FetchedPartition* FetchSession::add(std::string_view topic_name, const TopicId& 
     added->place_ = order_.size();
     order_.push_back(added);
     partitions_.emplace(key_of(added->topic_name, topic_id, index), std::move(partition));
-    add_pending(added);
     return added;
 }
 
@@ -130,7 +132,8 @@ bool FetchSession::remove(std::string_view topic_name, const TopicId& topic_id,
 // Clients repeat their order of partitions, or rotate it.
 FetchedPartition* FetchSession::find(std::string_view topic_name, const TopicId& topic_id,
                                      PartitionIndex index) {
-    FetchedPartition* partition = next_place_ < order_.size() ? order_[next_place_] : nullptr;
+    if (next_place_ >= order_.size()) next_place_ = 0;
+    FetchedPartition* partition = order_.empty() ? nullptr : order_[next_place_];
     const bool is_next =
         partition && partition->index == index &&
         (uses_topic_ids_ ? partition->topic_id == topic_id : partition->topic_name == topic_name);
@@ -144,26 +147,24 @@ FetchedPartition* FetchSession::find(std::string_view topic_name, const TopicId&
     return partition;
 }
 
-FetchedPartition* FetchSession::add_requested(const wire::FetchRequest::FetchTopic& topic,
-                                              const wire::FetchRequest::FetchPartition& requested) {
-    auto* partition = add(topic.topic, topic.topic_id, requested.partition);
-    partition->fetch_offset = requested.fetch_offset;
-    partition->max_bytes = requested.partition_max_bytes;
-    partition->current_leader_epoch = requested.current_leader_epoch;
-    partition->last_fetched_epoch = requested.last_fetched_epoch;
-    partition->log_start_offset = requested.log_start_offset;
-    partition->position_is_new = true;
+void FetchPosition::take(const wire::FetchRequest::FetchPartition& requested) {
+    fetch_offset = requested.fetch_offset;
+    max_bytes = requested.partition_max_bytes;
+    current_leader_epoch = requested.current_leader_epoch;
+    last_fetched_epoch = requested.last_fetched_epoch;
+    log_start_offset = requested.log_start_offset;
+    position_is_new = true;
     // A follower ignores the response to an outdated request, so these values must be sent again.
     if (requested.log_start_offset >= Offset(0)) {
-        partition->sent_high_watermark = Offset(-1);
-        partition->sent_log_start_offset = Offset(-1);
+        sent_high_watermark = Offset(-1);
+        sent_log_start_offset = Offset(-1);
     }
-    return partition;
 }
 
 void FetchSession::update(const wire::FetchRequest& request) {
     for (const auto& topic : request.topics) {
-        for (const auto& requested : topic.partitions) add_requested(topic, requested);
+        for (const auto& requested : topic.partitions)
+            add(topic.topic, topic.topic_id, requested.partition)->take(requested);
     }
     for (const auto& topic : request.forgotten_topics_data) {
         for (const auto index : topic.partitions) remove(topic.topic, topic.topic_id, index);
@@ -176,8 +177,11 @@ void FetchSession::replace(const wire::FetchRequest& request) {
     for (const auto& topic : request.topics) {
         for (const auto& requested : topic.partitions) {
             FetchedPartition* partition = find(topic.topic, topic.topic_id, requested.partition);
-            if (!partition || !partition->is_quiet_for(requested))
-                partition = add_requested(topic, requested);
+            if (!partition) partition = insert(topic.topic, topic.topic_id, requested.partition);
+            if (!partition->is_quiet_for(requested)) {
+                add_pending(partition);
+                partition->take(requested);
+            }
             if (!std::exchange(partition->named_, true)) named.push_back(partition);
         }
     }
@@ -255,13 +259,13 @@ void FetchSession::sort_pending() {
     for (FetchedPartition* each : pending) move_to_end(each);
 }
 
-std::vector<FetchedPartition*> FetchSession::take_changed() {
-    std::vector<FetchedPartition*> changed;
+const std::vector<FetchedPartition*>& FetchSession::take_changed() {
     woken_ = false;
-    changed.swap(changed_);
-    std::erase(changed, nullptr);
-    for (auto* partition : changed) partition->changed_ = false;
-    return changed;
+    taken_.clear();
+    taken_.swap(changed_);
+    std::erase(taken_, nullptr);
+    for (auto* partition : taken_) partition->changed_ = false;
+    return taken_;
 }
 
 void FetchSession::set_waiting(io::Gate* gate) {

@@ -37,6 +37,8 @@ BrokerId follower_of(const wire::FetchRequest& request, int version);
 
 // What a session remembers about one partition's requests and responses.
 struct FetchPosition {
+    void take(const wire::FetchRequest::FetchPartition& requested);
+
     // From the latest request that named the partition.
     Offset fetch_offset{0};
     std::int32_t max_bytes = 0;
@@ -142,8 +144,8 @@ public:
     // Puts the pending partitions into the order of `in_order`.
     void sort_pending();
 
-    // Returns the partitions that changed since the last call.
-    std::vector<FetchedPartition*> take_changed();
+    // Returns the partitions that changed since the last call. Valid until the session changes.
+    const std::vector<FetchedPartition*>& take_changed();
     // Sets the gate that opens when a partition changes, or has changed since take_changed. Opens
     // the previous gate, if there is one, because a newer request has replaced its fetch.
     void set_waiting(io::Gate* gate);
@@ -178,8 +180,8 @@ private:
         std::size_t operator()(const Key& key) const;
     };
     Key key_of(std::string_view topic_name, const TopicId& topic_id, PartitionIndex index) const;
-    FetchedPartition* add_requested(const wire::FetchRequest::FetchTopic& topic,
-                                    const wire::FetchRequest::FetchPartition& requested);
+    FetchedPartition* insert(std::string_view topic_name, const TopicId& topic_id,
+                             PartitionIndex index);
     void remove_unnamed();
     void add_pending(FetchedPartition* partition, bool wake = true);
     void unlink(FetchedPartition* partition);
@@ -200,6 +202,7 @@ private:
     FetchedPartition* pending_first_ = nullptr;
     FetchedPartition* pending_last_ = nullptr;
     std::vector<FetchedPartition*> changed_;  // Null for removed partitions.
+    std::vector<FetchedPartition*> taken_;    // The result of take_changed.
     io::Gate* waiting_ = nullptr;
     bool woken_ = false;
     bool reading_ = false;

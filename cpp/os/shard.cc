@@ -182,7 +182,7 @@ void Shard::main() {
         requests_began = steady_now();
         // A task, such as a change of faults, must precede the data that its sender caused later.
         if (remote_waiting_) run_posted();
-        run_ready(steady_now() + events_time);
+        run_ready(requests_began + events_time);
     }
     current_shard = nullptr;
 }
@@ -201,7 +201,7 @@ void Shard::run_ready(Instant until) {
     while (poller_.has_events()) {
         poller_.deliver_event();
         ++handled_;
-        if (steady_now() >= until) break;
+        if (poller_.has_events() && steady_now() >= until) break;
     }
 }
 

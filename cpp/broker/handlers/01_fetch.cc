@@ -78,7 +78,7 @@ public:
         for (auto* partition = session_->first_pending(); partition;
              partition = FetchSession::next_pending(partition))
             found_.push_back({partition});
-        co_await read_found();
+        if (!read_here()) co_await read_on_shards();
         bytes_ = 0;
         respond_now_ = false;
         is_held_back_ = false;
@@ -102,7 +102,7 @@ public:
     io::Task<void> read_changed() {
         found_.clear();
         for (auto* partition : session_->take_changed()) found_.push_back({partition});
-        co_await read_found();
+        if (!read_here()) co_await read_on_shards();
         for (const Found& found : found_) count(found);
     }
 
@@ -209,22 +209,25 @@ private:
         return allowed.ok() ? ErrorCode::none : ErrorCode::topic_authorization_failed;
     }
 
-    // Reads the partitions in found_. One that has moved is read again on its new shard.
-    io::Task<void> read_found() {
+    // Reads the partitions in found_ if all are on this shard, as usual. Returns whether it did.
+    bool read_here() {
+        const auto is_here = [this](const Found& found) {
+            return found.partition->observes && found.partition->shard == context_->siblings.here();
+        };
+        if (access_->is_restricted()) authorize_found();
+        if (!std::ranges::all_of(found_, is_here)) return false;
+        std::int64_t bytes = 0;
+        for (Found& found : found_) read_one(*context_, &found, &bytes);
+        return std::ranges::none_of(found_, &Found::elsewhere);
+    }
+
+    // Reads the remaining partitions. One that has moved is read again on its new shard.
+    io::Task<void> read_on_shards() {
         constexpr int most_attempts = 4;
         const auto& shards = context_->siblings;
         std::vector<std::vector<Found*>> by_shard;
         const auto unread = [](const Found& found) { return found.elsewhere; };
-        const auto is_here = [&shards](const Found& found) {
-            return found.partition->observes && found.partition->shard == shards.here();
-        };
-        if (access_->is_restricted()) authorize_found();
         session_->set_reading(true);
-        // The usual case needs no jobs: a session's partitions are on its connection's shard.
-        if (std::ranges::all_of(found_, is_here)) {
-            std::int64_t bytes = 0;
-            for (Found& found : found_) read_one(*context_, &found, &bytes);
-        }
         for (int attempt = 0; attempt < most_attempts && std::ranges::any_of(found_, unread);
              ++attempt) {
             by_shard.assign(shards.count(), {});
@@ -481,9 +484,10 @@ io::Task<wire::FetchResponse> handle_fetch(Context* context, RequestContext* req
     const bool by_id = request->version >= 13;
     const auto now = context->clock.now();
     auto& sessions = context->fetch_sessions;
-    if (message.session_id != 0 && !sessions.contains(message.session_id, principal))
+    if (message.session_id != 0 && !sessions.contains(message.session_id, principal)) {
         co_await claim_session(context, message.session_id, principal);
-    if (!sessions.contains(message.session_id, principal)) message.session_id = 0;
+        if (!sessions.contains(message.session_id, principal)) message.session_id = 0;
+    }
     std::shared_ptr<FetchSession> session;
     bool full = true;
     if (message.session_epoch == initial_epoch || message.session_epoch == final_epoch) {
