@@ -19,7 +19,8 @@ from benchmarks.options import Options
 
 Step = Callable[[], object]
 
-STEPS = 1000  # Of one round.
+STEPS = 200  # Of one round. Short rounds can fall between two timers.
+ROUNDS_PER_RUN = 3
 
 
 def _is_asleep(pid: int) -> bool:
@@ -50,9 +51,7 @@ class Callgrind:
     def per_step(self, pid: int, step: Step) -> float:
         """Returns the instructions of one step, and saves the profile of the last round."""
         self._command(pid, "instrumentation", "on")
-        _warm_up, *rounds = (self._round(pid, step) for _ in range(1 + self._options.runs))
-        self._command(pid, "instrumentation", "off")
-        return min(rounds)
+        return min(self._round(pid, step) for _ in range(ROUNDS_PER_RUN * self._options.runs))
 
     def _round(self, pid: int, step: Step) -> float:
         count = self._options.records or STEPS
