@@ -133,9 +133,12 @@ io::Task<std::optional<io::ShardId>> Connection::run() {
             co_await turn;
         }
         if (has_input() && may_read()) read_input();
-        start_work();
-        if (calls_.size() > 1 || end_of_stream_ || input_ended_ || destination_) release_delayed();
-        collect_replies();
+        if (!calls_.empty()) {
+            start_work();
+            if (calls_.size() > 1 || end_of_stream_ || input_ended_ || destination_)
+                release_delayed();
+            collect_replies();
+        }
         if (should_write()) {
             release_read_buffer();
             shared_.bytes_out->add(output_.size());
@@ -484,28 +487,26 @@ bool Connection::is_appending() const {
 
 io::Task<void> Connection::work_on(Work* work) {
     const RequestContext& request = work->call.request;
+    Dispatch::Answer& answer = work->call.answer;
     if (work->is_bare_message) {
         Rope reply = co_await login_->bare_step(shared_.context, work->call.frame);
-        work->answer.reply = std::move(reply);
+        answer.reply = std::move(reply);
     } else if (const Status order =
                    login_ ? login_->check_order(shared_.context, request) : Status();
                !order.ok()) {
-        work->answer = shared_.dispatch->refuse(&work->call, order.error());
+        shared_.dispatch->refuse(&work->call, order.error());
     } else {
-        if (login_) work->answer.close_because = login_->objection(*shared_.context, request);
-        if (work->answer.close_because.empty()) {
-            Dispatch::Answer answer = co_await shared_.dispatch->run(&work->call);
-            work->answer = std::move(answer);
-        }
+        if (login_) answer.close_because = login_->objection(*shared_.context, request);
+        if (answer.close_because.empty()) co_await shared_.dispatch->run(&work->call);
     }
-    if (login_ && (!logged_in_ || login_->has_failed()) && work->answer.close_because.empty()) {
+    if (login_ && (!logged_in_ || login_->has_failed()) && answer.close_because.empty()) {
         co_await follow_login();
         if (!peer_.is_identified()) identify(request);
     }
     if (request.throttle > Duration() && !input_ended_ && !closing_) throttle(request.throttle);
     work->done = true;
     --running_count_;
-    if (!work->answer.close_because.empty() || request.is_last) input_ended_ = true;
+    if (!answer.close_because.empty() || request.is_last) input_ended_ = true;
     changed_.notify_all();
 }
 
@@ -535,7 +536,7 @@ void Connection::collect_replies() {
         const auto favourite = peer_.affinity.request_ended(home_);
         if (favourite && shared_.connections_move && *favourite != shared_.context->siblings.here())
             destination_ = favourite;
-        if (!closing_) add_output(&work->answer);
+        if (!closing_) add_output(&work->call.answer);
         Bytes buffer = std::move(work->buffer);
         work.reset();
         if (!buffer.empty()) shared_.frame_buffers->give_back(std::move(buffer));

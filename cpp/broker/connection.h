@@ -98,7 +98,6 @@ public:
 private:
     struct Work : io::InCachedBlock {
         Dispatch::Call call;
-        Dispatch::Answer answer;
         Bytes buffer;  // The one that holds the frame, if this request has to return it.
         std::size_t reserved_bytes = 0;
         bool is_bare_message = false;  // Of SASL.

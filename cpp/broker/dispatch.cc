@@ -58,7 +58,7 @@ Status decode_body(Dispatch::Call* call) {
 
 }  // namespace
 
-io::Task<Dispatch::Answer> Dispatch::handle(Call* call) {
+io::Task<void> Dispatch::handle(Call* call) {
     Exchange* exchange = call->exchange.get();
     Usage usage = exchange->usage(context_);
     const wire::ApiKey api = call->row->api->key;
@@ -77,7 +77,8 @@ io::Task<Dispatch::Answer> Dispatch::handle(Call* call) {
     if (allowed) co_await exchange->handle(visit.context());
     co_await visit.end();
     call->request.failed(exchange->error_code());
-    Answer answered = answer(*call);
+    encode_answer(call);
+    Answer& answered = call->answer;
     if (usage.has_quota() && answered.close_because.empty()) {
         co_await usage.charge(answered.reply.size());
         if (exchange->add_throttle_time()) answered.reply = encoded(*call);
@@ -88,21 +89,23 @@ io::Task<Dispatch::Answer> Dispatch::handle(Call* call) {
         hook->log_produce(call, taken);
         if (!hook->faults().empty()) co_await hook->send_back(&call->request, &answered);
     }
-    co_return answered;
 }
 
-Dispatch::Answer Dispatch::answer(const Call& call) const {
-    if (!call.request.close_connection) return {encoded(call), std::string()};
-    return {Rope(), fmt::format("{} failed with {}, but the client expects no response",
-                                call.row->api->name, error_name(call.request.first_error))};
+void Dispatch::encode_answer(Call* call) {
+    if (!call->request.close_connection) {
+        call->answer.reply = encoded(*call);
+        return;
+    }
+    call->answer = {Rope(),
+                    fmt::format("{} failed with {}, but the client expects no response",
+                                call->row->api->name, error_name(call->request.first_error))};
 }
 
-io::Task<Dispatch::Answer> Dispatch::reject_malformed(Call* call, std::string why) {
+io::Task<void> Dispatch::reject_malformed(Call* call, std::string why) {
     account(*call, 0);
-    Answer rejected;
-    rejected.close_because = fmt::format("malformed {} request, version {}: {}",
-                                         call->row->api->name, call->request.version, why);
-    co_return rejected;
+    call->answer.close_because = fmt::format("malformed {} request, version {}: {}",
+                                             call->row->api->name, call->request.version, why);
+    co_return;
 }
 
 Dispatch::Dispatch(Context* context) : context_(context) {
@@ -186,34 +189,35 @@ bool Dispatch::open(Bytes frame, Peer* peer, Instant received, Call* call,
     return true;
 }
 
-io::Task<Dispatch::Answer> Dispatch::run(Call* call) {
+io::Task<void> Dispatch::run(Call* call) {
     if (!call->row) return unknown_api_versions(call);
     const Status decoded = decode_body(call);
     if (!decoded.ok()) return reject_malformed(call, decoded.error().message);
     return context_->faults ? context_->faults->run(call) : handle(call);
 }
 
-Dispatch::Answer Dispatch::refuse(Call* call, const Error& error) {
-    if (!call->row || !decode_body(call).ok()) return {Rope(), error.message};
+void Dispatch::refuse(Call* call, const Error& error) {
+    if (!call->row || !decode_body(call).ok()) {
+        call->answer.close_because = error.message;
+        return;
+    }
     call->exchange->refuse(error);
-    Rope reply = encoded(*call);
-    account(*call, reply.size());
-    return {std::move(reply), std::string()};
+    call->answer.reply = encoded(*call);
+    account(*call, call->answer.reply.size());
 }
 
-io::Task<Dispatch::Answer> Dispatch::unknown_api_versions(const Call* call) const {
+io::Task<void> Dispatch::unknown_api_versions(Call* call) const {
     const wire::ApiRow* api = wire::find_api(wire::ApiKey::api_versions);
     wire::ApiVersionsResponse response;
     response.error_code = ErrorCode::unsupported_version;
     response.api_keys.push_back({static_cast<std::int16_t>(api->key),
                                  static_cast<std::int16_t>(api->advertised.min),
                                  static_cast<std::int16_t>(api->advertised.max)});
-    Answer answer;
     wire::Writer writer;
     begin_response(writer, *api, 0, call->request.correlation_id);
     encode(writer, response, 0);
-    answer.reply = writer.take();
-    co_return answer;
+    call->answer.reply = writer.take();
+    co_return;
 }
 
 Duration Dispatch::account(const Call& call, std::size_t reply_bytes) {

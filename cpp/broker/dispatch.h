@@ -62,26 +62,27 @@ public:
         std::unique_ptr<Exchange> exchange;  // Null until the request is decoded.
         // Set by FaultHook if it leaves a Produce to `handle`, which then has it logged.
         std::optional<ProduceNote> note;
+        Answer answer;
         // Returns whether the connection's next request may start before this one is answered.
         bool pipelined() const;
     };
     // Reads the header into `call`. Returns false if the connection must be closed, with the reason
     // in `close_because`.
     bool open(Bytes frame, Peer* peer, Instant received, Call* call, std::string* close_because);
-    // Decodes and handles the request, and encodes its response. `call` must outlive the task.
-    io::Task<Answer> run(Call* call);
+    // Decodes and handles the request, and sets its answer. `call` must outlive the task.
+    io::Task<void> run(Call* call);
     // Answers the request with `error`, without handling it.
-    Answer refuse(Call* call, const Error& error);
+    void refuse(Call* call, const Error& error);
 
 private:
     friend class FaultHook;
 
     // The part of `run` after the request was decoded.
-    io::Task<Answer> handle(Call* call);
-    // Encodes the response that the call's exchange has.
-    Answer answer(const Call& call) const;
-    io::Task<Answer> reject_malformed(Call* call, std::string why);
-    io::Task<Answer> unknown_api_versions(const Call* call) const;
+    io::Task<void> handle(Call* call);
+    // Sets the call's answer to the response that its exchange has.
+    static void encode_answer(Call* call);
+    io::Task<void> reject_malformed(Call* call, std::string why);
+    io::Task<void> unknown_api_versions(Call* call) const;
     // Counts the request in the metrics, and returns how long it took.
     Duration account(const Call& call, std::size_t reply_bytes);
 

@@ -182,7 +182,7 @@ void Shard::main() {
         requests_began = steady_now();
         // A task, such as a change of faults, must precede the data that its sender caused later.
         if (remote_waiting_) run_posted();
-        run_ready(requests_began + events_time);
+        run_ready(steady_now() + events_time);
     }
     current_shard = nullptr;
 }

@@ -21,7 +21,7 @@ Status decode_request_header(Reader& reader, RequestHeader& header) {
     header.request_api_key = ahead.int16("request_api_key");
     header.request_api_version = ahead.int16("request_api_version");
     header.correlation_id = ahead.int32("correlation_id");
-    PABAL_TRY(ahead.status());
+    if (!ahead.ok()) return ahead.status();
     const ApiKey key{header.request_api_key};
     const int version = header.request_api_version;
     const ApiRow* api = find_api(key);

@@ -38,6 +38,20 @@ constexpr std::size_t memory_floor = 1 << 20;
                                     : meaning + (" is " + std::to_string(value)));
 }
 
+[[gnu::noinline]] void fail_memory(Reader* reader, std::int64_t count, std::size_t frame_bytes,
+                                   const char* field) {
+    reader->fail(field, std::to_string(count) +
+                            " elements would take more memory than is allowed for a frame of " +
+                            std::to_string(frame_bytes) + " bytes");
+}
+
+[[gnu::noinline]] void fail_version(Reader* reader, int min_version, int max_version) {
+    reader->fail("the version",
+                 "is not supported, expected " + std::to_string(min_version) + " to " +
+                     std::to_string(max_version),
+                 ErrorCode::unsupported_version);
+}
+
 [[gnu::noinline]] std::uint32_t read_long_varint(Reader* reader, const char* field) {
     std::uint32_t value = 0;
     for (int shift = 0; shift < 35; shift += 7) {
@@ -140,7 +154,8 @@ std::uint32_t Reader::unsigned_varint(const char* field) {
     return at_ != end_ && *at_ < 0x80 ? *at_++ : read_long_varint(this, field);
 }
 
-std::int64_t Reader::length(bool compact, bool short_length, bool null_allowed, const char* field) {
+[[gnu::always_inline]] inline std::int64_t Reader::length(bool compact, bool short_length,
+                                                          bool null_allowed, const char* field) {
     const std::int64_t size = compact        ? static_cast<std::int64_t>(unsigned_varint(field)) - 1
                               : short_length ? int16(field)
                                              : int32(field);
@@ -164,7 +179,8 @@ void Reader::read_text(std::string& out, std::size_t size, const char* field) {
     }
     const std::string_view text(reinterpret_cast<const char*>(at_), size);
     if (is_utf8(text)) {
-        out.assign(text);
+        out.clear();
+        out.append(text);
     } else {
         out = repaired_utf8(text);
         if (out.size() > max_string_bytes) {
@@ -232,9 +248,7 @@ std::int64_t Reader::array_count(std::size_t least_bytes, std::size_t element_by
         return 0;
     }
     if (elements * element_bytes > memory_left_) {
-        fail(field, std::to_string(count) +
-                        " elements would take more memory than is allowed for a frame of " +
-                        std::to_string(frame_.size()) + " bytes");
+        fail_memory(this, count, frame_.size(), field);
         return 0;
     }
     memory_left_ -= elements * element_bytes;
@@ -351,10 +365,7 @@ bool Reader::begin(const char* message, int version, int min_version, int max_ve
     version_ = version;
     flexible_ = version >= first_flexible;
     if (version >= min_version && version <= max_version) return !error_;
-    fail("the version",
-         "is not supported, expected " + std::to_string(min_version) + " to " +
-             std::to_string(max_version),
-         ErrorCode::unsupported_version);
+    fail_version(this, min_version, max_version);
     return false;
 }
 

@@ -48,7 +48,7 @@ const std::vector<Fault>& FaultHook::faults() {
     return faults_;
 }
 
-io::Task<Dispatch::Answer> FaultHook::run(Dispatch::Call* call) {
+io::Task<void> FaultHook::run(Dispatch::Call* call) {
     const RequestContext& request = call->request;
     Peer& peer = *request.peer;
     if (peer.application != request.client_id) {
@@ -81,7 +81,7 @@ void FaultHook::log_produce(Dispatch::Call* call, Duration taken) {
     shared_->log(last_produce_);
 }
 
-io::Task<Dispatch::Answer> FaultHook::run_with_faults(Dispatch::Call* call) {
+io::Task<void> FaultHook::run_with_faults(Dispatch::Call* call) {
     const RequestContext* request = &call->request;
     const Subjects& subjects = shared_->subjects_of(request->api_key);
     LoggedRequest logged = describe_request(*context_, *request, subjects, *call->exchange);
@@ -107,13 +107,13 @@ io::Task<Dispatch::Answer> FaultHook::run_with_faults(Dispatch::Call* call) {
 
     if (plan.ending && plan.ending->effect == FaultEffect::fail) fail(*plan.ending, call, &plan);
 
-    Dispatch::Answer answer;
+    Dispatch::Answer& answer = call->answer;
     if (logged.was_dropped) {
         answer.close_because = "its connection closed while a fault held the request";
     } else if (!plan.errors.empty() || plan.shortening) {
-        answer = co_await answer_changed(call, &plan);
+        co_await answer_changed(call, &plan);
     } else {
-        answer = co_await context_->dispatch->handle(call);
+        co_await context_->dispatch->handle(call);
     }
     if (wire::ApiKey{request->api_key} == wire::ApiKey::fetch)
         begin_at_records(call, logged, &plan, &answer);
@@ -134,7 +134,6 @@ io::Task<Dispatch::Answer> FaultHook::run_with_faults(Dispatch::Call* call) {
     if (!faults().empty()) co_await send_back(request, &answer);
     if (logged.effect == FaultEffect::lose_response)
         answer = {Rope(), "a fault loses the response: " + plan.ending->text};
-    co_return answer;
 }
 
 bool FaultHook::lacks_process(const Peer& peer) const {
@@ -200,7 +199,8 @@ void FaultHook::begin_at_records(Dispatch::Call* call, const LoggedRequest& logg
             if (from != offsets.end()) from->second = Offset(named.offset);
         }
         shorten(call, offsets, fault.records);
-        *answer = context_->dispatch->answer(*call);
+        *answer = {};
+        Dispatch::encode_answer(call);
     }
 }
 
@@ -258,7 +258,7 @@ void FaultHook::fail(const Fault& fault, Dispatch::Call* call, Plan* plan) {
     plan->is_handled = !fault.fails_whole_request || fault.is_carried_out;
 }
 
-io::Task<Dispatch::Answer> FaultHook::answer_changed(Dispatch::Call* call, const Plan* plan) {
+io::Task<void> FaultHook::answer_changed(Dispatch::Call* call, const Plan* plan) {
     Dispatch* dispatch = context_->dispatch;
     FetchOffsets shortened;
     if (plan->shortening) {
@@ -271,6 +271,7 @@ io::Task<Dispatch::Answer> FaultHook::answer_changed(Dispatch::Call* call, const
     }
     if (plan->is_handled) {
         co_await dispatch->handle(call);
+        call->answer = {};
     } else {
         dispatch->account(*call, 0);
     }
@@ -278,9 +279,11 @@ io::Task<Dispatch::Answer> FaultHook::answer_changed(Dispatch::Call* call, const
     // An error of the whole request replaces the response, so it comes before those of parts.
     for (const auto& add_error : plan->errors | std::views::reverse) add_error();
     if (wire::ApiKey{call->request.api_key} == wire::ApiKey::api_versions &&
-        call->request.first_error == ErrorCode::unsupported_version)
-        co_return co_await dispatch->unknown_api_versions(call);
-    co_return dispatch->answer(*call);
+        call->request.first_error == ErrorCode::unsupported_version) {
+        co_await dispatch->unknown_api_versions(call);
+    } else {
+        Dispatch::encode_answer(call);
+    }
 }
 
 void FaultHook::shorten(Dispatch::Call* call, const FetchOffsets& offsets,

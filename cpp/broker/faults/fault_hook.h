@@ -26,7 +26,7 @@ public:
     // Both arguments outlive the hook.
     FaultHook(Context* context, SharedFaults* shared) : context_(context), shared_(shared) {}
 
-    io::Task<Dispatch::Answer> run(Dispatch::Call* call);
+    io::Task<void> run(Dispatch::Call* call);
     // Logs a handled call that has a note.
     void log_produce(Dispatch::Call* call, Duration taken);
     // Lets a response cross the line to its client, and drops it if the line is cut for good.
@@ -49,7 +49,7 @@ private:
         std::vector<std::pair<std::int32_t, Duration>> delays;
     };
 
-    io::Task<Dispatch::Answer> run_with_faults(Dispatch::Call* call);
+    io::Task<void> run_with_faults(Dispatch::Call* call);
     bool lacks_process(const Peer& peer) const;
     // Finds the client's process on a thread of the pool.
     io::Task<void> look_up_process(Peer* peer);
@@ -65,7 +65,7 @@ private:
     bool selects_any(const Fault& fault, Dispatch::Call* call) const;
     // Takes subjects out of the request, and adds to the plan what fails them.
     void fail(const Fault& fault, Dispatch::Call* call, Plan* plan);
-    io::Task<Dispatch::Answer> answer_changed(Dispatch::Call* call, const Plan* plan);
+    io::Task<void> answer_changed(Dispatch::Call* call, const Plan* plan);
     void shorten(Dispatch::Call* call, const FetchOffsets& offsets, std::int32_t records) const;
 
     // Waits while the line between the client and this broker is cut, and for its delay. Returns

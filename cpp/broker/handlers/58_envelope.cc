@@ -54,14 +54,14 @@ io::Task<wire::EnvelopeResponse> handle_envelope(Context* context, RequestContex
         response.error_code = ErrorCode::invalid_request;
         co_return response;
     }
-    auto answer = co_await context->dispatch->run(&call);
+    co_await context->dispatch->run(&call);
     request->failed(call.request.first_error);
     if (call.request.first_error == ErrorCode::not_controller) {
         response.error_code = ErrorCode::not_controller;
         co_return response;
     }
-    const std::optional<Bytes> reply = answer.reply.flatten();
-    if (!answer.close_because.empty() || !reply || reply->size() < length_bytes) {
+    const std::optional<Bytes> reply = call.answer.reply.flatten();
+    if (!call.answer.close_because.empty() || !reply || reply->size() < length_bytes) {
         response.error_code = ErrorCode::invalid_request;
         co_return response;
     }

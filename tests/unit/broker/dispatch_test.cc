@@ -20,10 +20,9 @@ public:
     // The response to the content of a frame, or the reason to close the connection.
     Dispatch::Answer answer(const Bytes& content) {
         Dispatch::Call call;
-        Dispatch::Answer refused;
-        if (!dispatch.open(content, &peer, ports->clock.now(), &call, &refused.close_because))
-            return refused;
-        return run(dispatch.run(&call));
+        if (dispatch.open(content, &peer, ports->clock.now(), &call, &call.answer.close_because))
+            run(dispatch.run(&call));
+        return call.answer;
     }
     template <class Request>
     Dispatch::Answer answer(const Request& request, int version) {
