@@ -1,6 +1,7 @@
 #include "bindings/reader.h"
 
 #include <algorithm>
+#include <exception>
 #include <new>
 #include <optional>
 #include <utility>
@@ -112,6 +113,8 @@ PyObject* reader_call(ReaderObject* self, [[maybe_unused]] PyObject* const* argu
         error.set_error();
     } catch (const std::bad_alloc&) {
         PyErr_NoMemory();
+    } catch (const std::exception& error) {
+        PyErr_SetString(PyExc_RuntimeError, error.what());
     }
     return nullptr;
 }

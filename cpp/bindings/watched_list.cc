@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstddef>
 
+#include "bindings/module.h"
 #include "bindings/released.h"
 
 namespace py = pybind11;
@@ -27,6 +28,7 @@ struct WatchedLoop {
 
 // Never freed, because threads may loop while the interpreter ends.
 PyTypeObject* watched_loop_type = nullptr;
+PyObject* islice_type = nullptr;
 PyObject* threading_module = nullptr;
 PyObject* current_thread_name = nullptr;
 
@@ -71,6 +73,12 @@ PyObject* watched_loop_next(WatchedLoop* self) {
     return nullptr;
 }
 
+// A copy is a new loop over the same list, from the same index on.
+PyObject* watched_loop_reduce(WatchedLoop* self, PyObject* /*unused*/) {
+    if (self->list == nullptr) return Py_BuildValue("O(()O)", islice_type, Py_None);
+    return Py_BuildValue("O(OnO)", islice_type, self->list, self->index, Py_None);
+}
+
 int watched_loop_traverse(WatchedLoop* self, visitproc visit, void* arg) {
     Py_VISIT(Py_TYPE(self));
     Py_VISIT(self->list);
@@ -88,11 +96,15 @@ void watched_loop_free(WatchedLoop* self) {
 }  // namespace
 
 void bind_watched_list(py::module_& module) {
+    islice_type = py::getattr(py::module_::import("itertools"), "islice").release().ptr();
     threading_module = py::module_::import("threading").release().ptr();
     current_thread_name = PyUnicode_InternFromString("current_thread");
     constexpr unsigned flags = Py_TPFLAGS_DEFAULT | Py_TPFLAGS_HAVE_GC;
 
+    static PyMethodDef loop_methods[] = {
+        {"__reduce__", erased(watched_loop_reduce), METH_NOARGS, nullptr}, {}};
     static PyType_Slot loop_slots[] = {
+        {Py_tp_methods, loop_methods},
         {Py_tp_iter, reinterpret_cast<void*>(PyObject_SelfIter)},
         {Py_tp_iternext, reinterpret_cast<void*>(watched_loop_next)},
         {Py_tp_traverse, reinterpret_cast<void*>(watched_loop_traverse)},

@@ -1,6 +1,7 @@
 """While nothing is due, the core serves a reader alone, by the same rules as Python's steps."""
 
 import asyncio
+import copy
 import gc
 import math
 import random
@@ -60,6 +61,23 @@ def test_a_waiting_thread_makes_no_full_step(cluster, timeout):
         write(cluster)
         assert second.result(PATIENCE).offset == first_unfinished(consumer) == 1
         assert not full_steps.called
+
+
+def test_an_empty_poll_keeps_the_native_step(cluster):
+    with cluster.consumer("orders", **SETTINGS) as consumer:
+        assert consumer.poll(PATIENCE)
+        assert not consumer.poll(0)
+        full_steps = watch_full_steps(consumer)
+        write(cluster)
+        assert consumer.poll(PATIENCE)
+        assert not full_steps.called
+
+
+def test_a_loop_over_a_poll_can_be_copied(cluster):
+    with cluster.consumer("orders", **SETTINGS) as consumer:
+        loop = iter(records := consumer.poll(PATIENCE))
+        assert list(copy.copy(loop)) == list(loop) == records
+        assert not list(copy.copy(loop))
 
 
 def test_a_waiting_poll_excludes_other_threads_and_ends_with_close(cluster):
@@ -134,12 +152,13 @@ def history(cluster, group, seed):
             lambda: pool.submit(consumer.poll, PATIENCE, 2).result(),
             lambda: consumer.poll_arrow(PATIENCE, 2),
             lambda: consumer.poll(PATIENCE, 0),  # Refused, so it finishes nothing.
+            lambda: (consumer.pause(FIRST), consumer.poll(0), consumer.resume(FIRST)),
             lambda: _next_record(inner, reader, holder),
             lambda: next(consumer.read()),
             lambda: signal.raise_signal(signal.SIGINT),
         ]
         consumer.poll(PATIENCE, 1)
-        for action in choices.choices(actions, [3, 4, 1, 2, 1, 1, 3, 1, 3], k=12):
+        for action in choices.choices(actions, [3, 4, 1, 2, 1, 1, 3, 3, 1, 3], k=12):
             with suppress(KeyboardInterrupt, ValueError):
                 action()
             offsets.append(first_unfinished(consumer))

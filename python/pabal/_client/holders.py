@@ -117,6 +117,13 @@ class Holders:
             caller = worker.thread if isinstance(worker, ThreadWorker) else worker
             self._permit.grant(holder.number, caller)
 
+    def expect_poll(self, worker: Worker) -> None:
+        """Let the core serve the next poll of a worker that got nothing, if there is no other."""
+        if not (self._working or self.has_exception):
+            self._has_batch = True
+            self._working[POLLS.number] = (weakref.ref(POLLS), worker)
+            self.permit_steps(POLLS, worker)
+
     def ask_for_more(self, asking: Holder, caller: Worker) -> None:
         """Finish all records, except those of loops that other workers are still in."""
         self._permit.revoke()

@@ -133,6 +133,8 @@ class Poller:
         self.end_read()
         if got := (yield from self.await_records(partial(take, most), limit)):
             self._note(POLLS, caller)
+        elif self.read is None and self.taker is None:
+            self.holders.expect_poll(caller)
         return got
 
     def next_record(
