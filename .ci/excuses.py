@@ -10,7 +10,7 @@ from pathlib import Path
 from edits import text_of
 
 MAY_FAIL = "tests/upgrade/may_fail.txt"
-REASONS = ("wrong result", "refusal", "wording", "internal", "race", "listed change")
+REASONS = ("wrong result", "refusal", "wording", "internal", "race")
 _EXCUSE = re.compile(rf"((?:tests|docs|notebooks)/.+?) +((?:{'|'.join(REASONS)}): .+)")
 _EXAMPLE = re.compile(r"^(?P<code>```.*?^```$)(?:\n\n(?P<output>```text\n.*?^```$))?", re.M | re.S)
 

@@ -664,7 +664,7 @@ class Consumer(Connected):
             ended, but no longer counts.
         tries : int
             How often a record is tried. Its key waits meanwhile. A batch is first tried so often as
-            a whole, and then split.
+            a whole, for up to a minute, and then split.
         retry_delay : str, timedelta or float, optional
             The seconds between two tries. By default the delay doubles from 1 to 60.
         max_retry_delay : str, timedelta or float, optional
