@@ -17,6 +17,7 @@
 #include <cstdio>
 #include <cstring>
 #include <optional>
+#include <typeinfo>
 #include <utility>
 
 #include "os/directory_lock.h"
@@ -114,6 +115,12 @@ bool can_read_direct(OpenFiles& files, const std::string& path) {
 
 }  // namespace
 
+const File& file_of(const FileRange& range) {
+    const FileHandle& file = *range.file;
+    ASSERT(typeid(file) == typeid(File), "a range that is sent belongs to a file of this disk");
+    return static_cast<const File&>(file);
+}
+
 File::File(std::shared_ptr<Machine> machine, std::shared_ptr<const Power> power, std::string path,
            int open_flags)
     : machine_(std::move(machine)),
@@ -153,6 +160,7 @@ IoStatus File::write(std::uint64_t position, std::span<const ByteView> pieces) {
                 errno, "cannot write to " + path() + " at byte " + std::to_string(position));
         }
         position += static_cast<std::uint64_t>(written);
+        ++write_count_;
         file_.write_back().written(position);
         auto rest = static_cast<std::size_t>(written);
         while (piece < pieces.size() && rest >= pieces[piece].size() - done) {
@@ -182,6 +190,19 @@ IoResult<std::size_t> File::read(std::uint64_t position, MutableByteView into) c
     return total;
 }
 
+bool File::read_if_in_memory([[maybe_unused]] std::uint64_t position,
+                             [[maybe_unused]] MutableByteView into) const {
+#if defined(__linux__) && defined(RWF_NOWAIT)
+    const auto pin = file_.pin();
+    if (!pin.ok()) return false;
+    iovec vector{into.data(), into.size()};
+    return preadv2(pin->descriptor(), &vector, 1, static_cast<off_t>(position), RWF_NOWAIT) ==
+           static_cast<ssize_t>(into.size());
+#else
+    return false;
+#endif
+}
+
 IoStatus File::sync() {
     ++thread_sync_count;
     if (power_->is_off()) return killed_error("cannot sync " + path());
@@ -208,6 +229,7 @@ IoStatus File::truncate(std::uint64_t size) {
         return system_error(errno, "cannot truncate " + path() + " to " + std::to_string(size));
     }
     file_.write_back().changed();
+    ++write_count_;
     return {};
 }
 

@@ -2,6 +2,7 @@
 // except `run_in` and `delay_syncs` may be called from any thread.
 #pragma once
 
+#include <atomic>
 #include <memory>
 #include <string>
 
@@ -31,6 +32,10 @@ public:
     // Returns a descriptor for the Network port. It stays open as long as the pin and this file
     // exist.
     IoResult<NamedFile::Pin> pin() const { return file_.pin(); }
+    // Returns false unless all bytes are in the page cache, or if the system cannot tell.
+    bool read_if_in_memory(std::uint64_t position, MutableByteView into) const;
+    // Grows after each write and truncation.
+    std::uint64_t write_count() const { return write_count_; }
 
 private:
     IoStatus writable(const char* verb) const;
@@ -38,7 +43,10 @@ private:
     std::shared_ptr<Machine> machine_;
     std::shared_ptr<const Power> power_;
     mutable NamedFile file_;
+    std::atomic<std::uint64_t> write_count_ = 0;
 };
+
+const File& file_of(const FileRange& range);
 
 class Disk final : public io::Disk {
 public:

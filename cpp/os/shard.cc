@@ -23,8 +23,6 @@ constexpr Duration events_time = Duration::microseconds(400);
 // The most time for bulk work in a row.
 constexpr Duration bulk_time = Duration::milliseconds(2);
 
-constexpr std::size_t scratch_bytes = 256 << 10;
-
 [[noreturn]] void throw_refusal(int error, const std::string& what) {
     throw std::system_error(error, std::generic_category(), what);
 }
@@ -149,10 +147,9 @@ Poller& Shard::poller() {
     return poller_;
 }
 
-MutableByteView Shard::scratch() {
-    ASSERT(is_current(), "the scratch memory is the shard's own");
-    if (scratch_.size() == 0) scratch_ = Buffer(scratch_bytes);
-    return scratch_.view();
+SendBuffer& Shard::send_buffer() {
+    ASSERT(is_current(), "the send buffer is the shard's own");
+    return send_buffer_;
 }
 
 Shard::Survey Shard::survey() {
@@ -178,6 +175,7 @@ void Shard::main() {
         }
         run_posted();
         run_bulk(requests_began);
+        send_buffer_.forget();
         if (!poller_.has_events()) collect_events();
         requests_began = steady_now();
         // A task, such as a change of faults, must precede the data that its sender caused later.

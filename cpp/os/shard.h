@@ -15,10 +15,10 @@
 #include <string>
 #include <vector>
 
-#include "base/bytes.h"
 #include "io/clock.h"
 #include "os/policy_time.h"
 #include "os/poller.h"
+#include "os/send_buffer.h"
 #include "os/timer_queue.h"
 
 namespace pabal::os {
@@ -59,9 +59,7 @@ public:
         void await_suspend(std::coroutine_handle<> waiter) const { shard->bulk_.push_back(waiter); }
         Shard* shard;
     };
-    // Returns scratch memory for data on its way to a socket. Its content is valid until the next
-    // call.
-    MutableByteView scratch();
+    SendBuffer& send_buffer();
     // Count work on other threads, which posts its completion here.
     void left() { outstanding_.fetch_add(1, std::memory_order_relaxed); }
     void returned() { outstanding_.fetch_sub(1, std::memory_order_release); }
@@ -98,7 +96,7 @@ private:
     mutable Instant last_policy_now_;  // Ensures that policy time never goes back.
     std::uint64_t handled_ = 0;
     std::uint64_t surveyed_ = 0;
-    Buffer scratch_;  // Allocated when first needed.
+    SendBuffer send_buffer_;
 
     // Used by all threads.
     std::mutex remote_mutex_;

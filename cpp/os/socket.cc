@@ -50,12 +50,6 @@ bool would_block(int error) {
     return error == EAGAIN || error == EWOULDBLOCK;
 }
 
-const File& file_of(const FileRange& range) {
-    const auto* file = dynamic_cast<const File*>(range.file.get());
-    ASSERT(file, "a file range that is sent belongs to a file of this disk");
-    return *file;
-}
-
 // Translates the errno of the last system call.
 SendStep failed_call(SendCursor& cursor) {
     if (errno == EINTR) return SendStep::done;
@@ -90,24 +84,6 @@ bool is_in_memory(int file, std::uint64_t position) {
 #endif
 }
 
-// Copies the bytes of `range` from `skip` on if they are in the page cache. Returns false if they
-// are not, or if the system cannot tell.
-bool copy_if_in_memory(const FileRange& range, std::size_t skip, MutableByteView into) {
-#if defined(__linux__) && defined(RWF_NOWAIT)
-    const auto pin = file_of(range).pin();
-    if (!pin.ok()) return false;
-    iovec vector{into.data(), into.size()};
-    const ssize_t count = preadv2(pin->descriptor(), &vector, 1,
-                                  static_cast<off_t>(range.position + skip), RWF_NOWAIT);
-    return count == static_cast<ssize_t>(into.size());
-#else
-    (void)range;
-    (void)skip;
-    (void)into;
-    return false;
-#endif
-}
-
 // Pins the file, and checks that the next bytes of `range` are in the page cache.
 SendStep open_window(SendCursor& cursor, const FileRange& range) {
     if (!cursor.pin) {
@@ -137,7 +113,7 @@ SendStep copy_next(SendCursor& cursor, MutableByteView* room) {
     const MutableByteView into = room->first(std::min(room->size(), size_of(piece) - done));
     if (const auto* range = std::get_if<FileRange>(&piece); !range) {
         std::memcpy(into.data(), std::get<Bytes>(piece).data() + done, into.size());
-    } else if (!copy_if_in_memory(*range, done, into)) {
+    } else if (!file_of(*range).read_if_in_memory(range->position + done, into)) {
         if (const SendStep step = open_window(cursor, *range); step != SendStep::done) return step;
         if (!range->file->read_exactly(range->position + done, into)) {
             cursor.error = IoError{EIO, "the range of the file that was to be sent cannot be read"};
@@ -287,11 +263,10 @@ SendStep Socket::send_gathered(SendCursor& cursor) {
             vectors[count].iov_base = const_cast<std::uint8_t*>(bytes->data() + skip);
         } else {
             if (length > most_copied_bytes) break;
-            const MutableByteView room = shard_.scratch().subspan(copied);
-            if (length > room.size()) break;
-            const MutableByteView copy = room.subspan(0, length);
-            if (!copy_if_in_memory(std::get<FileRange>(pieces[end]), skip, copy)) break;
-            vectors[count].iov_base = copy.data();
+            const auto& range = std::get<FileRange>(pieces[end]);
+            vectors[count].iov_base = shard_.send_buffer().load(
+                {range.file, range.position + skip, static_cast<std::uint32_t>(length)}, copied);
+            if (!vectors[count].iov_base) break;
             copied += length;
         }
         vectors[count].iov_len = length;
@@ -343,7 +318,7 @@ SendStep Socket::send_file(SendCursor& cursor) {
 SendStep Socket::send_encrypted(SendCursor& cursor) {
     TlsSession& tls = *cursor.tls;
     if (tls.unsent().empty()) {
-        const MutableByteView plain = shard_.scratch().first(encrypted_bytes_per_send);
+        const MutableByteView plain = shard_.send_buffer().take().first(encrypted_bytes_per_send);
         MutableByteView room = plain;
         SendStep step = SendStep::done;
         while (step == SendStep::done && !room.empty() &&

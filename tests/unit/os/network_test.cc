@@ -323,6 +323,25 @@ TEST_F(OsNetworkTest, small_file_ranges_are_sent_together_with_adjacent_bytes) {
     });
 }
 
+TEST_F(OsNetworkTest, a_range_that_is_sent_again_has_the_present_content_of_its_file) {
+    run([this]() -> Task<void> {
+        auto pair = co_await connected();
+        auto file = world_.disk().open(world_.directory() + "/a", io::OpenMode::create);
+        REQUIRE(file.ok());
+        Rope rope;
+        rope.append(FileRange{*file, 0, 3});
+        for (int round = 0; round < 4; ++round) {
+            const ByteView pieces[] = {as_bytes(round < 2 ? "old" : "new")};
+            REQUIRE(round % 2 == 1 || (*file)->write(0, pieces).ok());
+            auto write = pair.server->write(rope, soon());
+            const IoStatus written = co_await write;
+            REQUIRE(written.ok());
+        }
+        auto got = co_await read(pair.client.get(), 12, soon());
+        EXPECT_EQ(got, "oldoldnewnew");
+    });
+}
+
 TEST_F(OsNetworkTest, a_file_that_is_too_short_fails_only_its_write) {
     run([this]() -> Task<void> {
         auto pair = co_await connected();
