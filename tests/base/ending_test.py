@@ -36,6 +36,7 @@ ENDINGS = {
     "server": """
 connect()
 if __name__ == "__main__":
+    multiprocessing.set_forkserver_preload([])  # Or newer Pythons run connect() before the fork.
     multiprocessing.get_context("forkserver").Process(target=send).start()
 """,
 }
