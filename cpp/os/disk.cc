@@ -90,17 +90,18 @@ constexpr int direct_flag = 0;
 
 // Like pread, for a descriptor with O_DIRECT, which demands whole blocks.
 ssize_t read_direct(int descriptor, void* into, std::size_t size, off_t position) {
-    struct alignas(4096) Block {
-        char bytes[4096];
-    };
-    const std::size_t skipped = static_cast<std::size_t>(position) % sizeof(Block);
-    const std::size_t block_count = (skipped + size + sizeof(Block) - 1) / sizeof(Block);
-    const std::unique_ptr<Block[]> blocks(new Block[block_count]);
-    const ssize_t count = pread(descriptor, blocks.get(), block_count * sizeof(Block),
-                                position - static_cast<off_t>(skipped));
+    constexpr std::size_t block_bytes = 4096;
+    const std::size_t skipped = static_cast<std::size_t>(position) % block_bytes;
+    const std::size_t length = (skipped + size + block_bytes - 1) / block_bytes * block_bytes;
+    // Aligned by hand, because large aligned allocations fragment glibc's heap.
+    std::size_t space = length + block_bytes;
+    const std::unique_ptr<char[]> buffer(new char[space]);
+    void* blocks = buffer.get();
+    std::align(block_bytes, length, blocks, space);
+    const ssize_t count = pread(descriptor, blocks, length, position - static_cast<off_t>(skipped));
     if (count <= static_cast<ssize_t>(skipped)) return std::min<ssize_t>(count, 0);
     size = std::min(size, static_cast<std::size_t>(count) - skipped);
-    std::memcpy(into, reinterpret_cast<const char*>(blocks.get()) + skipped, size);
+    std::memcpy(into, static_cast<const char*>(blocks) + skipped, size);
     return static_cast<ssize_t>(size);
 }
 
