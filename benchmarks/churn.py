@@ -30,6 +30,7 @@ CONFIG = {
     "offsets.retention.check.interval.ms": "5000",
     "offsets.retention.minutes": "1",
     "pabal.deleted.topics.retention.ms": "1000",
+    "pabal.scrub.interval.ms": "600000",  # So that a run includes several passes.
     "producer.id.expiration.ms": "30000",
     "transaction.remove.expired.transaction.cleanup.interval.ms": "5000",
     "transactional.id.expiration.ms": "30000",

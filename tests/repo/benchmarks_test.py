@@ -5,11 +5,14 @@ from __future__ import annotations
 import json
 import os
 import runpy
+import shutil
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
+
+import pabal
 
 ROOT = Path(__file__).parents[2]
 
@@ -168,6 +171,18 @@ def test_the_work_for_a_small_request_is_counted_and_bounded(tmp_path: Path) -> 
     counts = saved["results"]["counts"]["Produce, 50 connections"]
     assert counts["the raw server"]["allocations"] < 1 < counts["pabal"]["allocations"] < 10
     assert counts["pabal"]["messages between shards"] < 0.1
+
+
+@pytest.mark.exhaustive
+@pytest.mark.skipif(not shutil.which("valgrind"), reason="needs valgrind")
+def test_two_counts_of_instructions_agree(tmp_path: Path) -> None:
+    server = Path(pabal.__file__).with_name("bin") / "pabal-server"
+    options = ("--no-kafka", "--runs=2", "--baseline", server, "--output", tmp_path / "out")
+    run_benchmarks("request_cost", "--cell=Fetch of two", *options)
+    saved = json.loads((tmp_path / "out" / "request_cost.json").read_text(encoding="utf-8"))
+    (counts,) = saved["results"]["instructions"].values()
+    assert counts["pabal"] == pytest.approx(counts["baseline"], rel=0.01)
+    assert counts["pabal"] > 1000
 
 
 def page_of_shards(folder: Path, *cells: str) -> str:
