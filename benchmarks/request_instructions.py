@@ -25,6 +25,13 @@ from pabal.record_layouts import APIS
 from support.server_processes import launcher_of
 
 PROFILES = raw.BUILD.with_name("callgrind")
+CONFIG = {
+    "pabal.shards": "1",
+    "offsets.topic.num.partitions": "1",  # Each would add work on a timer.
+    # The member that commits sends no heartbeats.
+    "group.consumer.session.timeout.ms": "3600000",
+    "group.consumer.max.session.timeout.ms": "3600000",
+}
 TOPIC = "load"
 FETCH_VERSION = 12  # The last that names topics.
 NO_SESSION = -1
@@ -41,7 +48,7 @@ class Broker:
     """A broker with one shard and one topic, each of whose partitions has two batches."""
 
     def __init__(self, stack: ExitStack, workload: Workload, launcher: list[str]) -> None:
-        self.server = stack.enter_context(closing(servers.Pabal({"pabal.shards": "1"}, launcher)))
+        self.server = stack.enter_context(closing(servers.Pabal(CONFIG, launcher)))
         Brokers.single(self.server).create(TOPIC, workload)
         self._batch, self._partitions = workload.batch, itertools.cycle(range(workload.partitions))
         self.producer = stack.enter_context(Connection(self.server.port))
@@ -104,7 +111,8 @@ def _commit(broker: Broker) -> Step:
 
     def step() -> None:
         broker.consumer.send_frame(request)
-        broker.consumer.receive()
+        response = bytes(broker.consumer.receive())
+        assert response.endswith(bytes(5)), response  # The error code, and three lists of tags.
 
     return step
 
