@@ -76,8 +76,12 @@ def test_amazons_temporary_keys_always_get_the_token(shop, bucket, puts, monkeyp
     assert {headers["x-amz-security-token"] for headers in puts} == {"own"}
 
 
-@pytest.mark.parametrize("needed", ["own", None])
-def test_a_token_without_keys_is_sent_if_the_store_needs_it(shop, bucket, monkeypatch, needed):
+@pytest.mark.parametrize(
+    ("needed", "refusal"), [("own", 400), ("own", 401), ("own", 403), (None, 403)]
+)
+def test_a_token_without_keys_is_sent_if_the_store_needs_it(
+    shop, bucket, monkeypatch, needed, refusal
+):
     monkeypatch.delenv("AWS_ACCESS_KEY_ID")
     monkeypatch.setenv("AWS_SESSION_TOKEN", "own")
     tokens = {}  # By the thread that serves the request.
@@ -89,7 +93,7 @@ def test_a_token_without_keys_is_sent_if_the_store_needs_it(shop, bucket, monkey
             return is_valid
 
     bucket.RequestHandlerClass = Recording
-    bucket.fault = lambda _: None if tokens[threading.get_ident()] == needed else 403
+    bucket.fault = lambda _: None if tokens[threading.get_ident()] == needed else refusal
     assert pabal.backup(shop, bucket.backups).number == 1
     assert S3Store(JsonLinesSink(PATH, **bucket.login)).create("orders/0.jsonl", b"{}")
 

@@ -195,8 +195,10 @@ class S3Store(Store):
         try:
             with suppress(FileNotFoundError):
                 client.get("pabal-login-check")
-        except self._errors.PermissionDeniedError:
-            return True
+        except self._errors.BaseError as error:
+            if _may_pass(str(error)):
+                raise
+            return True  # Not every store refuses a login with status 403.
         return False
 
     def _open(self, bucket: str, **options: Any) -> Any:
