@@ -31,6 +31,11 @@ def test_no_source_has_an_earlier_path():
     assert [source for source in sources if source.exists()] == []
 
 
+def test_names_that_have_moved_or_were_replaced_still_exist():
+    assert resolve_name("pabal.connect.sinks.decoding:UNAVAILABLE").startswith("__debezium")
+    assert callable(resolve_name("pabal.tables.newest:newest_offsets"))
+
+
 def test_an_earlier_pickle_loads():
     assert pickle.loads(b"cpabal.topic\nPartitionState\n.") is pabal.PartitionState
 
