@@ -2,10 +2,12 @@
 
 import re
 import runpy
+import sys
 
 import pytest
 
-from pabal.command import lab
+from pabal._base.libraries import library
+from pabal.command import cli, lab
 from support.package import ROOT, tracked
 
 EXTRAS = runpy.run_path(str(ROOT / "cmake" / "extras.py"))
@@ -54,3 +56,24 @@ def test_the_lab_and_the_notebooks_name_the_libraries_of_their_extra():
     for path in tracked("notebooks/*.ipynb"):
         (command,) = re.findall(r"`%pip install (.*?)`", path.read_text("utf-8"))
         assert set(command.split()) == libraries - {"jupyterlab"}, path
+
+
+@pytest.mark.parametrize(
+    ("source", "cause"),
+    [
+        ("raise ImportError('libtea.so: undefined symbol')", "libtea.so: undefined symbol"),
+        ("import kettle", "No module named 'kettle'"),
+        ("from tea import milk", "cannot import name 'milk'"),
+    ],
+)
+def test_a_broken_library_is_not_called_missing(tmp_path, monkeypatch, source, cause):
+    (tmp_path / "tea.py").write_text(source)
+    monkeypatch.syspath_prepend(tmp_path)
+    with pytest.raises(ImportError, match=f"cannot import tea .{cause}.*pip install teapot"):
+        library("tea", "teapot")
+
+
+def test_the_demonstration_names_its_missing_client(monkeypatch, capsys):
+    monkeypatch.setitem(sys.modules, "confluent_kafka", None)
+    assert cli.main(["demo"]) == 1
+    assert "pip install confluent-kafka" in capsys.readouterr().err

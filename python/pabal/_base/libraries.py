@@ -21,5 +21,7 @@ def library(module: str, package: str) -> Any:
     """
     try:
         return importlib.import_module(module)
-    except ImportError:
-        raise ImportError(f"{module} is not installed: pip install {package}") from None
+    except ImportError as error:
+        if isinstance(error, ModuleNotFoundError) and f"{module}.".startswith(f"{error.name}."):
+            raise ImportError(f"{module} is not installed: pip install {package}") from None
+        raise ImportError(f"cannot import {module} ({error}): pip install {package}") from error
