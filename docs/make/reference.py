@@ -236,6 +236,8 @@ def _config_row(row: config.Config, table: str) -> tuple[str, str, str]:
     text = row.doc.replace("*", r"\*")
     if row.type != "boolean":
         text += f" Values: {_code(row.allowed) or ', '.join(values)}."
+    for refused in re.findall(rf"\n{row.scope} {row.name} .*(?:\n  .*)*\n  refused (\S+):", table):
+        text += f" `{refused}` is refused."
     if row.scope == "broker" and row.update != "read-only":
         text += f" Dynamic: {row.update}."
     if row.reason:
