@@ -389,7 +389,7 @@ constexpr const char* capsule_name = "pabal.producer";
 
 PyObject* send_with(PyObject* capsule, PyObject* const* args, Py_ssize_t count, PyObject* names,
                     bool wait, bool stands_in = false) {
-    try {
+    return guarded([&]() -> PyObject* {
         auto* producer =
             static_cast<std::shared_ptr<Producer>*>(PyCapsule_GetPointer(capsule, capsule_name));
         if (producer == nullptr) return nullptr;
@@ -401,16 +401,7 @@ PyObject* send_with(PyObject* capsule, PyObject* const* args, Py_ssize_t count, 
         }
         SendArguments arguments(args, count, names);
         return (*producer)->send(&arguments, wait);
-    } catch (py::error_already_set& error) {
-        error.restore();
-    } catch (const py::builtin_exception& error) {
-        error.set_error();
-    } catch (const std::bad_alloc&) {
-        PyErr_NoMemory();
-    } catch (const std::exception& error) {
-        PyErr_SetString(PyExc_RuntimeError, error.what());
-    }
-    return nullptr;
+    });
 }
 
 PyObject* send_waiting(PyObject* self, PyObject* const* args, Py_ssize_t count, PyObject* names) {

@@ -129,20 +129,6 @@ PyObject* timeout_argument(PyObject* const* args, Py_ssize_t count, PyObject* na
     return count + named == 1 ? args[0] : nullptr;
 }
 
-template <class Body>
-PyObject* guarded(Body body) {
-    try {
-        return body();
-    } catch (py::error_already_set& error) {
-        error.restore();
-    } catch (const std::bad_alloc&) {
-        PyErr_NoMemory();
-    } catch (const std::exception& error) {
-        PyErr_SetString(PyExc_RuntimeError, error.what());
-    }
-    return nullptr;
-}
-
 PyObject* future_result(PyObject* self, PyObject* const* args, Py_ssize_t count, PyObject* names) {
     return guarded([&] {
         await(as_future(self), timeout_argument(args, count, names, "result"));

@@ -3,6 +3,9 @@
 
 #include <pybind11/pybind11.h>
 
+#include <exception>
+#include <new>
+
 namespace pabal::bindings {
 
 void bind_broker(pybind11::module_& module);
@@ -33,6 +36,23 @@ void bind_key_comparison(pybind11::module_& module);
 template <class Function>
 PyCFunction erased(Function function) {
     return reinterpret_cast<PyCFunction>(reinterpret_cast<void (*)()>(function));
+}
+
+// Runs the body of such a function, and turns its exceptions into Python's, as pybind11 would.
+template <class Body>
+PyObject* guarded(Body body) {
+    try {
+        return body();
+    } catch (pybind11::error_already_set& error) {
+        error.restore();
+    } catch (const pybind11::builtin_exception& error) {
+        error.set_error();
+    } catch (const std::bad_alloc&) {
+        PyErr_NoMemory();
+    } catch (const std::exception& error) {
+        PyErr_SetString(PyExc_RuntimeError, error.what());
+    }
+    return nullptr;
 }
 
 }  // namespace pabal::bindings

@@ -1,7 +1,6 @@
 #include "bindings/reader.h"
 
 #include <algorithm>
-#include <exception>
 #include <new>
 #include <optional>
 #include <utility>
@@ -105,18 +104,7 @@ PyObject* reader_call(ReaderObject* self, [[maybe_unused]] PyObject* const* argu
     if (count != sizeof...(indexes)) {
         return PyErr_Format(PyExc_TypeError, "expected %zu arguments", sizeof...(indexes));
     }
-    try {
-        return (self->reader.*method)(arguments[indexes]...).release().ptr();
-    } catch (py::error_already_set& error) {
-        error.restore();
-    } catch (const py::builtin_exception& error) {
-        error.set_error();
-    } catch (const std::bad_alloc&) {
-        PyErr_NoMemory();
-    } catch (const std::exception& error) {
-        PyErr_SetString(PyExc_RuntimeError, error.what());
-    }
-    return nullptr;
+    return guarded([&] { return (self->reader.*method)(arguments[indexes]...).release().ptr(); });
 }
 
 int reader_traverse(ReaderObject* self, visitproc visit, void* arg) {
