@@ -116,7 +116,7 @@ io::Task<void> FaultHook::run_with_faults(Dispatch::Call* call) {
         co_await context_->dispatch->handle(call);
     }
     if (wire::ApiKey{request->api_key} == wire::ApiKey::fetch)
-        begin_at_records(call, logged, &plan, &answer);
+        begin_at_records(call, logged, &plan);
     if (plan.shortening) logged.effect = FaultEffect::shorten_fetch;
     if (!plan.holds.empty()) logged.effect = FaultEffect::hold;
     if (!plan.delays.empty()) logged.effect = FaultEffect::delay_response;
@@ -178,8 +178,7 @@ void FaultHook::count(const Fault& fault, Plan* plan) {
         plan->delays.emplace_back(fault.id, fault.delay);
 }
 
-void FaultHook::begin_at_records(Dispatch::Call* call, const LoggedRequest& logged, Plan* plan,
-                                 Dispatch::Answer* answer) {
+void FaultHook::begin_at_records(Dispatch::Call* call, const LoggedRequest& logged, Plan* plan) {
     for (const Fault& fault : faults()) {
         if (!fault.from_records || shared_->counted(fault.id) > 0) continue;
         if (!selects_client(fault, *call->request.peer) || call->request.peer->is_closed())
@@ -199,7 +198,7 @@ void FaultHook::begin_at_records(Dispatch::Call* call, const LoggedRequest& logg
             if (from != offsets.end()) from->second = Offset(named.offset);
         }
         shorten(call, offsets, fault.records);
-        *answer = {};
+        call->answer = {};
         Dispatch::encode_answer(call);
     }
 }

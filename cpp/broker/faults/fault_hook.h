@@ -58,8 +58,7 @@ private:
     // Counts a selected request, and adds the fault if that is one which it hits.
     void count(const Fault& fault, Plan* plan);
     // Adds and applies the faults that begin with the records of this handled Fetch.
-    void begin_at_records(Dispatch::Call* call, const LoggedRequest& logged, Plan* plan,
-                          Dispatch::Answer* answer);
+    void begin_at_records(Dispatch::Call* call, const LoggedRequest& logged, Plan* plan);
     bool selects_client(const Fault& fault, const Peer& peer) const;
     bool selects(const Fault& fault, const Subject& subject) const;
     bool selects_any(const Fault& fault, Dispatch::Call* call) const;
