@@ -207,8 +207,10 @@ bool File::read_if_in_memory([[maybe_unused]] std::uint64_t position,
 IoStatus File::sync() {
     ++thread_sync_count;
     if (power_->is_off()) return killed_error("cannot sync " + path());
-    PABAL_TRY_ASSIGN(const auto pin, file_.pin());
-    const int error = file_.write_back().sync(pin.descriptor());
+    const auto pin = file_.pin();
+    // Only so many removed files keep a descriptor, and none has anything left to keep safe.
+    if (!pin.ok()) return file_.is_removed() ? IoStatus() : IoStatus(pin.error());
+    const int error = file_.write_back().sync(pin->descriptor());
     if (error != 0) return sync_error(error, "cannot sync " + path());
     return {};
 }

@@ -73,8 +73,9 @@ void OpenFiles::remove(NamedFile* file) {
 IoResult<NamedFile::Pin> OpenFiles::open(NamedFile* file) {
     const auto number = reinterpret_cast<std::uintptr_t>(file) / sizeof(NamedFile);
     const std::lock_guard opening(opening_[number % std::size(opening_)]);
+    const std::shared_lock names(names_mutex_);
     if (file->is_open()) {
-        // Another thread has opened it meanwhile.
+        // Another thread has opened it meanwhile, possibly in order to remove or replace it.
         std::uint64_t state = file->state_.load(std::memory_order_acquire);
         while ((state & NamedFile::descriptor_bits) != 0) {
             if (file->state_.compare_exchange_weak(state, state + NamedFile::one_pin)) {
@@ -83,7 +84,6 @@ IoResult<NamedFile::Pin> OpenFiles::open(NamedFile* file) {
             }
         }
     }
-    const std::shared_lock names(names_mutex_);
     if (file->is_removed()) {
         return IoError{ESTALE, "cannot open " + file->path() + ": it was removed"};
     }

@@ -10,6 +10,7 @@
 #include <atomic>
 #include <filesystem>
 #include <future>
+#include <latch>
 #include <thread>
 
 #include "base/prng.h"
@@ -237,6 +238,35 @@ TEST_F(OpenFilesTest, removing_many_files_in_use_respects_the_limit) {
     EXPECT_GE(readable, 10);
     files.clear();
     EXPECT_EQ(machine->open_files.open_count(), 0u);
+}
+
+TEST_F(OpenFilesTest, a_removed_file_needs_no_descriptor_for_a_sync) {
+    Disk disk(std::make_shared<Machine>(8), power_, nullptr);
+    std::vector<std::shared_ptr<io::File>> files;
+    for (int i = 0; i < 20; ++i) {
+        files.push_back(create(disk, path(i)));
+        ASSERT_TRUE(disk.remove(path(i)).ok());
+    }
+    for (const auto& file : files) EXPECT_TRUE(file->sync().ok());
+}
+
+TEST_F(OpenFilesTest, a_file_stays_readable_if_it_is_removed_or_replaced_during_its_first_use) {
+    Disk disk(std::make_shared<Machine>(1000), power_, nullptr);
+    for (int round = 0; round < 100; ++round) {
+        ASSERT_TRUE(write(*create(disk, path(0)), "old").ok());
+        create(disk, path(1));
+        // With many handles, the removal takes long enough to meet the reader.
+        std::vector<std::shared_ptr<io::File>> handles(200);
+        for (auto& handle : handles) handle = create(disk, path(0));
+        std::latch reading(1);
+        std::thread reader([&] {
+            reading.count_down();
+            for (const auto& handle : handles) EXPECT_EQ(read(*handle), "old");
+        });
+        reading.wait();
+        EXPECT_TRUE((round % 2 == 0 ? disk.remove(path(0)) : disk.rename(path(1), path(0))).ok());
+        reader.join();
+    }
 }
 
 TEST_F(OpenFilesTest, threads_read_write_rename_and_remove_at_once) {
