@@ -313,8 +313,8 @@ void RecordAccumulator::set_error(const std::string& name, Error error) {
     const auto found = topics_.find(name);
     if (found == topics_.end()) return;
     ProducedTopic& topic = *found->second;
-    if (error.code == ErrorCode::unknown_topic_or_partition && !has_unfinished_batches(topic))
-        topic.available.clear();
+    const bool is_needed = topic.metadata_missing || has_unfinished_batches(topic);
+    if (error.code == ErrorCode::unknown_topic_or_partition && !is_needed) topic.available.clear();
     topic.error = std::move(error);
     changed();
 }

@@ -1,5 +1,6 @@
 #include "embedded/record_appender.h"
 
+#include <algorithm>
 #include <string>
 
 namespace pabal::embedded {
@@ -9,6 +10,10 @@ using client::RecordAccumulator;
 using Kind = AppendError::Kind;
 
 namespace {
+
+// How long a send waits for a topic that another process has deleted. It may come back with fewer
+// partitions. After that, records wait in the buffer, in the partitions that the topic had.
+constexpr Duration recreation_wait = Duration::seconds(1);
 
 AppendError append_error(Kind kind, std::string message = {}) {
     return {kind, {ErrorCode::none, std::move(message)}};
@@ -28,13 +33,20 @@ Expected<void, AppendError> await_partitions(RecordAccumulator& records,
                                              Duration max_block, BlockUntilChange block) {
     if (!topic->available.empty()) return {};
     if (block == nullptr) return would_block();
-    const Waited waited = wait_until(records, lock, Producer::now() + max_block, block, [&] {
+    const bool was_found_deleted = !topic->metadata_missing && topic->error &&
+                                   topic->error->code == ErrorCode::unknown_topic_or_partition;
+    const Duration limit = was_found_deleted ? std::min(max_block, recreation_wait) : max_block;
+    const Waited waited = wait_until(records, lock, Producer::now() + limit, block, [&] {
         if (!topic->available.empty() || records.is_closed(lock)) return true;
         if (!topic->metadata_missing) records.request_metadata(lock, topic);
         return topic->is_refused();
     });
     if (waited == Waited::interrupted) return append_error(Kind::interrupted);
     if (records.is_closed(lock)) return producer_closed();
+    if (was_found_deleted && topic->available.empty()) {
+        for (std::size_t index = 0; index < topic->partition_count; ++index)
+            topic->available.push_back(topic->lanes[index].partition);
+    }
     if (!topic->available.empty()) return {};
 
     const client::Outages& outages = *records.options().outages;

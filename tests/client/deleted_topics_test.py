@@ -1,5 +1,7 @@
 """A producer that outlives its topics, which a client of another process deletes."""
 
+from contextlib import suppress
+
 import pytest
 
 import pabal
@@ -40,3 +42,24 @@ def test_a_send_brings_back_its_own_topic(cluster, partition, has_refreshed):
         if has_refreshed:
             producer.send("other", b"tea").result(PATIENCE)
         assert producer.send("orders", b"new", partition=partition).result(PATIENCE).offset == 0
+
+
+@pytest.mark.parametrize("max_block_ms", [0, 3000])
+def test_a_record_waits_in_the_buffer_until_its_topic_is_back(max_block_ms):
+    with (
+        pabal.Cluster(config={"auto.create.topics.enable": False}) as cluster,
+        cluster.producer(max_block_ms=max_block_ms) as producer,
+    ):
+
+        def try_send(topic):
+            with suppress(pabal.errors.RetriableError):  # The first send needs metadata.
+                return producer.send(topic, b"old").result(PATIENCE)
+
+        cluster.create_topic("orders")
+        cluster.create_topic("other")
+        cluster.wait_until(lambda: try_send("orders"))
+        delete_unnoticed(cluster, "orders")
+        cluster.wait_until(lambda: try_send("other"))
+        sent = producer.send("orders", b"new")
+        cluster.create_topic("orders")
+        assert sent.result(PATIENCE).offset == 0
