@@ -17,7 +17,7 @@ __all__ = ["ORDERS", "Query"]
 ORDERS = {"": "Newest first", "oldest": "Oldest first", "live": "Follow live"}
 
 _OF_ENVELOPE = re.compile(
-    r"(schema|payload|before|after|transaction)(\..+)?|source\..+|op|ts_[mun]s|__deleted"
+    r"(schema|payload|before|after|source|transaction)(\..+)?|op|ts_[mun]s|__deleted"
 )
 
 
