@@ -73,6 +73,8 @@ struct Source {
     Translation translation = Translation::foreign;
     // The schema was inferred from some records, so the source warns of what it loses of others.
     bool is_inferred = false;
+    // The columns with timestamps that a table stores, but on which no result depends.
+    std::vector<std::size_t> unused_times;
 };
 
 // Computes columns. It may also set "@branch", "@headers" and "@destination".

@@ -86,6 +86,7 @@ streams::Source source_action(const StepOptions& options, py::handle deserialize
     source.is_key_guessed = !options.flag("is_key_declared");
     source.needs_plain_keys = options.flag("needs_plain_keys");
     source.is_inferred = options.has("inferred");
+    source.unused_times = options["unused_times"].cast<std::vector<std::size_t>>();
     source.translator = options.function("translator");
     using Translation = streams::Source::Translation;
     const std::string translation = options.text("translation");

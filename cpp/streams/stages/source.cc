@@ -294,16 +294,62 @@ private:
             left_out(rows, errors);
             return rows;
         }
-        const Frame decoded = decode_values(source_.format, source_.schema, wanted_, values->texts,
-                                            arena(), errors, left_out(rows, errors));
+        Frame decoded = read_values(rows, wanted_, errors);
+        if (!errors->empty() && !source_.unused_times.empty()) {
+            errors->clear();
+            decoded = read_unused_times_apart(rows, errors);
+        }
+        if (source_.is_inferred && source_.format == columns::Format::json)
+            warn_of_losses(rows, *errors);
+        return with_values(std::move(rows), decoded.columns);
+    }
+
+    Frame read_values(const Frame& rows, const std::vector<bool>& wanted,
+                      std::vector<columns::RowError>* errors) {
+        const columns::ColumnPtr values = rows.columns.back();
+        Frame decoded = decode_values(source_.format, source_.schema, wanted, values->texts,
+                                      arena(), errors, left_out(rows, errors));
         const auto is_deletion = [&](const auto& error) { return !values->is_valid(error.row); };
         if (source_.is_table) std::erase_if(*errors, is_deletion);
         for (columns::RowError& error : *errors) {
             if (is_deletion(error)) error.message += "; only a table reads that as a deletion";
         }
-        if (source_.is_inferred && source_.format == columns::Format::json)
-            warn_of_losses(rows, *errors);
-        return with_values(std::move(rows), decoded.columns);
+        return decoded;
+    }
+
+    // Microseconds are rejected only in a wanted column. Read alone, it gets a null for them.
+    Frame read_unused_times_apart(const Frame& rows, std::vector<columns::RowError>* errors) {
+        std::vector<bool> wanted = wanted_;
+        for (const std::size_t index : source_.unused_times) wanted[index] = false;
+        Frame decoded = read_values(rows, wanted, errors);
+        std::vector<bool> has_failed(rows.row_count);
+        for (const columns::RowError& error : *errors) has_failed[error.row] = true;
+        for (const std::size_t index : source_.unused_times) {
+            wanted.assign(wanted.size(), false);
+            wanted[index] = wanted_[index];
+            std::vector<columns::RowError> rejected;
+            decoded.columns[index] = read_values(rows, wanted, &rejected).columns[index];
+            std::erase_if(rejected, [&](const auto& error) { return has_failed[error.row]; });
+            if (rejected.empty()) continue;
+            const std::string& name = source_.schema[index].name;
+            warn_of_loss(rows, rejected[0].row, name,
+                         fmt::format("the table stores a null in its unused column {} ({})", name,
+                                     rejected[0].message));
+        }
+        return decoded;
+    }
+
+    void warn_of_loss(const Frame& rows, std::uint32_t row, const std::string& field,
+                      std::string message) {
+        if (!losses_.insert(field).second) return;
+        report({.step = node_.step.label,
+                .topic = source_.topic,
+                .partition = static_cast<std::int32_t>(numbers_in(rows, meta::partition)[row]),
+                .offset = numbers_in(rows, meta::offset)[row],
+                .field = field,
+                .message = std::move(message),
+                .reason = Drop::ignored,
+                .count = 0});
     }
 
     // Finds the members that are no columns, and the digits that a column cannot hold.
@@ -326,19 +372,12 @@ private:
             if (has_failed[row] || !texts.is_valid(row) || reader.read(texts.texts[row])) continue;
             for (columns::Column& column : values) columns::truncate(0, &column);
             const columns::RowError loss = reader.error(row);
-            if (!losses_.insert(loss.field).second) continue;
-            report(
-                {.step = node_.step.label,
-                 .topic = source_.topic,
-                 .partition = static_cast<std::int32_t>(numbers_in(rows, meta::partition)[row]),
-                 .offset = numbers_in(rows, meta::offset)[row],
-                 .field = loss.field,
-                 .message = fmt::format(
-                     "the columns that were taken from the topic lose a part of this record ({}); "
-                     "start the program again if a field is new, or pass a class after the topic",
-                     loss.message),
-                 .reason = Drop::ignored,
-                 .count = 0});
+            warn_of_loss(
+                rows, row, loss.field,
+                fmt::format(
+                    "the columns that were taken from the topic lose a part of this record ({}); "
+                    "start the program again if a field is new, or pass a class after the topic",
+                    loss.message));
         }
     }
 

@@ -152,6 +152,7 @@ class Reading:
             "is_key_declared": self.key is not None or bool(found.key),
             "needs_plain_keys": False,
             "inferred": self.inferred,
+            "unused_times": (),
             "registry_of_values": registry_of(self.deserializer),
         }
 
@@ -220,6 +221,8 @@ def following_its_table(step: Step, used: frozenset[str], describe: Describe | N
 
     ``used`` are the columns on which results depend.
     """
+    if step.kind == "source" and step.shape.is_table:
+        step = replace(step, options={**step.options, "unused_times": _unused_times(step, used)})
     translation: Translation | None = step.options.get("translator")
     if translation is None or not translation.reads_values:
         return step
@@ -231,6 +234,14 @@ def following_its_table(step: Step, used: frozenset[str], describe: Describe | N
         table = _source_table(step, translation, used, describe)
         translation = replace(translation, source_table=table)
     return replace(step, options={**step.options, "translator": translation})
+
+
+def _unused_times(source: Step, used: frozenset[str]) -> list[int]:
+    return [
+        index
+        for index, field in enumerate(source.options["schema"])
+        if field.name not in used and any(part.kind == "timestamp" for part in field.type.nested())
+    ]
 
 
 def _source_table(

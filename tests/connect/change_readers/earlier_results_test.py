@@ -10,6 +10,7 @@ import pabal
 from pabal.console.readings.query import Query
 from pabal.rows.decoding import UNAVAILABLE, decode
 
+MICROSECONDS = 1772359200123456
 ISO_TIMES = [
     ("IsoDate", "2026-03-01Z"),
     ("IsoTime", "10:00:00.5Z"),
@@ -126,5 +127,34 @@ def test_a_table_needs_no_earlier_value_of_an_unused_column(kind, update, caplog
         driver_selecting("v", kind).send("changes", update, key="new")
 
 
-def test_the_console_filters_envelopes_by_their_transaction():
-    assert not Query("changes", where="transaction is null").unwraps
+@pytest.mark.parametrize(
+    ("kind", "value"), [(datetime, MICROSECONDS), (list[datetime] | None, [MICROSECONDS])]
+)
+def test_microseconds_fail_a_table_only_in_a_used_column(kind, value, caplog):
+    driver = driver_selecting("n", kind)
+    driver.send("changes", json.dumps({"v": value, "n": 1}).encode(), key="1")
+    assert driver.read("results") == [{"n": 1}]
+    assert driver.table("changes")["1"] == {"v": None, "n": 1}
+    assert "a null in its unused column v" in caplog.text
+    with pytest.raises(pabal.streams.FailedRecordError, match="noon"):
+        driver.send("changes", json.dumps({"v": "noon"}).encode(), key="1")
+    with pytest.raises(pabal.streams.FailedRecordError, match="looks like microseconds"):
+        driver_selecting("v", kind).send("changes", json.dumps({"v": value}).encode(), key="1")
+
+
+def test_a_joined_table_keeps_its_other_times_beside_microseconds():
+    program = pabal.streams.Streams("join")
+    row = make_dataclass("User", [("name", str), ("seen", datetime), ("joined", datetime)])
+    orders = program.stream("orders", make_dataclass("Order", [("user", str)]))
+    orders.join(program.table("users", row), left_on="user").select("name").to("results")
+    driver = pabal.streams.TestDriver(program)
+    ann = {"name": "Ann", "seen": MICROSECONDS, "joined": 0}
+    driver.send("users", json.dumps(ann).encode(), key="ann")
+    driver.send("orders", {"user": "ann"})
+    assert driver.read("results") == [{"name": "Ann"}]
+    assert driver.table("users")["ann"]["joined"] == datetime(1970, 1, 1, tzinfo=UTC)
+
+
+@pytest.mark.parametrize("field", ["transaction", "source"])
+def test_the_console_filters_envelopes_by_their_own_fields(field):
+    assert not Query("changes", where=f"{field} is null").unwraps
