@@ -90,7 +90,12 @@ io::Task<Status> Admin::connect(Instant deadline, bool learns_cluster) {
         if (std::ranges::count(bootstrap_, address) == 0) addresses.push_back(address);
     }
     const std::optional<std::string> former_cluster = home_->id();
-    auto opened = co_await dialer_.dial_any(std::move(addresses), deadline, learns_cluster);
+    // A broker's address may be reused by chance, but a port forward or proxy is moved on purpose.
+    const bool is_behind_proxy = std::ranges::none_of(nodes_, [this](const auto& known) {
+        return std::ranges::count(bootstrap_, known.second.address) > 0;
+    });
+    auto opened =
+        co_await dialer_.dial_any(std::move(addresses), deadline, learns_cluster, is_behind_proxy);
     for (auto& [id, node] : nodes_) {
         if (node.connection && home_->id() != former_cluster) node.connection->close();
     }

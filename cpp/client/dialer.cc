@@ -32,22 +32,22 @@ io::Task<Dialer::Opened> Dialer::dial(Attempt attempt) {
 }
 
 io::Task<Dialer::Opened> Dialer::dial_any(std::vector<io::Address> addresses, Instant deadline,
-                                          bool learns_cluster) {
+                                          bool learns_cluster, bool trusts_bootstrap) {
     Attempt attempt{{}, deadline};
     attempt.learns_cluster = learns_cluster;
     for (bool is_first = true;; is_first = false) {
         Round round;
         round.is_quick = is_first;
+        round.trusts_bootstrap = trusts_bootstrap;
         auto opened = co_await try_each(&addresses, attempt, &round);
         if (opened.ok() && !round.foreign.empty())
             options_.outages->events().warn(
                 io::text(round.foreign.front()) +
                 " leads to another cluster; this client stays with its own, which still answers");
         if (opened.ok() || closed_) co_return opened;
-        const auto followed = std::ranges::find_if(
-            round.foreign, [this](const io::Address& address) { return follow(address); });
-        const bool has_moved = followed != round.foreign.end();
-        if (has_moved) addresses.assign(1, *followed);
+        if (!round.followed) round.followed = follow(round.foreign);
+        const bool has_moved = round.followed.has_value();
+        if (round.followed) addresses.assign(1, *round.followed);
         if (is_first && now() < deadline && (has_moved || round.was_cut_short)) continue;
         Error error = opened.error();
         if (!has_moved && !round.foreign.empty())
@@ -82,6 +82,9 @@ io::Task<Dialer::Opened> Dialer::try_each(const std::vector<io::Address>* addres
             std::ranges::count(options_.bootstrap, address) > 0)
             round->foreign.push_back(address);
         failures += (failures.empty() ? "" : "; ") + error.message;
+        if (round->trusts_bootstrap && round->foreign.size() == options_.bootstrap.size())
+            round->followed = follow(round->foreign);
+        if (round->followed) break;
     }
     if (refused_login) {
         *round = Round();  // No further round follows.
@@ -135,13 +138,16 @@ io::Task<Status> Dialer::verify(rpc::Connection* connection, Attempt attempt) {
     co_return Status();
 }
 
-bool Dialer::follow(const io::Address& address) {
+std::optional<io::Address> Dialer::follow(const std::vector<io::Address>& foreign) {
     const std::string former = options_.home->id().value_or("");
-    if (!options_.home->follow(address, now())) return false;
-    options_.outages->events().warn(
-        fmt::format("following {} from cluster {} to its replacement, cluster {}",
-                    io::text(address), former, options_.home->id().value_or("")));
-    return true;
+    for (const io::Address& address : foreign) {
+        if (!options_.home->follow(address, now())) continue;
+        options_.outages->events().warn(
+            fmt::format("following {} from cluster {} to its replacement, cluster {}",
+                        io::text(address), former, options_.home->id().value_or("")));
+        return address;
+    }
+    return std::nullopt;
 }
 
 }  // namespace pabal::client

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -38,9 +39,9 @@ public:
     // Errors: those of rpc::Connection::open; broker_not_available also for the wrong peer.
     io::Task<Opened> dial(Attempt attempt);
     // Tries the addresses in turn. If none leads to the client's cluster, it may follow a bootstrap
-    // address to another one.
+    // address to another one. With `trusts_bootstrap`, it is enough that all of those lead away.
     io::Task<Opened> dial_any(std::vector<io::Address> addresses, Instant deadline,
-                              bool learns_cluster);
+                              bool learns_cluster, bool trusts_bootstrap = false);
     // Prevents further attempts.
     void close() { closed_ = true; }
 
@@ -48,8 +49,10 @@ private:
     // The failures of one attempt at each address.
     struct Round {
         bool is_quick = true;
+        bool trusts_bootstrap = false;
         bool was_cut_short = false;
         std::vector<io::Address> foreign;  // Bootstrap addresses that led to another cluster.
+        std::optional<io::Address> followed;
     };
 
     io::Task<Opened> try_each(const std::vector<io::Address>* addresses, Attempt attempt,
@@ -57,7 +60,8 @@ private:
     // Sets `*was_cut_short` if a quick attempt gives up early.
     io::Task<Opened> open(Attempt attempt, bool* was_cut_short);
     io::Task<Status> verify(rpc::Connection* connection, Attempt attempt);
-    bool follow(const io::Address& address);
+    // Returns the address whose cluster has become the client's, if any.
+    std::optional<io::Address> follow(const std::vector<io::Address>& foreign);
     Instant now() const { return ports_->clock.now(); }
 
     const io::Ports* ports_;

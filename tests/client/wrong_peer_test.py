@@ -86,6 +86,26 @@ def test_an_admin_stays_while_its_cluster_answers(brokers, other, caplog):
     assert "this client stays with its own" in caplog.text
 
 
+def test_an_admin_stays_when_the_address_of_its_first_broker_is_reused(brokers, other):
+    other.create_topic("foreign")
+    with pabal.Admin(brokers[1].forward.address) as admin:
+        admin.list_topics()
+        brokers[1].forward.move(other.bootstrap_servers)
+        assert "foreign" not in admin.list_topics()
+
+
+def test_an_admin_follows_a_port_forward_although_its_cluster_answers(other, caplog):
+    with (
+        pabal.Cluster() as first,
+        PortForward(first.bootstrap_servers) as forward,
+        pabal.Admin(forward.address) as admin,
+    ):
+        assert admin.list_topics() == []
+        forward.move(other.bootstrap_servers)
+        assert admin.list_topics() == ["orders"]
+    assert f"following {forward.address} from cluster" in caplog.text
+
+
 def test_only_a_bootstrap_address_is_followed(brokers, other):
     with pabal.Admin(brokers[1].address) as admin:
         admin.list_topics()
