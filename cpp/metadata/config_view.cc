@@ -350,7 +350,9 @@ Status validate_dynamic_config(const ConfigResource& resource, std::string_view 
         return {};
     }
     const auto* kept = find_kept(resource.type, name);
-    if (!kept) PABAL_TRY(validate_config(resource.type, name, value));
+    // pabal 0.3 took any text for this setting. The nodes warn of a value that they cannot use.
+    const bool takes_any = resource.type == ResourceType::broker && name == "log.cleaner.threads";
+    if (!kept && !takes_any) PABAL_TRY(validate_config(resource.type, name, value));
     if (resource.type != ResourceType::broker) return {};
     const wire::UpdateMode update =
         kept ? kept->update : wire::find_config(ConfigScope::broker, name)->update;
