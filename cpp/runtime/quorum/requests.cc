@@ -171,6 +171,8 @@ void Quorum::wake_delayed_fetches() {
 io::Task<wire::FetchResponse> Quorum::fetch(wire::FetchRequest request, int version) {
     wire::FetchResponse response;
     response.error_code = refuse_cluster(request.cluster_id);
+    // This is how rpc::verify_controller asks for the cluster, which must not count as an error.
+    if (request.cluster_id && request.topics.empty()) co_return response;
     const bool whole = request.topics.size() == 1 && request.topics[0].partitions.size() == 1;
     if (response.error_code == ErrorCode::none && !whole)
         response.error_code = ErrorCode::invalid_request;
