@@ -41,9 +41,11 @@ std::vector<StateBatch> merge(std::span<const StateBatch> older, std::span<const
     for (const auto batches : {older, newer}) {
         for (const StateBatch& each : batches) {
             const Offset first = std::max(each.first, start);
-            if (each.last < first) continue;
+            // A replayed batch was not validated. No record can have the largest offset.
+            const Offset last = std::min(each.last, Offset(INT64_MAX - 1));
+            if (last < first) continue;
             edges.push_back({first, true, rank_of(each)});
-            edges.push_back({each.last + 1, false, rank_of(each)});
+            edges.push_back({last + 1, false, rank_of(each)});
         }
     }
     std::ranges::sort(edges, {}, &Edge::at);

@@ -104,6 +104,13 @@ TEST_F(ShareShardTest, a_key_is_read_from_its_text) {
         EXPECT_EQ(Key::parse(text), std::nullopt) << text;
 }
 
+TEST(ShareState, a_batch_that_ends_at_the_largest_offset_is_merged) {
+    StateBatch batch{Offset(5), Offset(INT64_MAX), DeliveryState::acknowledged, 1};
+    const std::vector<StateBatch> merged = merge({&batch, 1}, {&batch, 1}, Offset(0));
+    batch.last = Offset(INT64_MAX - 1);
+    EXPECT_THAT(merged, testing::ElementsAre(batch));
+}
+
 TEST(ShareSettings, an_age_is_an_iso_duration) {
     const auto age = [](const char* text) {
         return metadata::parse_start_age(std::string("by_duration:") + text);
