@@ -4,6 +4,8 @@ import importlib
 import os
 import re
 import shutil
+import textwrap
+import threading
 from itertools import islice
 from pathlib import Path
 
@@ -604,10 +606,36 @@ def test_the_warning_ends_once_the_marker_names_the_application(run):
     run(unclear("disturb=['orders']"), only=only).assert_outcomes(passed=1, warnings=0)
 
 
-def test_the_leftovers_of_an_unclear_client_do_not_fail_the_test(run):
-    result = run(unclear(otherwise="leftovers.append(1)"), only=gentle_and("UnknownServer"))
-    result.assert_outcomes(passed=1)
-    result.stdout.fnmatch_lines(["*the last run failed too*"])
+def test_the_leftovers_of_an_unclear_client_fail_no_test(run, pytester):
+    pytester.makepyfile(test_z=PRELUDE + textwrap.dedent(unclear()))
+    others = """
+        @pytest.fixture(scope="session", autouse=True)
+        def tidy():
+            yield
+            assert not leftovers
+
+        def test_next():
+            assert not leftovers
+        """
+    source = unclear(otherwise="leftovers.append(1)") + others
+    result = run(source, "-Werror", only=gentle_and("UnknownServer", "times=1"))
+    result.assert_outcomes(passed=3)
+    assert result.ret == pytest.ExitCode.OK
+    result.stdout.fnmatch_lines(["test_z.py::test_it", "*make this count*", "*a teardown failed*"])
+
+
+def test_a_thread_that_an_unclear_client_leaves_does_not_block_the_exit(run):
+    source = "import threading" + unclear(otherwise="pytest.fail(repr(threading.Thread()))")
+    result = run(source, only=gentle_and("UnknownServer", "times=1"))
+    result.stdout.fnmatch_lines(["*not judged*<Thread(* daemon)>*"])
+    assert not threading.Thread().daemon
+
+
+def test_no_unclear_client_is_blamed_for_what_a_later_test_leaves(run):
+    source = unclear() + "def test_next(): leftovers.append(1)"
+    result = run(source, only=gentle_and("UnknownServer", "times=1"))
+    result.assert_outcomes(passed=2, warnings=1)
+    result.stdout.fnmatch_lines(["*could not run after the last test*fails without faults*"])
 
 
 @pytest.mark.parametrize("group", ["'cooks'", RANDOM_GROUP, "str(uuid.uuid4())"])
@@ -652,3 +680,96 @@ def test_a_search_whose_faults_come_too_late_says_so(run):
     result = run(source, only=having("lose_response"))
     result.stdout.fnmatch_lines(["  cut short: in 2 rounds *(lose_response at Produce)"])
     result.stdout.no_fnmatch_line("*sets each*")
+
+
+def test_a_prefix_lets_the_marker_name_a_random_topic(run):
+    def summary(prefix, marker=""):
+        source = unclear(f"rounds=1, {marker}", first=f"topic = '{prefix}' + uuid.uuid4().hex")
+        result = run(source.replace('"orders"', "topic"))
+        result.assert_outcomes(passed=1)
+        return result.stdout.str()
+
+    assert re.search("writing .*give its random name a prefix", summary(""))
+    argument = re.search(r"writing orders-.*, pass (.*)\)", summary("orders-"))[1]
+    assert not re.search("writing .*role unclear", summary("orders-", argument))
+
+
+def test_different_prefixes_let_faults_tell_random_topics_apart(run):
+    source = """
+        @pytest.mark.pabal_faults(rounds=1)
+        def test_it(pabal_cluster):
+            orders, bills = (prefix + uuid.uuid4().hex for prefix in {})
+            publish(pabal_cluster, orders)
+            with pabal_cluster.consumer(orders, group="billing") as consumer:
+                list(consumer.read())
+                publish(pabal_cluster, bills)
+        """
+    only = having("lose_response('Produce'")
+    result = run(source.format(["shop-", "shop-"]), only=only)
+    result.stdout.fnmatch_lines(["*writing shop-* (give random names different prefixes)"])
+    result = run(source.format(["orders-", "bills-"]), only=only)
+    assert pasted(result) == ["pabal_cluster.lose_response('Produce', topic='bills-*')"]
+
+
+def test_the_writes_that_are_left_out_to_save_time_are_counted(run):
+    source = """
+        @pytest.mark.pabal_faults
+        def test_it(pabal_cluster):
+            orders = pabal_cluster.create_topic("orders")
+            assert orders.count() == 0
+            try:
+                publish(pabal_cluster, "orders")
+            except pabal.errors.PabalError:
+                with open("failures", "a") as file:
+                    print(pabal_cluster.faults(), file=file)
+                assert orders.count() == 3
+        """
+    result = run(source, only=having("UnknownServer", "times=1"))
+    result.stdout.fnmatch_lines(["  cut short: 2 failed writes left out to save time-outs"])
+    assert len(Path("failures").read_text().splitlines()) == 1
+
+
+@pytest.mark.parametrize(("size", "is_named"), [(1, True), (3, False)])
+def test_input_that_is_too_slow_for_one_batch_is_named(run, monkeypatch, size, is_named):
+    monkeypatch.setattr(scenarios, "_LONGEST_GAP_SECONDS", 0)
+    result = run(f"""
+        @pytest.mark.pabal_faults(rounds=1)
+        def test_it(pabal_cluster, pabal_topic):
+            with pabal_cluster.consumer(pabal_topic, group="g", auto_offset_reset="earliest") as me:
+                records = iter(me)
+                for _ in range({3 // size}):
+                    pabal_topic.write(["tea"] * {size})
+                    next(records)
+        """)
+    result.assert_outcomes(passed=1)
+    assert ("not tried: all input in one batch" in result.stdout.str()) == is_named
+
+
+@pytest.mark.slow
+def test_the_advice_for_a_second_instance_that_never_joins_removes_its_line(run, monkeypatch):
+    monkeypatch.setattr("pabal.faults.second_instance._STARTING_SECONDS", 0.1)
+    source = """
+        import sys
+
+        LOCKING = '''
+        import fcntl, os, pabal
+        fcntl.flock(lock := open("lock", "w"), fcntl.LOCK_EX)
+        servers = os.environ["KAFKA_BOOTSTRAP_SERVERS"]
+        with pabal.Consumer(servers, "orders", group="g") as orders:
+            list(orders.read())
+        '''
+
+        @pytest.mark.pabal_faults(rounds=2)
+        def test_it(pabal_topic_factory, pabal_application):
+            pabal_topic_factory("orders").write(["tea", "mate"])
+            pabal_application([sys.executable, "-c", LOCKING], {}).wait()
+        """
+
+    def only(mishap):
+        return mishap.rank == "gentle" or mishap.steps[-1].action == "add_instance"
+
+    summary = run(source.format(""), only=only).stdout.str()
+    argument = re.search(r"a second instance idled: .*; pass (\S+)", summary)[1]
+    result = run(source.format(argument), only=only)
+    result.assert_outcomes(passed=1)
+    result.stdout.no_fnmatch_line("*second instance*")
