@@ -745,6 +745,23 @@ def test_input_that_is_too_slow_for_one_batch_is_named(run, monkeypatch, size, i
     assert ("not tried: all input in one batch" in result.stdout.str()) == is_named
 
 
+@pytest.mark.parametrize(("rounds", "seconds"), [(1, "1.1"), (None, "2.6")])
+def test_a_brief_search_holds_slow_input_back_only_briefly(run, monkeypatch, rounds, seconds):
+    monkeypatch.setattr(scenarios, "_trickling_seconds", lambda fetches: 10)
+    source = f"""
+        @pytest.mark.pabal_faults(rounds={rounds})
+        def test_it(pabal_cluster, pabal_topic):
+            if faults := pabal_cluster.faults():
+                pytest.skip(str(faults))
+            pabal_topic.write(["tea"])
+            with pabal_cluster.consumer(pabal_topic, group="g") as consumer:
+                list(consumer.read())
+                consumer.commit()
+        """
+    result = run(source, only=having("before('OffsetCommit'", "expel"))
+    result.stdout.fnmatch_lines([f"*delay_response('Fetch', {seconds},*"])
+
+
 @pytest.mark.slow
 def test_the_advice_for_a_second_instance_that_never_joins_removes_its_line(run, monkeypatch):
     monkeypatch.setattr("pabal.faults.second_instance._STARTING_SECONDS", 0.1)

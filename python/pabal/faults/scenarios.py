@@ -116,15 +116,21 @@ class Mishap(NamedTuple):
 
 
 def mishaps_of(
-    traffic: Sequence[Traffic], *, brokers: float, children: Children, fatal: bool
+    traffic: Sequence[Traffic],
+    *,
+    brokers: float,
+    children: Children,
+    fatal: bool,
+    brief: bool = False,
 ) -> list[Mishap]:
     """The mishaps of a test, the most telling of each aim first; none without an application.
 
     With ``fatal``, there are also those after which the application has to start again.
+    A ``brief`` search may end before any long outage, so its test need not wait long for input.
     """
     traffic = [one for one in traffic if one.is_selectable and one.role != "spared"]
     own = [one for one in traffic if one.role == "application" or _is_unclear_write(one)]
-    application = _Application(own, children, fatal)
+    application = _Application(own, children, fatal, brief)
     if not application.traffic:
         return []
     # The many requests by which a reader joins would add up to a pause that the test may notice.
@@ -279,6 +285,7 @@ class _Application:
     traffic: Sequence[Traffic]
     children: Children
     fatal: bool = False
+    brief: bool = False
 
     def sending(self, *requests: str) -> list[Traffic]:
         return [one for one in self.traffic if one.request in requests]
@@ -320,7 +327,7 @@ class _Application:
     def aimed(self, mishap: Mishap, aim: Traffic) -> Mishap:
         """At its first place, a plain stop, crash or rebalance gets a batch to interrupt."""
         inputs = [aim] if aim.request == "Fetch" else self.sending("Fetch")
-        piling = [fault for fetches in inputs for fault in _piling(fetches)]
+        piling = [fault for fetches in inputs for fault in _piling(fetches, self.brief)]
         if not piling or mishap.steps[0].action not in ("crash", "restart", "expel", "rebalance"):
             return mishap._replace(aim=aim)
         # A consumer that fetches ahead sends its next request before it has begun with the batch.
@@ -441,7 +448,7 @@ class _Application:
         setting, add = [], partial(step, "add_instance")
         if _is_divisible(aim):
             # An empty response first, so that the next one has a record of each partition.
-            setting = _piling(aim) or _held_back(aim, 2 * _GENTLE_SECONDS)
+            setting = _piling(aim, self.brief) or _held_back(aim, 2 * _GENTLE_SECONDS)
             leaving, staying = [add(then="stop"), add(then="crash")], add()
         else:
             leaving, staying = [add(then="stop", works=False)], add(then="take_over")
@@ -607,10 +614,11 @@ def _trickling_seconds(fetches: Traffic) -> float:
     return 0 if is_batch else max(arrivals) - min(arrivals)
 
 
-def _piling(fetches: Traffic) -> list[Step]:
+def _piling(fetches: Traffic, brief: bool) -> list[Step]:
     """Steps that turn input which trickles in into a batch; only half of it, if it is slow."""
     span = _trickling_seconds(fetches)
-    seconds = min(span, max(span / 2, _LONGEST_GAP_SECONDS), _ELECTION_SECONDS)
+    longest = _LONGEST_GAP_SECONDS if brief else _ELECTION_SECONDS
+    seconds = min(span, max(span / 2, _LONGEST_GAP_SECONDS), longest)
     return _held_back(fetches, round(seconds + 2 * _GENTLE_SECONDS, 1)) if span else []
 
 
