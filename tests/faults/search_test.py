@@ -609,10 +609,9 @@ def test_the_warning_ends_once_the_marker_names_the_application(run):
 def test_the_leftovers_of_an_unclear_client_fail_no_test(run, pytester):
     pytester.makepyfile(test_z=PRELUDE + textwrap.dedent(unclear()))
     others = """
-        @pytest.fixture(scope="session", autouse=True)
-        def tidy():
-            yield
-            assert not leftovers
+        @pytest.fixture(autouse=True)
+        def tidy(request):
+            request.session.addfinalizer(test_next)
 
         def test_next():
             assert not leftovers
@@ -622,6 +621,95 @@ def test_the_leftovers_of_an_unclear_client_fail_no_test(run, pytester):
     result.assert_outcomes(passed=3)
     assert result.ret == pytest.ExitCode.OK
     result.stdout.fnmatch_lines(["test_z.py::test_it", "*make this count*", "*a teardown failed*"])
+
+
+@pytest.mark.parametrize(
+    "header",
+    [
+        "@pytest.fixture(scope='session', autouse=True)\ndef database():",
+        "@pytest.fixture(autouse=True)\ndef table(request): request.getfixturevalue('database')\n"
+        "@pytest.fixture(scope='module')\ndef database():",
+        "def teardown_module():",
+    ],
+    ids=["session", "requested", "xunit"],
+)
+def test_no_wider_fixture_runs_again_for_an_unclear_client(run, header):
+    source = unclear() + header + "\n    with open('calls', 'a') as file: file.write('once')"
+    result = run(source, only=gentle_and("UnknownServer", "times=1"))
+    assert Path("calls").read_text() == "once"
+    result.assert_outcomes(passed=1, warnings=0)
+    result.stdout.fnmatch_lines(["  not tried: *role is unclear (they would set up * again)"])
+    result.stdout.no_fnmatch_line("*sets each*")
+
+
+def test_an_unclear_client_cannot_end_the_session(run):
+    source = unclear(otherwise="pytest.exit('no input')")
+    result = run(source, only=gentle_and("UnknownServer", "times=1"))
+    assert result.ret == pytest.ExitCode.OK
+    result.stdout.fnmatch_lines(["*could not run after the last test*no input*"])
+
+
+def test_the_time_limit_of_an_unclear_client_does_not_end_the_process(run):
+    source = "import signal" + unclear(otherwise="pytest.fail(f'alarm in {signal.alarm(0)} s')")
+    limit = ["-p", "pytest_timeout", "--timeout=9999", "--timeout-method=thread"]
+    result = run(source, *limit, only=gentle_and("UnknownServer", "times=1"))
+    result.stdout.fnmatch_lines(["*not judged*alarm in 9??? s*"])
+
+
+def test_what_a_later_test_leaves_cannot_hang_the_session(run):
+    others = """
+        import math, threading
+
+        def prepare(): pass
+
+        def hang():
+            with pytest.MonkeyPatch.context() as patch:
+                patch.setattr("pabal.fixtures.fault_runs.monotonic", lambda: math.inf)
+                threading.Event().wait()
+
+        def test_next():
+            global prepare
+            prepare = hang
+        """
+    result = run(unclear(first="prepare()") + others, only=gentle_and("UnknownServer", "times=1"))
+    result.assert_outcomes(passed=2, warnings=1)
+
+
+def test_a_thread_that_an_unclear_client_leaves_may_die_with_the_session(run):
+    others = """
+        import threading
+
+        def die():
+            if leftovers:
+                thread = threading.Thread(target=lambda: 1 / 0)
+                thread.start()
+                thread.join()
+
+        def test_next(pytestconfig):
+            pytestconfig.add_cleanup(die)
+        """
+    source = unclear(otherwise="leftovers.append(1)") + others
+    with pytest.warns(pytest.PytestUnhandledThreadExceptionWarning):
+        result = run(source, "-Werror", only=gentle_and("UnknownServer", "times=1"))
+    assert result.ret == pytest.ExitCode.OK
+
+
+def test_a_pool_that_an_unclear_client_leaves_does_not_block_the_exit(run, pytester):
+    others = """
+        import threading
+        from concurrent.futures import ThreadPoolExecutor
+        from pabal.faults import scenarios
+
+        every = scenarios.mishaps_of
+        scenarios.mishaps_of = lambda *a, **b: [
+            mishap for mishap in every(*a, **b)
+            if mishap.rank == "gentle" or scenarios.is_for_good(mishap.steps[0])
+        ]
+        """
+    source = unclear(otherwise="not ThreadPoolExecutor().submit(threading.Event().wait)")
+    pytester.makepyfile(PRELUDE + textwrap.dedent(source + others))
+    result = pytester.runpytest_subprocess("-p", "pabal.pytest_plugin", timeout=60)
+    result.assert_outcomes(passed=1, warnings=1)
 
 
 def test_a_thread_that_an_unclear_client_leaves_does_not_block_the_exit(run):
