@@ -34,6 +34,7 @@ SHORT = (
     "balancing/command_test.py",
     "command/container_test.py::test_an_only_broker_",
     "command/produce_consume_test.py",
+    "command/suggestions_test.py",
     "conformance/apis_test.py",
     "conformance/transactions_test.py",
     "connect/lines_source_test.py",
