@@ -45,7 +45,7 @@ set(CMAKE_CXX_VISIBILITY_PRESET hidden)
 set(CMAKE_VISIBILITY_INLINES_HIDDEN ON)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 
-# The compiler needs up to 1.5 GB for a batch, so a machine with little memory runs fewer at once.
+# The compiler needs up to 2.1 GB for a batch, so a machine with little memory runs fewer at once.
 cmake_host_system_information(RESULT megabytes QUERY TOTAL_PHYSICAL_MEMORY)
 file(GLOB container_limits /sys/fs/cgroup/memory.max /sys/fs/cgroup/memory/memory.limit_in_bytes)
 foreach(path ${container_limits})
@@ -63,6 +63,10 @@ if(compilers EQUAL 0)
 endif()
 set_property(GLOBAL APPEND PROPERTY JOB_POOLS compilers=${compilers})
 set(CMAKE_JOB_POOL_COMPILE compilers)
+cmake_host_system_information(RESULT cores QUERY NUMBER_OF_LOGICAL_CORES)
+if(cores)
+    math(EXPR PABAL_MEGABYTES_PER_CORE "${megabytes} / ${cores}")
+endif()
 
 find_program(CCACHE ccache)
 if(CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)

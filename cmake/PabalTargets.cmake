@@ -23,8 +23,10 @@ target_compile_options(pabal_flags INTERFACE -fmacro-prefix-map=${CMAKE_SOURCE_D
 if(CMAKE_UNITY_BUILD AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     # In a batch, g++ takes the content of a .cc file for a header's.
     target_compile_options(pabal_flags INTERFACE -Wno-subobject-linkage)
-    # The memory for the largest batch must be there anyway, so smaller ones collect no garbage.
-    target_compile_options(pabal_flags INTERFACE --param=ggc-min-heapsize=458752)
+    if(PABAL_MEGABYTES_PER_CORE GREATER 3000)
+        # Fewer garbage collections save 3 % of the time, and take more memory.
+        target_compile_options(pabal_flags INTERFACE --param=ggc-min-heapsize=458752)
+    endif()
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
     # g++ would clear small structs with `rep stos`, which is slow to start, and call malloc
