@@ -35,7 +35,7 @@ def other_pythons(versions: Iterable[str], downloads: Path) -> list[Python]:
             continue
         python = describe(f"python{version}")
         if python is None and shutil.which("micromamba"):
-            with suppress(subprocess.CalledProcessError):  # micromamba has printed the reason.
+            with suppress(subprocess.CalledProcessError):
                 python = describe(from_conda_forge(version, downloads / version))
         if python is None:
             print(
@@ -68,5 +68,6 @@ def from_conda_forge(version: str, folder: Path) -> Path:
         print(f"Fetching Python {version} from conda-forge", flush=True)
         create = ["micromamba", "create", "--yes", "--quiet", "--prefix", str(folder)]
         channel = ["--override-channels", "--channel", "conda-forge"]
-        subprocess.run([*create, *channel, f"python-gil={version}", "pip"], check=True)
+        with_lock = f"python_abi=*=*_cp{version.replace('.', '')}"  # Not the free-threaded build.
+        subprocess.run([*create, *channel, f"python={version}", with_lock, "pip"], check=True)
     return program
