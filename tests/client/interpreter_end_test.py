@@ -83,7 +83,7 @@ import pabal
 
 cluster = pabal.Cluster()
 cluster.create_topic("busy")
-reader = cluster.consumer("busy", group="busy")
+reader = cluster.consumer("busy", group="busy", since="latest")
 writer = cluster.producer()
 admin = cluster.admin()
 calls = (
