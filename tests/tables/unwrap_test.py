@@ -3,6 +3,7 @@
 import base64
 import json
 import random
+import socket
 from datetime import date, datetime
 
 import pytest
@@ -217,6 +218,21 @@ def test_binary_values_cost_the_registry_few_requests(filled, cluster, monkeypat
     with cluster.registry() as registry:
         assert topic.count(latest=True, value_deserializer="bytes", registry=registry.url) == 1
     assert len(asked) <= 10
+
+
+def test_latest_bytes_wait_once_and_briefly_for_a_silent_registry(filled, monkeypatch, caplog):
+    monkeypatch.setattr("pabal.tables.newest._REGISTRY_SECONDS", 0.1)
+    values = [number.to_bytes(5, "big") for number in (7, 8, 9)]
+    topic = filled(*values, keys=["a", "b", "c"])
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        registry = RegistryClient(f"http://127.0.0.1:{silent.getsockname()[1]}", timeout=3600)
+        rows = topic.read(latest=True, value_deserializer="bytes", registry=registry)
+        silent.setblocking(False)
+        silent.accept()[0].close()
+        with pytest.raises(BlockingIOError):
+            silent.accept()
+    assert rows.values == values
+    assert "may keep rows that Debezium has deleted" in caplog.text
 
 
 @pytest.mark.parametrize("unwrap", [False, True])

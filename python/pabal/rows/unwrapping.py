@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from pabal import _core
 from pabal._base.notices import log_once
 from pabal.records import Record
-from pabal.registry_client import RegistryClient, RegistryError
+from pabal.registry_client import RegistryClient, RegistryError, RegistryUnavailableError
 from pabal.rows import changes
 from pabal.rows.changes import Change, Headers, Message
 from pabal.rows.connect_json import Schema, field_types, has_schema, logical_columns, row_schema
@@ -169,8 +169,11 @@ class _Planner:
             if framed(record, part):
                 return self._registry_plan(record)
             return self._bare_plan(record)
-        except self._ignored:
+        except self._ignored as error:
             self._failure_count += 1
+            if isinstance(error, RegistryUnavailableError) and not self._is_requested:
+                self._failure_count = _MOST_FAILURES  # Each further id would wait as long.
+                log_once(f"latest=True may keep rows that Debezium has deleted: {error}")
             return _Plan(_Action.KEEP)
         except _MALFORMED:
             return _Plan(_Action.DECLINE)
