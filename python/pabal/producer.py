@@ -6,7 +6,7 @@ import _thread
 import threading
 import warnings
 import weakref
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, MutableMapping, Sequence
 from concurrent import futures
 from contextlib import suppress
 from contextvars import Context
@@ -42,6 +42,7 @@ from pabal.tracing import Spans, spans_of
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
 
+    from pabal._client.renewals import Renewals
     from pabal.consumer import Consumer
     from pabal.descriptions import OffsetAndMetadata
     from pabal.settings import ProducerSettings
@@ -165,7 +166,11 @@ class Producer(Connected):
         self._bootstrap = bootstrap_text(servers)
         self._spans = spans_of(tracing, self._bootstrap, options["client_id"])
         self._closed = False
-        self._on_commit: list[Callable[[], None]] = []  # Of the open transaction.
+        # The partitions whose offsets are in the open transaction. A consumer that the program has
+        # dropped must still leave its group, so the keys are weak.
+        self._offsets_sent: MutableMapping[Renewals, list[tuple[str, int]]] = (
+            weakref.WeakKeyDictionary()
+        )
         self._max_block: float = options["max_block_ms"] / 1000
         self._is_overdue = False  # The last flush ran out of time.
         check_may_change(given, "a producer")
@@ -440,7 +445,7 @@ class Producer(Connected):
         if self._transaction == "none":
             self._core.init_transactions(limit)
         self._transaction, self._has_lost_records = "open", False
-        self._on_commit.clear()
+        self._offsets_sent.clear()
 
     def _undo_begin(self) -> None:
         self._transaction = "ready"  # The brokers hear of a transaction with its first record.
@@ -489,21 +494,21 @@ class Producer(Connected):
         if self._transaction != "open":
             raise RuntimeError("send_offsets() needs an open transaction")
         from pabal import errors
-        from pabal._client.consumer_calls import of_transaction
+        from pabal._client.consumer_calls import of_transaction, sending_offsets
         from pabal.consumer import poller_of
 
-        limit = seconds(timeout, "timeout")
+        limit, poller = seconds(timeout, "timeout"), poller_of(consumer)
         try:
-            group, member, generation, positions = of_transaction(poller_of(consumer), offsets)
+            group, member, generation, positions = of_transaction(poller, offsets)
         except errors.KafkaError:
             self._transaction = "broken"
             raise
         if not positions:
             return
-        renewals = poller_of(consumer).renewals
-        self._on_commit.append(lambda: renewals.note_commit(row.partition for row in positions))
+        sent = self._offsets_sent.setdefault(poller.renewals, [])
+        sent.extend(row.partition for row in positions)
         try:
-            with renewals.suspended(limit):
+            with sending_offsets(poller, limit):
                 self._core.send_positions(group, member, generation, positions, limit)
         except BaseException:
             self._transaction = "broken"
@@ -543,8 +548,8 @@ class Producer(Connected):
                 "call commit_transaction() again"
             ) from error
         self._transaction = "ready"
-        while self._on_commit:
-            self._on_commit.pop()()
+        for renewals, partitions in self._offsets_sent.items():
+            renewals.note_commit(partitions)
         self._turns.end()
 
     def abort_transaction(self, timeout: Duration = 60.0) -> None:

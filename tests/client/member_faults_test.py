@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import time
 from collections.abc import Iterator
@@ -99,6 +100,57 @@ def test_an_idle_member_says_why_it_repeats(
         eventually(lambda: not consumer.assignment())
         assert read(consumer, 1)[0].offset == 0
     assert "raise max_poll_interval_ms" in caplog.text
+
+
+@pytest.mark.parametrize("ending", ["close", "unsubscribe"])
+@pytest.mark.parametrize("protocol", ["consumer", "classic"])
+def test_the_end_reports_lost_partitions_once(cluster, topic, protocol, ending):
+    lost, revoked = [], []
+    settings = {"on_lost": lost.extend, "on_revoked": revoked.extend, "group_protocol": protocol}
+    with member(cluster, topic, max_poll_interval_ms=500, **settings) as consumer:
+        read(consumer, 2)
+        eventually(lambda: not consumer.assignment())
+        lost.clear()  # A slow machine may have caused an earlier loss.
+        getattr(consumer, ending)()
+        assert lost == [(topic, 0)]
+    assert (lost, revoked) == ([(topic, 0)], [])
+
+
+def test_closing_awaits_the_listener_for_lost_partitions_and_raises_its_error(cluster, topic):
+    async def revoked(partitions):
+        await asyncio.sleep(0)
+        raise LookupError(partitions)
+
+    async def main():
+        settings = {"group": topic, "since": "earliest", "max_poll_interval_ms": 500}
+        async with cluster.aio.consumer(topic, on_revoked=revoked, **settings) as consumer:
+            await anext(aiter(consumer))
+            eventually(lambda: not consumer.assignment())
+
+    with pytest.raises(LookupError, match=topic):
+        asyncio.run(main())
+
+
+@pytest.mark.parametrize("is_aborted", [True, False])
+def test_a_transaction_does_not_keep_a_dropped_consumer_in_its_group(cluster, topic, is_aborted):
+    with cluster.producer(transactional_id=topic) as producer:
+        consumer = pabal.Consumer(
+            cluster.bootstrap_servers,
+            topic,
+            group=topic,
+            since="earliest",
+            enable_auto_commit=False,
+        )
+        read(consumer, 2)
+        producer.begin_transaction()
+        producer.send_offsets(consumer)
+        if is_aborted:
+            producer.abort_transaction()
+        del consumer
+        eventually(lambda: not cluster.group(topic).members)
+        if not is_aborted:
+            producer.commit_transaction()
+            eventually(lambda: committed(cluster, topic) == 2)
 
 
 def test_a_skip_to_the_end_is_logged(cluster: pabal.Cluster, topic: str, caplog: Log) -> None:

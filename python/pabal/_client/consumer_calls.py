@@ -5,7 +5,8 @@ from __future__ import annotations
 import logging
 import math
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from datetime import date, timedelta
 from typing import Any
 
@@ -312,15 +313,28 @@ def of_transaction(
     if _has_lost_partitions(poller) or (
         poller.subscription.joins_group and generation <= 0 and positions
     ):
-        raise errors.UnknownMemberIdError(
-            f"the consumer was removed from group {poller.group}, and its partitions belong to "
-            "other members: abort the transaction and poll again"
-        )
+        raise _removed(poller)
     if generation <= 0:
         member, generation = "", -1  # Partitions were assigned by hand, without membership.
     _finish_before(poller, positions)
     poller.commits.reset_revisions()
     return poller.group, member, generation, positions
+
+
+@contextmanager
+def sending_offsets(poller: Poller, limit: float) -> Iterator[None]:
+    """Surround the request with a transaction's offsets, so that no renewal overlaps it."""
+    with poller.renewals.suspended(limit):
+        if _has_lost_partitions(poller):  # As after a renewal that got no answer.
+            raise _removed(poller)
+        yield
+
+
+def _removed(poller: Poller) -> errors.UnknownMemberIdError:
+    return errors.UnknownMemberIdError(
+        f"the consumer was removed from group {poller.group}, and its partitions belong to "
+        "other members: abort the transaction and poll again"
+    )
 
 
 def unsubscribe(poller: Poller, caller: Worker) -> Steps[None]:
@@ -367,7 +381,7 @@ def _leave(poller: Poller, deadline: float) -> Steps[None]:
 
 
 def _release(poller: Poller, limit: float, caller: Worker | None) -> Steps[None]:
-    """Commit the finished records, and report the partitions as revoked."""
+    """Commit the finished records, and report the partitions as revoked or lost."""
     if poller.group is None:
         return
     deadline, poller.failed_at = monotonic() + limit, {}
@@ -376,7 +390,10 @@ def _release(poller: Poller, limit: float, caller: Worker | None) -> Steps[None]
     partitions = poller.core.assignment()
     is_normal = caller is not None and not poller.holders.has_exception
     yield from poller.commits.commit_at_end(partitions, limit, is_normal=is_normal)
-    if poller.subscription.joins_group and partitions:
+    if _has_lost_partitions(poller) and poller.taker is None:  # A run reports the loss itself.
+        yield from poller.carry_out_rebalance()
+        poller.raise_rebalance_error()
+    elif poller.subscription.joins_group and partitions:
         yield from poller.notify("revoked", partitions)
     if not poller.has_ended:  # The listener may have closed the consumer.
         yield from poller.renewals.renew_last(partitions, time_until(deadline))

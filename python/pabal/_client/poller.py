@@ -288,9 +288,12 @@ class Poller:
         return True
 
     def _rebalance(self) -> Steps[None]:
-        if self.is_rebalancing or self.is_closed:
-            return
-        if (rebalance := self.core.rebalance(begin=True)) is None:
+        if not self.is_closed:  # An event loop runs this later, in a task of its own.
+            yield from self.carry_out_rebalance()
+
+    def carry_out_rebalance(self) -> Steps[None]:
+        """Commit, call the listener and tell the core. `raise_rebalance_error` raises errors."""
+        if self.is_rebalancing or (rebalance := self.core.rebalance(begin=True)) is None:
             return
         kind, partitions = rebalance
         try:
@@ -335,7 +338,7 @@ class Poller:
         self._listener_call = object()
         _listener_call.set(self._listener_call)
         try:
-            yield Listen(partial(listener, [TopicPartition(*one) for one in partitions]))
+            yield Listen(partial(listener, list(map(TopicPartition._make, partitions))))
         finally:
             self._listener_call = None
 
