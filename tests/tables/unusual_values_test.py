@@ -1,4 +1,4 @@
-"""Programs for 0.2.0 and for the release before work. Where they differ, one log line says so."""
+"""Unusual values and keys of tables. Where a result may surprise, one log line says so."""
 
 import json
 import pickle

@@ -1,4 +1,4 @@
-"""Sinks and programs keep the results of 0.3.0, by which their tables and state are keyed."""
+"""Sinks and programs convert no value unasked, because tables and state are keyed by values."""
 
 import json
 from dataclasses import make_dataclass
