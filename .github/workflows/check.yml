@@ -1,0 +1,36 @@
+# Runs the README's two commands and the linters on each push. The full gate, .ci/run, takes an hour.
+name: Check
+
+on:
+  push:
+    branches: ["**"]
+
+permissions:
+  contents: read
+
+# A newer push to the same branch cancels the run of the older one.
+concurrency:
+  group: check-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  check:
+    runs-on: ubuntu-24.04
+    container:
+      image: debian:12 # The system that the README names.
+      options: --init # Reaps the brokers that the tests kill.
+    timeout-minutes: 90
+    steps:
+      # The make targets install everything else, as they do for a new user.
+      - name: Install git and make
+        run: |
+          apt-get update
+          apt-get install --yes --no-install-recommends ca-certificates git make
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # The linters read the history to find the files that they check.
+          persist-credentials: false
+      - run: make demo
+      - run: make test
+      - run: make lint
