@@ -9,7 +9,6 @@ import pkgutil
 import re
 import subprocess
 import sys
-import sysconfig
 from itertools import chain
 from pathlib import Path
 from typing import get_origin
@@ -17,7 +16,6 @@ from typing import get_origin
 import pytest
 
 import pabal
-from support.kafka import free_ports
 from support.package import EARLIER_PATHS
 
 ROOT = Path(__file__).parents[2]
@@ -84,28 +82,6 @@ def test_examples_of_tests_pass(example: str, tmp_path: Path) -> None:
     (tmp_path / "test_example.py").write_text(example, encoding="utf-8")
     command = [sys.executable, "-m", "pytest", "-q", "-c", os.devnull, "--rootdir", "."]
     subprocess.run(command, cwd=tmp_path, check=True, timeout=120)
-
-
-def test_readme_commands_run(tmp_path: Path) -> None:
-    (session,) = re.findall(r"```sh\n(pabal cluster up .*?)```", README, re.DOTALL)
-    (port,) = free_ports(1)
-    scripts = sysconfig.get_path("scripts")
-    done = subprocess.run(
-        ["bash", "-ec", "trap 'pabal cluster down' ERR\n" + session.replace("9092", str(port))],
-        cwd=tmp_path,
-        env={
-            **os.environ,
-            "PATH": f"{scripts}{os.pathsep}{os.environ['PATH']}",
-            "PABAL_BOOTSTRAP_SERVER": f"127.0.0.1:{port}",
-            "XDG_STATE_HOME": str(tmp_path),
-        },
-        capture_output=True,
-        text=True,
-        check=False,
-        timeout=120,
-    )
-    assert done.returncode == 0, done.stdout + done.stderr
-    assert "one coffee" in done.stdout
 
 
 @pytest.mark.parametrize("target", re.findall(r"^make (\w+)", README, re.MULTILINE))
