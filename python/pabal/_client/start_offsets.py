@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import logging
 import math
+import shlex
 from collections.abc import Iterable
 from contextlib import suppress
 
@@ -90,8 +91,18 @@ class StartOffsets:
             written = {partition for partition, span in zip(partitions, spans, strict=True) if span}
             if (topics := {topic for topic, _ in new & written}) and not self._has_warned:
                 self._has_warned = True
-                logging.getLogger("pabal").warning(
-                    "group %s has no committed offset, so it skips the records that are already "
-                    'in %s; pass since="earliest" to read them, or since="latest" to confirm this',
-                    *(self._group, ", ".join(sorted(topics))),
-                )
+                logging.getLogger("pabal").warning("%s", _skipping(self._group, sorted(topics)))
+
+
+def _skipping(group: str | None, topics: list[str]) -> str:
+    """The consumer commits the end of the log, so a later ``since`` alone would read nothing."""
+    resets = " and ".join(
+        f'cluster.group({group!r}).reset({topic!r}, to="earliest")' for topic in topics
+    )
+    command = shlex.join(["pabal", "group", "reset", str(group), *topics, "--to", "earliest"])
+    return (
+        f"group {group} has no committed offset, so it skips the records that are already in "
+        f"{', '.join(topics)}, and will commit that position. To read them, close the consumer, "
+        f'call {resets} or run `{command}`, and start it again with since="earliest". To skip '
+        'them without this warning, pass since="latest"'
+    )
