@@ -7,7 +7,7 @@ import re
 import sys
 import unicodedata
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any
 
 from pabal._base.real_time import monotonic
@@ -26,6 +26,7 @@ __all__ = [
     "plot_axes",
     "printable",
     "progress_line",
+    "readable",
     "rich_table",
     "size_text",
     "text_table",
@@ -100,6 +101,27 @@ def printable(value: object) -> str:
     if text.isprintable():
         return text
     return "".join(letter if letter.isprintable() else ascii(letter)[1:-1] for letter in text)
+
+
+def readable(value: object) -> str:
+    r"""Like `repr`, but bytes that are valid UTF-8 show their letters, also in lists and tuples.
+
+    Examples
+    --------
+    >>> print(readable([("drink", "라떼".encode())]), readable(b"\xff\n"))
+    [('drink', b'라떼')] b'\xff\n'
+    """
+    if isinstance(value, bytes):
+        with suppress(UnicodeDecodeError):
+            text = value.decode()
+            # repr would write such a character as \x85, which looks like a single byte.
+            if not re.search("[\x80-\xa0\xad]", text):
+                return f"b{text!r}"
+    elif type(value) is list:
+        return f"[{', '.join(map(readable, value))}]"
+    elif type(value) is tuple:
+        return f"({', '.join(map(readable, value))}{',' if len(value) == 1 else ''})"
+    return repr(value)
 
 
 def size_text(size_bytes: int | None) -> str:

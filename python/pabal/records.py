@@ -11,7 +11,7 @@ from pabal._base.arguments import INT32, INT64, text, whole
 from pabal._base.plurals import counted
 from pabal._core import ArrowBatch, Record, bytes_of
 from pabal.descriptions import OffsetAndMetadata, TopicPartition
-from pabal.display import html_table
+from pabal.display import html_table, readable
 
 __all__ = [
     "ArrowBatch",
@@ -68,6 +68,14 @@ def _reduced(record: Record) -> tuple[object, ...]:
     keywords = {name: getattr(record, name) for name in _checked_fields.__kwdefaults__ or ()}
     build = copyreg.__newobj_ex__  # type: ignore[attr-defined]
     return build, (Record, (record.topic, record.value), keywords)
+
+
+def _text(record: Record) -> str:
+    """Return the `repr` of a record, in which UTF-8 is legible. The core calls this."""
+    return (
+        f"<pabal.Record {record.topic}-{record.partition} offset={record.offset} "
+        f"key={readable(record.key)} value={readable(record.value)}>"
+    )
 
 
 def batch_table(batch: ArrowBatch) -> str:

@@ -10,6 +10,7 @@ from pabal import _requests
 from pabal._base.plurals import counted
 from pabal._base.real_time import monotonic, time_until
 from pabal.cluster.cluster import Cluster, parts_of
+from pabal.display import readable
 from pabal.errors import PabalError
 from pabal.faults.requests import Request, Requests, read_requests
 from pabal.faults.target import OWN_CLIENT_ID
@@ -208,7 +209,7 @@ def _shown(record: Record) -> str:
 
 
 def _cut(data: object) -> str:
-    text = repr(data[: _DATA_SHOWN + 1] if isinstance(data, bytes) else data)
+    text = readable(data)
     return text if len(text) <= _DATA_SHOWN else f"{text[:_DATA_SHOWN]}…"
 
 

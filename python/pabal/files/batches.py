@@ -12,6 +12,7 @@ from typing import IO, Any, NamedTuple
 from pabal import _core
 from pabal._base.plurals import counted
 from pabal._base.record_codec import Cursor, Malformed, decode
+from pabal.display import readable
 from pabal.errors import PabalError
 from pabal.files.legacy_messages import Message, read_header, read_message, wrapped_messages
 from pabal.record_layouts import DATA
@@ -91,6 +92,10 @@ class StoredRecord(NamedTuple):
     key: bytes | None
     value: bytes | None
     headers: tuple[tuple[str, bytes | None], ...]
+
+    def __repr__(self) -> str:
+        fields = (f"{name}={readable(value)}" for name, value in self._asdict().items())
+        return f"StoredRecord({', '.join(fields)})"
 
 
 @dataclass(frozen=True)

@@ -10,6 +10,7 @@ from pabal._base.arguments import INT32, Connected, text
 from pabal._base.duration import Duration, seconds
 from pabal._base.real_time import time_until
 from pabal._running.failures import reason_of
+from pabal.display import readable
 from pabal.errors import UnsupportedVersionError
 
 if TYPE_CHECKING:
@@ -183,5 +184,6 @@ class Job(Connected):
     def __repr__(self) -> str:
         return (
             f"<pabal.Job {self.topic}-{self.partition} offset={self.offset} "
-            f"delivery_count={self.delivery_count} key={self.key!r} value={self.value!r}>"
+            f"delivery_count={self.delivery_count} key={readable(self.key)} "
+            f"value={readable(self.value)}>"
         )
