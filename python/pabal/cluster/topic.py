@@ -326,12 +326,15 @@ class Topic(TopicHandle):
 
         check_may_change(self._login(options), f"writing to {self._name}")
         timestamp = either(time=time, timestamp=timestamp)
-        partitions = self.describe()  # A producer would create a deleted topic again.
+        # A producer would create a deleted topic again.
+        described = _requests.topics.describe(self._admin().within(30.0), self._name)
+        if options.get("partitioner") == "round_robin":
+            options["partitioner"] = writing.round_robin(described)
         if key is None and keys is None:
             keys = writing.labels_of(data)
         has_keys = key is not None or keys is not None or isinstance(data, Topic | Rows)
         if has_keys and partition is None and "partitioner" not in options:
-            self._check_partitioner(partitions)
+            self._check_partitioner(described.partitions)
         time_field = None if isinstance(timestamp, date) else timestamp
         registry = self._site.registry
         recipe = Recipe(self._name, key, time_field, key_serializer, value_serializer, registry)

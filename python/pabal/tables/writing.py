@@ -3,24 +3,27 @@
 from __future__ import annotations
 
 import io
+import itertools
 import os
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sized
 from contextlib import ExitStack
 from datetime import date
-from functools import partial
+from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any
 
 from pabal._base.frame_values import column_items
 from pabal._base.notices import warn
 from pabal._base.plurals import counted
+from pabal.descriptions import TopicDescription
 from pabal.producer import BulkDelivery, Headers, Producer
 from pabal.rows import changes
 from pabal.rows.column_types import NULL
 from pabal.rows.frames import library_of
 from pabal.rows.layout import KEY, KEY_COLUMNS, Layout
 from pabal.rows.registry_formats import SCHEMA_IDS
+from pabal.settings import Partitioner
 from pabal.tables.chunks import Chunk, Recipe, chunks_of_values, milliseconds
 
 
@@ -97,6 +100,21 @@ def labels_of(data: Any) -> list[object] | None:
             "with keys=series.index, or drop it with series.reset_index(drop=True)"
         )
     return None
+
+
+def round_robin(topic: TopicDescription) -> Partitioner:
+    """Return a partitioner that goes on where this process last left off in the topic.
+
+    Each write has a producer of its own, whose round robin would begin at partition 0 again.
+    """
+    led = [state.index for state in topic.partitions if state.leader >= 0]
+    available, turns = led or range(len(topic.partitions)), _turns(topic.name, topic.id)
+    return lambda _topic, _key, _value, _partitions: available[next(turns) % len(available)]
+
+
+@lru_cache(maxsize=4096)
+def _turns(_name: str, _topic_id: str) -> Iterator[int]:
+    return itertools.count()
 
 
 def send(
