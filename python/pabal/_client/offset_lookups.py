@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from datetime import datetime
 
-from pabal import _core
+from pabal import _core, errors
 from pabal._base.arguments import LOG_END, LOG_START
+from pabal._base.explanations import with_cause
 from pabal._base.positions import Bound, offsets_at, timestamp_of
 from pabal._client.steps import Steps, answer
 
@@ -28,7 +29,10 @@ def list_offsets(
     With ``includes_open``, the end lies behind open transactions, whatever the isolation level is.
     """
     queries = [(*partition, what) for partition in partitions]
-    offsets = yield from answer(core.list_offsets(queries, limit, includes_open))
+    try:
+        offsets = yield from answer(core.list_offsets(queries, limit, includes_open))
+    except (errors.KafkaError, TimeoutError) as error:
+        raise with_cause(error) from None
     return dict(zip(partitions, offsets, strict=True))
 
 

@@ -10,6 +10,7 @@ from collections.abc import Collection, Mapping, Sequence
 
 from pabal._base.arguments import INT32
 from pabal._base.properties import CONFIG_RESOURCES, CONFIG_SOURCES, ConfigOperation
+from pabal._requests import topic_notices
 from pabal._requests.client import Client
 from pabal._requests.results import Message, Results
 from pabal._requests.routes import BROKER
@@ -108,6 +109,9 @@ def alter(
 ) -> None:
     """Change some settings of a resource, all or none (KIP-339)."""
     alter_each(client, kind, {name: changes}, validate_only=validate_only).all()
+    if kind == "topic" and not validate_only:
+        changed = {one["name"]: one["value"] for one in _operations(changes)}
+        topic_notices.log_short_retention(client, name, changed)
 
 
 def alter_each(

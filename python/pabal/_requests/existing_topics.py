@@ -10,7 +10,7 @@ from functools import partial
 from pabal import errors
 from pabal._base.notices import warn
 from pabal._base.plurals import counted
-from pabal._requests import configs, topics
+from pabal._requests import configs, topic_notices, topics
 from pabal._requests.client import Client
 from pabal._requests.sending import attempts
 
@@ -102,7 +102,7 @@ def _accept(
     except errors.TopicAuthorizationFailedError as error:
         _log.info("topic %s exists, and its settings cannot be compared: %s", name, error)
         actual = dict(config)
-    topics.log_unused_retention(name, config, actual)
+    topic_notices.log_unused_retention(name, config, actual)
     differences += [
         f"{setting}={actual.get(setting)}, not {value}"
         for setting, value in config.items()

@@ -7,6 +7,7 @@ from functools import partial
 from typing import Any
 
 from pabal import errors
+from pabal._base.explanations import with_cause
 from pabal._requests import topics
 from pabal._requests.client import Client
 from pabal._requests.results import Message, Results
@@ -164,7 +165,7 @@ def of_partition(subject: tuple[Any, ...], error: KafkaError) -> KafkaError:
     """Return a leader's error with the partition's name."""
     if isinstance(error, errors.UnknownTopicOrPartitionError | errors.UnknownTopicIdError):
         error = errors.NotLeaderOrFollowerError()  # The metadata is ahead of it, or behind.
-    return type(error)(f"{subject[0]}-{subject[1]}: {error}")
+    return with_cause(type(error)(f"{subject[0]}-{subject[1]}: {error}"))
 
 
 def ask_leaders(

@@ -10,8 +10,8 @@ from typing import NamedTuple
 
 from pabal import errors
 from pabal._base.arguments import MAX_STRING_BYTES
-from pabal._base.notices import log_once
 from pabal._base.topic_changes import Audience, Deleted, Grown
+from pabal._requests import topic_notices
 from pabal._requests.client import Client
 from pabal._requests.results import Message, Results, error_in
 from pabal._requests.sending import Api, attempts, send
@@ -31,7 +31,6 @@ __all__ = [
     "describe_each",
     "eligible_leaders",
     "leaderless_replicas",
-    "log_unused_retention",
     "setting",
 ]
 
@@ -160,9 +159,12 @@ def create(
     }
     response = send(client, _CREATE, {"topics": [topic], "validateOnly": validate_only}, name)
     if not validate_only:
-        # The policy may be the brokers' default, which only the response shows (KIP-525).
-        reported = _settings_in(response["topics"][0])
-        log_unused_retention(name, config or {}, reported)
+        # The settings may be the brokers' defaults, which only the response shows (KIP-525).
+        given, reported = config or {}, _settings_in(response["topics"][0])
+        replica_count = response["topics"][0].get("replicationFactor", -1)
+        topic_notices.log_unused_retention(name, given, reported)
+        topic_notices.log_short_retention(client, name, {**given, **reported})
+        topic_notices.log_no_spare_replica(name, replica_count, given, reported)
         # The right to create a topic does not include the right to describe it.
         with suppress(errors.TopicAuthorizationFailedError):
             return await_creation(client, name)
@@ -178,20 +180,6 @@ def defaults(client: Client, name: str) -> tuple[int, dict[str, str]]:
 
 def _settings_in(result: Message) -> dict[str, str]:
     return {one["name"]: one["value"] for one in result.get("configs") or ()}
-
-
-def log_unused_retention(name: str, given: Mapping[str, str], actual: Mapping[str, str]) -> None:
-    """Log a warning if the caller has limited the retention of a topic that deletes nothing."""
-    policy = actual.get("cleanup.policy", given.get("cleanup.policy"))
-    if given.get("retention.ms", "-1") == "-1":
-        return
-    if policy == "":
-        log_once(f"retention has no effect on topic {name}, whose cleanup.policy is empty")
-    elif policy == "compact":
-        log_once(
-            f"retention has no effect on topic {name}, which is only compacted: to delete its old "
-            'keys, set cleanup.policy to "compact,delete"'
-        )
 
 
 def await_creation(client: Client, name: str) -> str:

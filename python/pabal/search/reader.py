@@ -15,6 +15,7 @@ from typing import Any
 
 from pabal import _requests
 from pabal._base.arguments import LOG_END, LOG_START
+from pabal._base.explanations import with_cause
 from pabal._base.local_clusters import Address
 from pabal._base.plurals import counted
 from pabal._base.positions import Bound, offsets_at
@@ -149,7 +150,7 @@ class Reader(ExitStack):
             except (KafkaError, TimeoutError) as error:
                 if not _may_pass(error):
                     raise
-                self.problems.update(dict.fromkeys(led, str(error)))
+                self.problems.update(dict.fromkeys(led, str(with_cause(error))))
         return found
 
     def ends(self, partitions: Iterable[int]) -> dict[int, int]:

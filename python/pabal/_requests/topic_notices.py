@@ -1,0 +1,77 @@
+"""Logs once when a topic's settings will not do what they seem to ask for."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+
+from pabal import errors
+from pabal._base.notices import log_once
+from pabal._base.properties import CONFIG_RESOURCES
+from pabal._requests.client import Client
+from pabal._requests.sending import Api, ask
+from pabal.display import duration_text
+
+__all__ = ["log_no_spare_replica", "log_short_retention", "log_unused_retention"]
+
+_DESCRIBE = Api("DescribeConfigs", "describing settings", "1.1", "DESCRIBE_CONFIGS")
+_MINIMUM = "min.insync.replicas"
+_INTERVAL = "log.retention.check.interval.ms"
+_DEFAULT_INTERVAL_MS = 300_000
+_LONG_RETENTION_MS = 3_600_000  # From here on, the brokers are not asked for their interval.
+_ANSWER_SECONDS = 2.0
+
+
+def log_unused_retention(name: str, given: Mapping[str, str], actual: Mapping[str, str]) -> None:
+    """Log a warning if the caller has limited the retention of a topic that deletes nothing."""
+    policy = actual.get("cleanup.policy", given.get("cleanup.policy"))
+    if given.get("retention.ms", "-1") == "-1":
+        return
+    if policy == "":
+        log_once(f"retention has no effect on topic {name}, whose cleanup.policy is empty")
+    elif policy == "compact":
+        log_once(
+            f"retention has no effect on topic {name}, which is only compacted: to delete its old "
+            'keys, set cleanup.policy to "compact,delete"'
+        )
+
+
+def log_no_spare_replica(
+    name: str, replica_count: int, given: Mapping[str, str], actual: Mapping[str, str]
+) -> None:
+    """Log a warning if the brokers' minimum of in-sync replicas lets no replica of a topic fail."""
+    minimum = actual.get(_MINIMUM, "")
+    if _MINIMUM not in given and minimum.isdecimal() and 1 < replica_count <= int(minimum):
+        log_once(
+            f"topic {name} has {replica_count} replicas and inherits {_MINIMUM}={minimum} from the "
+            "brokers, so writes with acks=all stop, and reads may stop, while one replica is down; "
+            f"to survive that, add a replica or set {_MINIMUM}={replica_count - 1} on the topic"
+        )
+
+
+def log_short_retention(client: Client, name: str, settings: Mapping[str, str | None]) -> None:
+    """Log a warning if the brokers look for expired records less often than a topic's expire."""
+    retention = (settings.get("retention.ms") or "").strip()
+    deletes = "delete" in (settings.get("cleanup.policy", "delete") or "")
+    if not (deletes and retention.isdecimal() and int(retention) < _LONG_RETENTION_MS):
+        return
+    if int(retention) < (interval := _check_interval_ms(client)):
+        log_once(
+            f"topic {name} has a retention of {duration_text(int(retention) / 1000)}, but brokers "
+            f"delete expired records only every {duration_text(interval / 1000)}; to see them go "
+            f"sooner, start the brokers with {_INTERVAL}=1000, or call "
+            f"cluster.clock.advance(seconds={-(-interval // 1000) + int(retention) // 1000 + 1})"
+        )
+
+
+def _check_interval_ms(client: Client) -> int:
+    """Returns the interval of one broker, or the default if this user may not see it."""
+    client = client.without_retries(min(_ANSWER_SECONDS, client.left))
+    with suppress(errors.KafkaError, LookupError):
+        _, _, brokers, _ = client.metadata([])
+        broker = brokers[0][0]
+        resource = {"resourceType": CONFIG_RESOURCES["broker"], "resourceName": str(broker)}
+        request = {"resources": [resource | {"configurationKeys": [_INTERVAL]}]}
+        response = ask(client, _DESCRIBE, [broker], lambda _: request, known={broker: broker}).one()
+        return int(response["results"][0]["configs"][0]["value"])
+    return _DEFAULT_INTERVAL_MS
