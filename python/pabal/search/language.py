@@ -11,6 +11,8 @@ from decimal import Decimal
 from itertools import pairwise
 
 from pabal._base.arguments import timestamp
+from pabal._base.notices import log_once
+from pabal.display import printable
 from pabal.reset import parse_time
 from pabal.search import terms
 from pabal.search.terms import KEY, NULL, VALUE, FilterError, Term, call, constant
@@ -64,10 +66,13 @@ _HINTS = {
     r"(?i)\blike\b": 'write name.contains("text") or name.startswith("text")',
     r"&&|\|\||!(?!=)|\b(AND|OR|NOT|IN)\b": "write and, or, not and in, as in Python",
     r"[\u2018-\u201d]": "use straight quotes",
-    r"\b(from|class|as|for|if|global|pass|return|with|async)\b|[$@]": (
+    r"\b(from|class|as|for|if|global|pass|return|with|async)\b|[$@`]": (
         'write a field with such a name as value["name"]'
     ),
     r"^[^<>=()\[\]]*$": 'to find a text, write "text" in value',
+    r"(?:^|\b(?:and|or|not) +)(?!(?:and|or|not) )[^\W\d]\w* +[^\W\d]\w* *[=!<>]": (
+        'write a field with a space in its name as value["unit price"]'
+    ),
 }
 _EXAMPLE = 'expected a condition like amount > 100 or "tea" in value'
 
@@ -240,7 +245,7 @@ class _Parser:
             case ast.Call(ast.Name("col"), [ast.Constant(str(name))], []):
                 return terms.member(VALUE, name)
             case ast.Call(ast.Attribute(subject, method), arguments, []):
-                return self._method(node, self._operand(subject), method, arguments)
+                return self._method(node, subject, method, arguments)
             case ast.Call():
                 raise self._error(node, f"the functions are {_CALLS}")
         raise self._error(node, f"{self._text(node)[:40]} cannot be used here")
@@ -264,6 +269,7 @@ class _Parser:
 
     def _comparison(self, function: str, left: ast.expr, right: ast.expr) -> Term:
         one, other = self._operand(left), self._operand(right)
+        self._log_if_constant((left, one), (right, other))
         if NULL in (one, other):
             if function not in ("equal", "not_equal"):
                 raise self._error(left, "compare with None by == or !=")
@@ -277,6 +283,16 @@ class _Parser:
                 "fill_null", compared, are_null if function == "equal" else call("not", are_null)
             )
         return _or_else(compared, function == "not_equal")
+
+    def _log_if_constant(self, *operands: tuple[ast.expr, Term]) -> None:
+        """In SQL, double quotes name a column. Here they make a text, which no record changes."""
+        texts = [self._text(node) for node, term in operands if term._function == "text"]
+        if texts and all(term._function in (*_CONSTANTS, "null") for _, term in operands):
+            name = printable(min(texts, key=lambda text: not text.startswith('"')))
+            log_once(
+                f"the filter compares the text {name} with another constant, so the result is the "
+                f"same for every record; for a field of that name, write value[{name}]"
+            )
 
     def _as_time(self, node: ast.expr, term: Term, beside: Term) -> Term:
         if beside._function != "timestamp" or term._function != "text":
@@ -304,7 +320,10 @@ class _Parser:
             found = _or_else(terms.compare("contains", whole, part), False)
         return call("not", found) if is_negated else found
 
-    def _method(self, node: ast.expr, subject: Term, name: str, arguments: list[ast.expr]) -> Term:
+    def _method(
+        self, node: ast.expr, receiver: ast.expr, name: str, arguments: list[ast.expr]
+    ) -> Term:
+        subject = self._operand(receiver)
         match name, arguments:
             case (("lower" | "upper"), []):
                 return call(name, terms.plain(subject))
@@ -315,6 +334,7 @@ class _Parser:
                 pattern = pattern.replace("\b", r"\b")  # Without r"", Python reads a backspace.
                 return _or_else(terms.matches(subject, pattern), False)
             case _, [argument] if name in _TESTS:
-                tested = terms.compare(_TESTS[name], subject, self._operand(argument))
-                return _or_else(tested, False)
+                part = self._operand(argument)
+                self._log_if_constant((receiver, subject), (argument, part))
+                return _or_else(terms.compare(_TESTS[name], subject, part), False)
         raise self._error(node, f"cannot call {name} like this: the functions are {_CALLS}")

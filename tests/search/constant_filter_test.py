@@ -1,0 +1,48 @@
+"""A column that is quoted as in SQL is a text. The filter says so, and how to name the field."""
+
+from __future__ import annotations
+
+import pytest
+
+from pabal._base.notices import log_once
+from pabal.search.language import parse
+from pabal.search.terms import FilterError
+
+
+@pytest.fixture(autouse=True)
+def nothing_was_logged():
+    log_once.cache_clear()
+
+
+@pytest.mark.parametrize(
+    "where",
+    [
+        """"고객 번호" == 'a'""",
+        """'a' != "고객 번호\"""",
+        """"고객 번호" > 7 and cups > 1""",
+        """"고객 번호" in ['a', 'b']""",
+        """"고객 번호" is None""",
+        """"고객 번호".startswith('a')""",
+    ],
+)
+def test_a_comparison_of_constants_is_logged_once(where, caplog):
+    parse(where)
+    parse(where)
+    (message,) = caplog.messages
+    assert message.endswith('write value["고객 번호"]')
+
+
+def test_the_advice_finds_the_record(pabal_topic, caplog):
+    pabal_topic.write([{"고객 번호": "a"}])
+    assert pabal_topic.count("""value["고객 번호"] == 'a' and "a" in value and 1 < 2""") == 1
+    assert caplog.messages == []
+    assert pabal_topic.count(""""고객 번호" == 'a'""") == 0
+    assert len(caplog.messages) == 1
+
+
+@pytest.mark.parametrize(
+    "where", ["고객 번호 == 'a'", "`unit price` > 1", "a > 1 and unit price > 1"]
+)
+def test_other_spellings_of_such_a_field_get_the_same_advice(where):
+    with pytest.raises(FilterError, match=r'value\["'):
+        parse(where)
