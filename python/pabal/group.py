@@ -359,6 +359,8 @@ class Group(GroupHandle):
             if partition.lag or partition.committed is not None:
                 where += f", lag {lag_text(partition)}"
             lines.append(f"  {partition.topic}-{partition.partition}: {where}{who}")
+        if idle := [member.client_id for member in group.members if not member.assignment]:
+            lines.append(f"  without a partition: {', '.join(idle)}")
         return "\n".join(lines)
 
     def _description(self, timeout: float | None = None) -> GroupDescription:

@@ -6,6 +6,7 @@ import html
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
 from datetime import date, timedelta
+from functools import partial
 from typing import TYPE_CHECKING, Any, cast, overload
 
 from pabal import _requests
@@ -557,16 +558,22 @@ class Topic(TopicHandle):
             export(reader, path, write_parquet)
 
     def to_csv(
-        self, path: str | PathLike[str], where: Filter = None, **options: Unpack[FrameOptions]
+        self,
+        path: str | PathLike[str],
+        where: Filter = None,
+        *,
+        encoding: str = "utf-8",
+        **options: Unpack[FrameOptions],
     ) -> None:
-        """Like `to_parquet`, as a CSV file in UTF-8 with a header line.
+        """Like `to_parquet`, as a CSV file with a header line.
 
+        For Excel, pass ``encoding="utf-8-sig"``, or a local encoding such as ``"cp949"``.
         With ``group=``, it **commits** the offsets of that group.
 
         Raises
         ------
         ValueError
-            If a column has lists, objects, bytes or durations.
+            If a column has lists, objects, bytes or durations, or the encoding lacks a character.
 
         Examples
         --------
@@ -575,10 +582,12 @@ class Topic(TopicHandle):
         >>> with tempfile.TemporaryDirectory() as folder:
         ...     cluster.topic("orders").to_csv(f"{folder}/orders.csv", metadata=False)
         """
+        from pabal._base.text_lines import check_encoding
         from pabal.tables.exporting import export, write_csv
 
+        check_encoding(text(encoding, "encoding"))
         with self._frames(where, options) as reader:
-            export(reader, path, write_csv)
+            export(reader, path, partial(write_csv, encoding=encoding))
 
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
         """Stream the columns of `to_arrow`, so that DuckDB can query the topic by its variable."""

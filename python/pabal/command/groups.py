@@ -147,6 +147,8 @@ def _print_description(group: GroupDescription, partitions: Sequence[GroupPartit
             [_row(one) for one in partitions],
             [("", "", "", "", "yellow" if one.lag else "", "") for one in partitions],
         )
+    if idle := [member.id for member in group.members if not member.assignment]:
+        print(printable(f"without a partition: {', '.join(idle)}"))
 
 
 def _row(one: GroupPartition) -> list[str]:

@@ -6,11 +6,11 @@ import shutil
 import sys
 import tempfile
 from argparse import Namespace
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import ExitStack
 from io import BufferedReader
 from itertools import groupby
-from typing import Any, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from pabal._base.plurals import counted
 from pabal._base.text_lines import READ_ERRORS, LineReader, Place, check_encoding, unpacked
@@ -26,6 +26,10 @@ from pabal.rows import changes
 from pabal.rows.csv_cells import Cells
 from pabal.rows.csv_rows import CsvFormat, CsvRows
 from pabal.rows.file_rows import BadRow, Writer, written
+from pabal.rows.json_values import from_json
+
+if TYPE_CHECKING:
+    from pabal.tables.chunks import Recipe
 
 __all__ = ["add_options"]
 
@@ -63,6 +67,7 @@ def add_options(parser: CommandParser) -> None:
     parser.add_argument(
         "--null-value", action="append", metavar="TEXT", help="csv: a cell that is null, e.g. NA"
     )
+    parser.add_argument("--key", metavar="NAME,...", help="csv: the column or columns of the key")
     parser.add_argument(
         "-K", "--key-separator", metavar="TEXT", help="a line is a key, this text, and a value"
     )
@@ -80,6 +85,8 @@ def _produce(options: Namespace) -> int:
         raise PabalError('--key-separator is for plain lines; in JSON the key is the field "key"')
     if options.key_separator is not None and options.format == "csv":
         raise PabalError("--key-separator is for plain lines, not for CSV")
+    if options.key is not None and options.format != "csv":
+        raise PabalError("--key names a column of --format csv; for lines, use --key-separator")
     form = _csv_format(options)
     with ExitStack() as stack:
         file = cast(BufferedReader, sys.stdin.buffer)
@@ -125,7 +132,7 @@ def _records(file: BufferedReader, form: CsvFormat, options: Namespace) -> Itera
     try:
         reader = LineReader(unpacked(file), options.encoding, _MAX_LINE_BYTES)
         if options.format == "csv":
-            yield from _csv_records(name, reader, form)
+            yield from _csv_records(name, reader, form, options)
             return
     except READ_ERRORS as error:
         raise PabalError(f"{name}: {error}") from None
@@ -140,7 +147,9 @@ def _records(file: BufferedReader, form: CsvFormat, options: Namespace) -> Itera
         yield reader.line, error
 
 
-def _csv_records(name: str, reader: LineReader, form: CsvFormat) -> Iterator[_Line]:
+def _csv_records(
+    name: str, reader: LineReader, form: CsvFormat, options: Namespace
+) -> Iterator[_Line]:
     """The rows of a CSV file. If one is bad, none is sent."""
     table = CsvRows(reader, form)
     for batch in _batches(table, reader):
@@ -149,11 +158,23 @@ def _csv_records(name: str, reader: LineReader, form: CsvFormat) -> Iterator[_Li
         print(f"warning: {name}: {note}", file=sys.stderr)
     types = {column: kind or "text" for column, kind in table.kinds().items()}
     write, headers = table.writer(types), [(changes.COLUMNS, changes.encode_columns(types))]
+    recipe = None if options.key is None else _keyed(options, types)
     for batch in _batches(table, reader) if form.types else ():  # Only these can refuse a cell.
         _values(write, batch)
     for batch in _batches(table, reader):
         for (number, _), value in zip(batch, _values(write, batch), strict=True):
-            yield number, {"value": value, "headers": headers}
+            key = recipe and recipe.key_of(from_json(value))
+            yield number, {"value": value, "key": key, "headers": headers}
+
+
+def _keyed(options: Namespace, columns: Collection[str]) -> Recipe:
+    """Encodes keys as `pabal.Topic.write` does, so that both choose the same partitions."""
+    from pabal.tables.chunks import Recipe  # Slow to import.
+
+    names = [options.key] if options.key in columns else options.key.split(",")
+    if missing := [name for name in names if name not in columns]:
+        raise PabalError(f"--key: there is no column {missing[0]!r}, only {', '.join(columns)}")
+    return Recipe(options.topic, names)
 
 
 def _batches(table: CsvRows, reader: LineReader) -> Iterator[list[tuple[int, Cells]]]:

@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any, TextIO
 
-from pabal.display import printable, size_text
+from pabal.display import printable, size_text, text_width
 
 __all__ = [
     "Progress",
@@ -92,7 +92,7 @@ def print_table(
     payments  7
     """
     rows = [[printable(cell) for cell in row] for row in rows]
-    widths = [max(map(len, column)) for column in zip(head, *rows, strict=True)]
+    widths = [max(map(text_width, column)) for column in zip(head, *rows, strict=True)]
     plain = [""] * len(head)
     for number, row in enumerate((head, *rows)):
         if number == 0:
@@ -101,7 +101,7 @@ def print_table(
             shades = plain if colours is None else colours[number - 1]
         cells = []
         for at, (cell, width, shade) in enumerate(zip(row, widths, shades, strict=True)):
-            padding = " " * (width - len(cell)) if at < len(row) - 1 else ""
+            padding = " " * (width - text_width(cell)) if at < len(row) - 1 else ""
             cells.append((coloured(cell, shade) if cell else cell) + padding)
         print("  ".join(cells).rstrip())
 

@@ -5,6 +5,8 @@ The rows wait in a temporary file until their columns and their order are known.
 
 from __future__ import annotations
 
+import codecs
+import io
 import shutil
 from collections.abc import Callable, Iterable
 from itertools import chain
@@ -57,7 +59,7 @@ def write_parquet(path: Path, schema: Any, tables: Iterable[Any]) -> None:
             writer.write_table(table)
 
 
-def write_csv(path: Path, schema: Any, tables: Iterable[Any]) -> None:
+def write_csv(path: Path, schema: Any, tables: Iterable[Any], encoding: str = "utf-8") -> None:
     """Write a header line and the rows, compressed if the name ends in ``.gz``, for example."""
     unfit = pa.types.is_nested, pa.types.is_binary, pa.types.is_large_binary, pa.types.is_duration
     for column in schema:
@@ -66,7 +68,15 @@ def write_csv(path: Path, schema: Any, tables: Iterable[Any]) -> None:
                 f"CSV cannot hold the column {column.name!r} of type {column.type}: use "
                 "to_parquet(), choose columns=[...], or make a field text with schema={name: str}"
             )
-    csv = library("pyarrow.csv", "pyarrow")
-    with pa.output_stream(path) as file, csv.CSVWriter(file, schema) as writer:
-        for table in tables:
-            writer.write_table(table)
+    csv, encoder = library("pyarrow.csv", "pyarrow"), codecs.getincrementalencoder(encoding)()
+    with pa.output_stream(path) as file:
+        for index, table in enumerate(tables):
+            lines = io.BytesIO()
+            csv.write_csv(table, lines, csv.WriteOptions(include_header=index == 0))
+            try:
+                file.write(encoder.encode(lines.getvalue().decode()))
+            except UnicodeEncodeError as error:
+                raise ValueError(
+                    f"cannot write {error.object[error.start]!r} in {encoding}: use "
+                    'encoding="utf-8-sig", which Excel reads too'
+                ) from None

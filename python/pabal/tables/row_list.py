@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, SupportsIndex, overload
 
 from pabal._base.guesses import guiding
 from pabal._base.plurals import counted
+from pabal._base.record_codec import Malformed
 from pabal.display import html_table, text_table
+from pabal.files import internal_records
+from pabal.files.batches import StoredRecord
 from pabal.records import time_text
 from pabal.rows.json_values import to_json
 from pabal.tables.options import ColumnOptions, check_options
@@ -112,7 +117,8 @@ class Rows(list[Row]):
 
     def _cells(self) -> tuple[list[str], list[list[str]]]:
         is_cut = len(self) > 2 * _ROWS_AT_EACH_END
-        shown = self[:_ROWS_AT_EACH_END] + self[-_ROWS_AT_EACH_END:] if is_cut else self
+        ends = self[:_ROWS_AT_EACH_END] + self[-_ROWS_AT_EACH_END:] if is_cut else self
+        shown = list(map(_legible, ends))
         names = list({name: 0 for row in shown if _has_fields(row) for name in row.value})
         own = METADATA if all(map(_has_fields, shown)) else (*METADATA, "value")
         lines = []
@@ -125,6 +131,17 @@ class Rows(list[Row]):
         if is_cut:
             lines.insert(_ROWS_AT_EACH_END, ["…"] * len(headings))
         return headings, lines
+
+
+def _legible(row: Row) -> Row:
+    """Decodes a record of the brokers' own topics, such as a commit, for display only."""
+    name = internal_records.decoder_of(f"{row.topic}-0", "")
+    key, value = (part.encode() if isinstance(part, str) else part for part in (row.key, row.value))
+    if name and isinstance(key, bytes) and isinstance(value, bytes | None):
+        with suppress(Malformed):
+            decoded = internal_records.DECODERS[name](StoredRecord(0, 0, key, value, ()))
+            return replace(row, key=decoded.key, value=decoded.value)
+    return row
 
 
 def _has_fields(row: Row) -> bool:

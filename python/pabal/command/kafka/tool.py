@@ -189,6 +189,12 @@ class ToolParser(CommandParser):
             name, equals, value = word.lstrip("-").partition("=")
             option = f"-{name}" if len(name) == 1 else f"--{name}"
             action = self._option_string_actions.get(option)
+            if action is None and word.startswith("--") and name == "zookeeper":
+                self.error(
+                    "--zookeeper is not supported: since Kafka 4.0, controllers keep the metadata "
+                    "in place of ZooKeeper (KRaft). Use --bootstrap-server with the address of a "
+                    "broker, such as localhost:9092."
+                )
             if action is None or not word.startswith("-"):
                 yield word
                 continue

@@ -41,7 +41,8 @@ def report_of(inquiry: Inquiry) -> Report:
     if inquiry.keyless and not inquiry.writer.data.live:
         question = (
             "Which records must stay in order is your decision: name their column as order=. "
-            f"The table shows what each order costs. {_decision(inquiry, inquiry.keyless)}"
+            "The table shows how many partitions each choice needs. "
+            f"{_decision(inquiry, inquiry.keyless)}"
         )
         return Report(question, "", "", table, assumptions)
     recommendation = f"{_decision(inquiry, best)} {_cure(best)}".strip()
@@ -219,7 +220,8 @@ def _assumptions(inquiry: Inquiry) -> Iterator[str]:
         f"(work=), and carries up to {size_text(round(goal.bandwidth))} a second (bandwidth=)."
     )
     if not inquiry.weakness_of_times:
-        flow = size_text(round(model.rate / goal.growth * model.sizes.mean()))
+        flow_bytes = round(model.rate / goal.growth * model.sizes.mean())
+        flow = counted(flow_bytes, "byte") if flow_bytes < 1024 else size_text(flow_bytes)
         yield f"Today's traffic is {flow} a second{' as plain JSON' * (not writer.data.live)}."
     keys = "by key_serializer" if writer.key_serializer else "as text (key_serializer=)"
     yield f"Producers hash like {writer.partitioner} (partitioner=), and encode columns {keys}."
