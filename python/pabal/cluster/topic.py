@@ -817,21 +817,42 @@ class Topic(TopicHandle):
         return search(topic=self._name, where=where, **arguments)
 
     def plot(
-        self, group: str | Group | None = None, *, partitions: Iterable[int] | None = None
+        self,
+        group: str | Group | None = None,
+        *,
+        partitions: Iterable[int] | None = None,
+        replicas: bool = False,
     ) -> Picture:
         """A picture of the records in the partitions, with the positions of a group.
 
         It only looks at ``group=``, and commits nothing.
+
+        Parameters
+        ----------
+        group : str or Group, optional
+            Adds each partition's member, committed offset and lag.
+        partitions : iterable of int, optional
+            The partitions to draw; by default as many as fit into 24 logs.
+        replicas : bool
+            Draws each replica's own log under its broker, with the leader, the in-sync replicas
+            and the high watermark. This works while brokers are down.
 
         Examples
         --------
         >>> orders = cluster.create_topic("orders", partitions=2)
         >>> "orders" in repr(orders.plot())
         True
+        >>> _ = orders.write(["tea"], keys=["ann"])
+        >>> print(orders.plot(replicas=True))
+        orders: 1 record in 2 partitions, skew 2.00
+        BROKER  PARTITION  REPLICA  LOG        HIGH WATERMARK  OFFSET:KEY
+        0       0          leader   log end 0  0
+        0       1          leader   log end 1  1               0:ann
         """
         from pabal.partitioning.topic_picture import picture_of
 
-        return picture_of(self._admin(), self._login({}), self._name, group, partitions)
+        admin, login, replicas = self._admin(), self._login({}), flag(replicas, "replicas")
+        return picture_of(admin, login, self._name, group, partitions, replicas=replicas)
 
     @property
     def config(self) -> TopicConfig:

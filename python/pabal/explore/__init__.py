@@ -48,7 +48,7 @@ from pabal.partitioning.distribution import Spread, spread
 from pabal.partitioning.examination import Examination
 from pabal.partitioning.growth import Growth, add_partitions
 from pabal.partitioning.keys import partition_for, partitions_for
-from pabal.partitioning.lanes import Lane
+from pabal.partitioning.lanes import Lane, Replica
 from pabal.partitioning.picture import Picture
 
 __all__ = [
@@ -69,6 +69,7 @@ __all__ = [
     "Picture",
     "Playground",
     "Replay",
+    "Replica",
     "Spread",
     "TrialGroup",
     "Verdict",

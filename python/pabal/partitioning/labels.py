@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from itertools import takewhile
 
 from pabal.display import text_width
@@ -34,6 +34,31 @@ def distinct_labels(texts: Iterable[str], columns: int) -> dict[str, str]:
     for number, text in enumerate((text for alike in _clashes(labels) for text in alike), 1):
         labels[text] = f"{shortened(text, max(1, columns - 1 - len(str(number))))}#{number}"
     return labels
+
+
+def label_lines(texts: Sequence[str], columns: int) -> dict[str, list[str]]:
+    """Return the lines of each text's label. A text with wide letters may take two.
+
+    Examples
+    --------
+    >>> list(label_lines(["아메리카노", "라떼", "americano"], 6).values())
+    [['am…ano'], ['아메리', '카노'], ['라떼']]
+    """
+    narrow = distinct_labels([text for text in texts if not is_wide(text)], columns)
+    wide = distinct_labels(filter(is_wide, texts), 2 * columns - 1)
+    return {text: _wrapped(label, columns) for text, label in (narrow | wide).items()}
+
+
+def is_wide(text: str) -> bool:
+    """Return whether a text has letters that take two columns, as in Korean or Chinese."""
+    return text_width(text) > len(text)
+
+
+def _wrapped(text: str, columns: int) -> list[str]:
+    cut = len(text)
+    while text_width(text[:cut]) > columns:
+        cut -= 1
+    return [text[:cut], text[cut:]] if text[cut:] else [text]
 
 
 def _ending(text: str, columns: int) -> str:

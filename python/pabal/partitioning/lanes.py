@@ -2,12 +2,47 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Iterable
+from dataclasses import dataclass, field
 
-__all__ = ["MOST_LANES", "NEWEST_OFFSETS", "Lane", "fullest"]
+__all__ = ["MOST_LANES", "NEWEST_OFFSETS", "Lane", "Replica", "by_broker", "fullest"]
 
 MOST_LANES = 24
 NEWEST_OFFSETS = 16
+
+
+@dataclass(frozen=True)
+class Replica:
+    """One broker's copy of a partition in a `Picture`.
+
+    Attributes
+    ----------
+    broker : int
+        The broker's id.
+    is_leader, is_in_sync : bool
+        Whether the cluster's metadata lists it as the leader, and as an in-sync replica.
+    start, end : int or None
+        The log start offset and the log end offset of this copy; None if its broker is silent.
+    high_watermark : int or None
+        The offset after the committed records. Only the leader has it.
+    keys : dict of int to str
+        The key at each of the partition's last 16 offsets that this copy has, committed or not.
+    """
+
+    broker: int
+    is_leader: bool
+    is_in_sync: bool
+    start: int | None = None
+    end: int | None = None
+    high_watermark: int | None = None
+    keys: dict[int, str] = field(default_factory=dict)
+
+    @property
+    def role(self) -> str:
+        """Whether it leads, and whether it is in sync, in words."""
+        if self.is_leader:
+            return "leader"
+        return "in-sync follower" if self.is_in_sync else "not in sync"
 
 
 @dataclass(frozen=True)
@@ -31,6 +66,8 @@ class Lane:
         The group's committed offset, and the number of records that it has yet to read.
     is_exact, is_lag_exact : bool
         False if ``records`` or ``lag`` is an upper bound, because offsets were counted.
+    replicas : tuple of Replica
+        The copies by their brokers' ids, if the lane is drawn with ``replicas=True``.
     """
 
     partition: int
@@ -43,6 +80,17 @@ class Lane:
     lag: int | None = None
     is_exact: bool = True
     is_lag_exact: bool = True
+    replicas: tuple[Replica, ...] = ()
+
+    @property
+    def leader(self) -> Replica | None:
+        """The one of `replicas` that leads."""
+        return next((replica for replica in self.replicas if replica.is_leader), None)
+
+    @property
+    def high_watermark(self) -> int | None:
+        """The offset after the committed records, if the `leader` has reported it."""
+        return self.leader.high_watermark if self.leader else None
 
     @property
     def records_text(self) -> str:
@@ -56,6 +104,26 @@ class Lane:
         if self.lag is None:
             return position
         return f"{position}, lag {'' if self.is_lag_exact else '≤'}{self.lag:,}"
+
+    def state_text(self, replica: Replica) -> str:
+        """Return how a replica's log compares with the leader's, or with the high watermark."""
+        if replica.end is None:
+            return "no answer"
+        text, leader = f"log end {replica.end:,}", self.leader
+        if leader and leader.end is not None and replica.end < leader.end:
+            return f"{text}, {leader.end - replica.end:,} behind"
+        if replica.high_watermark is not None and replica.end > replica.high_watermark:
+            return f"{text}, {replica.end - replica.high_watermark:,} uncommitted"
+        return text
+
+
+def by_broker(lanes: Iterable[Lane]) -> dict[int, list[tuple[Lane, Replica]]]:
+    """Return the replicas of each broker with their partitions, in the order of the brokers."""
+    hosted: dict[int, list[tuple[Lane, Replica]]] = {}
+    for lane in lanes:
+        for replica in lane.replicas:
+            hosted.setdefault(replica.broker, []).append((lane, replica))
+    return dict(sorted(hosted.items()))
 
 
 def fullest(counts: list[int]) -> tuple[int, ...]:

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import os
 from dataclasses import dataclass
+from itertools import chain
 from pathlib import Path
 
 from pabal._base.plurals import counted
 from pabal.display import text_table
 from pabal.partitioning.distribution import skew_of
-from pabal.partitioning.drawing import draw
-from pabal.partitioning.lanes import Lane
+from pabal.partitioning.drawing import Sheet, draw
+from pabal.partitioning.lanes import Lane, by_broker
+from pabal.partitioning.replica_drawing import draw_replicas
 from pabal.partitioning.svg import in_page, saved
 
 __all__ = ["Picture"]
@@ -61,7 +63,9 @@ class Picture:
     @property
     def svg(self) -> str:
         """The drawing as SVG."""
-        return draw(self.title, self._summary(), self.lanes, self.shown, self.group, self._notes())
+        sheet = Sheet(self.title, self._summary(), self.lanes, self.shown, self.group)
+        drawn = [self.lanes[index] for index in self.shown]
+        return (draw_replicas if by_broker(drawn) else draw)(sheet, drawn, self._notes())
 
     def save(self, path: str | os.PathLike[str]) -> Path:
         """Write the drawing to an SVG file, and return its path.
@@ -75,20 +79,36 @@ class Picture:
         return saved(self.svg, path)
 
     def __repr__(self) -> str:
+        drawn = [self.lanes[index] for index in self.shown]
+        table = self._replica_table(drawn) if by_broker(drawn) else self._table(drawn)
+        return "\n".join([f"{self.title}: {self._summary()}", table, *self._notes()])
+
+    def _table(self, lanes: list[Lane]) -> str:
         most = max(self.counts) or 1
         columns = ["partition", "records", "", "offset:key"]
         rows = []
-        for lane in (self.lanes[one] for one in self.shown):
-            keys = [f"{offset}:{key}" for offset, key in lane.keys.items()][-_KEYS_IN_TEXT:]
-            newest = " ".join(["…", *keys] if len(keys) < lane.records else keys)
+        for lane in lanes:
             bar = "█" * round(_BAR_CHARACTERS * lane.records / most)
-            rows.append([str(lane.partition), lane.records_text, bar, newest])
-            if self.group is not None:
-                rows[-1] += [", ".join(lane.readers) or "-", lane.progress_text]
-        if self.group is not None:
-            columns += ["member", "position"]
-        table = text_table(columns, rows)
-        return "\n".join([f"{self.title}: {self._summary()}", table, *self._notes()])
+            rows.append([str(lane.partition), lane.records_text, bar])
+            rows[-1] += [_newest_keys(lane.keys, lane.records), *self._reader_cells(lane)]
+        return text_table(columns + self._reader_columns(), rows)
+
+    def _replica_table(self, lanes: list[Lane]) -> str:
+        columns = ["broker", "partition", "replica", "log", "high watermark", "offset:key"]
+        rows = []
+        for lane, replica in chain(*by_broker(lanes).values()):
+            watermark = "" if replica.high_watermark is None else f"{replica.high_watermark:,}"
+            keys = _newest_keys(replica.keys, (replica.end or 0) - (replica.start or 0))
+            rows.append([str(replica.broker), str(lane.partition), replica.role])
+            rows[-1] += [lane.state_text(replica), watermark, keys]
+            rows[-1] += [cell if replica.is_leader else "" for cell in self._reader_cells(lane)]
+        return text_table(columns + self._reader_columns(), rows)
+
+    def _reader_columns(self) -> list[str]:
+        return [] if self.group is None else ["member", "position"]
+
+    def _reader_cells(self, lane: Lane) -> list[str]:
+        return [] if self.group is None else [", ".join(lane.readers) or "-", lane.progress_text]
 
     def _repr_svg_(self) -> str:
         return self.svg
@@ -111,3 +131,8 @@ class Picture:
         if len(self.shown) < len(self.lanes):
             notes.append(f"Showing {len(self.shown):,} of {len(self.lanes):,} partitions.")
         return notes
+
+
+def _newest_keys(keys: dict[int, str], record_count: int) -> str:
+    newest = [f"{offset}:{key}" for offset, key in keys.items()][-_KEYS_IN_TEXT:]
+    return " ".join(["…", *newest] if len(newest) < record_count else newest)

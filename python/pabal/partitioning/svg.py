@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import html
 import os
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from pabal.display import printable
@@ -77,6 +77,18 @@ def label(x: float, y: float, text: object, size: int, **style: object) -> str:
     """Return a text whose baseline begins at this point."""
     rest = _attributes({"font_size": size, **style})
     return f'<text x="{x:.1f}" y="{y}"{rest}>{escaped(text)}</text>'
+
+
+def centered(x: float, y: float, lines: Sequence[str], size: int) -> str:
+    """Return one or more lines of text, centered on the position that a single line would have."""
+    if len(lines) == 1:
+        return label(x, y, lines[0], size, text_anchor="middle")
+    top = y - size * (len(lines) - 1) / 2
+    spans = (
+        f'<tspan x="{x:.1f}" y="{top + size * index}">{escaped(text)}</tspan>'
+        for index, text in enumerate(lines)
+    )
+    return f'<text font-size="{size - 1}" text-anchor="middle">{"".join(spans)}</text>'
 
 
 def _attributes(values: dict[str, object]) -> str:
