@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
-from itertools import cycle
+from itertools import cycle, repeat
+from random import Random
 
 from pabal._base.arguments import TopicName, whole
 from pabal._base.guesses import checking_keywords
@@ -19,6 +20,7 @@ from pabal.settings import Partitioner, PartitionerName
 __all__ = ["partitioner_name", "sketch"]
 
 _MOST = 100_000  # Partitions or consumers.
+_RECORDS_PER_BATCH = 1200  # Of about 100 bytes each, with the default batch_size.
 
 
 @checking_keywords
@@ -34,12 +36,16 @@ def sketch(
 ) -> Picture:
     """Draw where records with these keys would lie, and which consumer would read them.
 
+    The picture is that of `pabal.Producer` with this partitioner. Where the producer chooses a
+    partition at random, the picture shows one possible outcome.
+
     Parameters
     ----------
     keys, partitions, partitioner, key_serializer, topic
         As for `spread`.
     consumers : int
-        The members of a group. They share the partitions as with the assignor ``range``.
+        The members of a group. They share the partitions as with the assignor ``range``. Other
+        assignors give each member as many partitions, but not always the same ones.
     read : int
         How many records each consumer has had time to read, from its partitions in turn.
 
@@ -60,31 +66,51 @@ def sketch(
         given, count, partitioner=partitioner, key_serializer=key_serializer, topic=topic
     )
     logs: list[list[object]] = [[] for _ in range(count)]
-    turns = cycle(range(count))
-    for key, place in zip(given, places, strict=True):
-        logs[next(turns) if place is None else place].append(key)
+    choices = cycle(range(count)) if partitioner == "round_robin" else _sticky(count)
+    for key, partition in zip(given, places, strict=True):
+        logs[next(choices) if partition is None else partition].append(key)
     shown = fullest([len(log) for log in logs])
     lanes = [
         Lane(index, 0, len(log), len(log), _newest(log) if index in shown else {})
         for index, log in enumerate(logs)
     ]
-    notes = []
-    if scattered := places.count(None):
-        records = counted(scattered, "record", commas=True)
-        notes.append(f"The key does not decide for {records}; here the partitions take turns.")
     return Picture(
         partitioner_name(partitioner),
         tuple(_shared(lanes, names, read) if names else lanes),
         shown,
         group="group" if names else None,
         idle_members=tuple(names[count:]),
-        notes=tuple(notes),
+        notes=tuple(_notes(partitioner, places.count(None))),
     )
 
 
 def partitioner_name(partitioner: PartitionerName | Partitioner) -> str:
     """Return the label of a partitioner."""
     return getattr(partitioner, "__name__", str(partitioner))
+
+
+def _sticky(partition_count: int) -> Iterator[int]:
+    """Yields partitions as the sticky partitioner chooses them, but alike in every call."""
+    dice = Random(0)
+    while True:
+        yield from repeat(dice.randrange(partition_count), _RECORDS_PER_BATCH)
+
+
+def _notes(partitioner: PartitionerName | Partitioner, undecided_count: int) -> Iterator[str]:
+    if not undecided_count:
+        return
+    if partitioner == "round_robin":
+        yield "Round robin ignores keys: the partitions take turns."
+        return
+    yield (
+        f"The key does not decide for {counted(undecided_count, 'record', commas=True)}. pabal's "
+        "producer sends such records to one random partition until a batch is full."
+    )
+    if undecided_count > _RECORDS_PER_BATCH:
+        yield f"This picture assumes {_RECORDS_PER_BATCH:,} records in a batch."
+    if partitioner in ("kafka-python", "aiokafka", "random"):
+        client = "librdkafka" if partitioner == "random" else partitioner
+        yield f"{client} itself chooses a random partition for each record."
 
 
 def _newest(log: list[object]) -> dict[int, str]:

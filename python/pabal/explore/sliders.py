@@ -17,7 +17,13 @@ from pabal.settings import Partitioner, PartitionerName
 
 __all__ = ["Playground"]
 
-_PARTITIONERS: tuple[PartitionerName, ...] = ("java", "librdkafka", "fnv1a", "round_robin")
+_PARTITIONERS: tuple[PartitionerName, ...] = (
+    "java",
+    "librdkafka",
+    "fnv1a",
+    "sticky",
+    "round_robin",
+)
 _MOST_CONSUMERS = 12
 
 
