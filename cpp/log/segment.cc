@@ -19,6 +19,16 @@ BatchPlace place_of(const BatchScanner& scanner) {
             scanner.position(), static_cast<std::int64_t>(batch.size())};
 }
 
+// Returns whether the first batch that ends beyond `position` is the last one of the file.
+IoResult<bool> last_batch_covers(const io::File& log, std::int64_t size, std::int64_t position) {
+    BatchScanner scanner(log, 0, size);
+    while (scanner.next_position() <= position) {
+        PABAL_TRY_ASSIGN(const bool found, scanner.next());
+        if (!found) return false;
+    }
+    return scanner.next_position() == size;
+}
+
 }  // namespace
 
 Segment::Segment(io::Disk& disk, const std::string& directory, Offset base, SegmentFiles files,
@@ -165,8 +175,10 @@ void Segment::create_indexes() const {
 
 IoResult<bool> Segment::last_entry_is_right() const {
     PABAL_TRY_ASSIGN(const auto last, offset_index_->last());
-    if (offset_index_->count() == 0) return size_ <= index_interval_bytes_;
+    if (offset_index_->count() == 0 && size_ <= index_interval_bytes_) return true;
     PABAL_TRY_ASSIGN(const auto log, file());
+    // A batch that begins within the first interval has no entry, however large it is.
+    if (offset_index_->count() == 0) return last_batch_covers(*log, size_, index_interval_bytes_);
     BatchScanner scanner(*log, last.position, size_, record::header_size);
     PABAL_TRY_ASSIGN(const bool found, scanner.next());
     if (!found) return false;
