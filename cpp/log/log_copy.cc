@@ -139,9 +139,10 @@ IoStatus LogCopy::write(Piece* piece) {
 
 IoStatus LogCopy::sync() {
     unsynced_bytes_ = 0;
-    for (const auto& [name, file] : std::exchange(unsynced_, {})) {
+    for (const auto& [name, file] : unsynced_) {
         if (!SABOTAGED("log-copy-is-not-synced")) PABAL_TRY(file->sync());
     }
+    unsynced_.clear();
     return disk_->sync_directory(directory_);
 }
 
@@ -168,6 +169,7 @@ Offset LogCopy::end_offset(const PartitionLog& log) const {
 void LogCopy::replace_files_of(PartitionLog* log) const {
     PartitionLog::State& state = *log->state_;
     state.directory = directory_;
+    ++state.replacements;   // A check of the old files stays void even if the log moves back.
     state.deleted.clear();  // These files are removed with the old directory.
     state.new_names = true;
     state.epochs_checksum = crc32c(as_bytes(state.epochs.text()));

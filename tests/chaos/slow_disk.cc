@@ -1,6 +1,7 @@
 // A library for LD_PRELOAD that blocks a thread in its calls on some files, as a sick disk does.
 // While the symbolic link $PABAL_SLOW_DISK reads "KIND MILLISECONDS PATTERN", each sync, write or
-// read of a file whose path matches that glob takes so long.
+// read of a file whose path matches that glob takes so long. If the kind begins with "one ", only
+// the call that creates the link $PABAL_SLOW_DISK.held waits, until that link is removed.
 #include <dlfcn.h>
 #include <fnmatch.h>
 #include <unistd.h>
@@ -37,6 +38,17 @@ void block(const char* kind, long descriptor) {
     errno = error;
 }
 
+void hold(const char* kind, long descriptor) {
+    const int error = errno;
+    if (delay_of(kind, static_cast<int>(descriptor)) > 0) {
+        char mark[1024];
+        std::snprintf(mark, sizeof mark, "%s.held", std::getenv("PABAL_SLOW_DISK"));
+        const bool is_held = symlink(".", mark) == 0;
+        while (is_held && access(mark, F_OK) == 0) usleep(step_milliseconds * 1000);
+    }
+    errno = error;
+}
+
 }  // namespace
 
 // Each of these functions takes at most five integers or pointers, which are passed in registers.
@@ -45,6 +57,7 @@ void block(const char* kind, long descriptor) {
     long slow_##function(long a, long b, long c, long d, long e) {                \
         static void* const next = dlsym(RTLD_NEXT, #function);                    \
         block(kind, descriptor);                                                  \
+        hold("one " kind, descriptor);                                            \
         return reinterpret_cast<decltype(&slow_##function)>(next)(a, b, c, d, e); \
     }
 

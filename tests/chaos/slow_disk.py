@@ -17,6 +17,7 @@ class SlowDisk:
         library, source = directory / "slow_disk.so", Path(__file__).with_suffix(".cc")
         subprocess.run(["c++", "-shared", "-fPIC", "-o", library, source, "-ldl"], check=True)
         self._rule = directory / "slow_disk.rule"
+        self._held_mark = directory / "slow_disk.rule.held"
         self.environment = {
             "LD_PRELOAD": f"{os.environ.get('LD_PRELOAD', '')} {library}",
             "PABAL_SLOW_DISK": str(self._rule),
@@ -28,6 +29,18 @@ class SlowDisk:
         """Lets each such call on a file in the folder, which may be a glob, take so long."""
         self._rule.symlink_to(f"{kind} {seconds * 1000:.0f} {folder.resolve()}")
 
+    def hold_one(self, kind: Literal["sync", "write", "read"], folder: Path) -> None:
+        """Blocks the next such call. Other calls pass while that one is held."""
+        self._rule.symlink_to(f"one {kind} 1 {folder.resolve()}")
+
+    def is_holding(self) -> bool:
+        return self._held_mark.exists()
+
+    def hold_next(self) -> None:
+        """Lets the held call go on, and blocks the next one."""
+        self._held_mark.unlink()
+
     def heal(self) -> None:
         """Also ends the calls that are blocked."""
         self._rule.unlink(missing_ok=True)
+        self._held_mark.unlink(missing_ok=True)

@@ -11,6 +11,7 @@
 #include "log/compaction.h"
 #include "metadata/broker_config.h"
 #include "runtime/partitions/partition_context.h"
+#include "runtime/partitions/patient_sync.h"
 #include "runtime/partitions/topics.h"
 
 namespace pabal::runtime {
@@ -323,11 +324,8 @@ io::Task<bool> Cleaner::clean_in_steps(Work* work) {
             if (!*replaced) co_return false;
             // The checkpoint may only follow once the new segments are durable.
             const std::string directory = partition->log()->directory();
-            IoStatus synced;
-            std::function<void()> sync = [disk, &directory, &synced] {
-                synced = disk->sync_directory(directory);
-            };
-            co_await disk->run_in(io::DiskQueue::background, sync);
+            const std::function<IoStatus()> sync = [&] { return disk->sync_directory(directory); };
+            const auto synced = co_await sync_patiently(storage_, io::DiskQueue::background, sync);
             if (storage_->background.stopping() || !partition->log() ||
                 partition->log_generation() != work->generation) {
                 co_return false;

@@ -11,6 +11,7 @@
 #include "runtime/partitions/cleaner.h"
 #include "runtime/partitions/partition.h"
 #include "runtime/partitions/partition_context.h"
+#include "runtime/partitions/patient_sync.h"
 #include "runtime/partitions/placer.h"
 #include "runtime/storage/last_run.h"
 
@@ -172,11 +173,10 @@ io::Task<void> DirectoryMoves::carry_out(std::shared_ptr<Move> move) {
     }
     // The partition may move back, and must not meet its old records in the journal then.
     JournalWriter* old_journal = owner_.journal(move->source->index);
-    const bool stays = moved && !partition->deleted();
-    if (stays && old_journal) co_await old_journal->written();
+    if (moved && !partition->deleted() && old_journal) co_await old_journal->written();
     move->copy = nullptr;
-    if (stays) co_return;
-    if (!moved && !move->cancelled) {
+    if (moved) co_return;
+    if (!move->cancelled) {
         if (storage_->background.stopping()) co_return;  // The next start resumes it.
         moves_.erase(partition->id());
         give_up(*move);
@@ -262,18 +262,18 @@ io::Task<bool> DirectoryMoves::switch_over(Move* move) {
 io::Task<void> DirectoryMoves::complete(Move* move, std::string old_folder) {
     Partition* partition = move->partition.get();
     io::Disk* disk = &storage_->ports->disk;
-    IoStatus arrived;
-    IoStatus left;
-    std::function<void()> job = [&] {
-        arrived = move->copy->sync();
-        left = disk->sync_directory(move->source->path);
+    const std::function<IoStatus()> sync_copy = [move] { return move->copy->sync(); };
+    const std::function<IoStatus()> sync_source = [disk, move] {
+        return disk->sync_directory(move->source->path);
     };
-    co_await disk->run(job);
-    const bool is_usable = arrived.ok() && left.ok() && partition->log();
+    IoStatus arrived = co_await sync_patiently(storage_, io::DiskQueue::general, sync_copy);
+    const IoStatus left = co_await sync_patiently(storage_, io::DiskQueue::general, sync_source);
+    // A deletion waits for this step, and then looks for the folder under the partition's name.
+    const bool is_usable = arrived.ok() && left.ok() && (partition->log() || partition->deleted());
     if (is_usable) {
         const std::string folder = move->target->path + '/' + folder_name(*partition);
         arrived = disk->rename(move->folder, folder);
-        if (arrived.ok()) {
+        if (arrived.ok() && partition->log()) {
             REACHED("replica-changes-its-directory");
             partition->writable_log()->renamed(folder);
             storage_->log->info("moved a replica to another log directory",

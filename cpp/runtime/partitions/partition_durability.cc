@@ -9,6 +9,7 @@
 #include "io/ports.h"
 #include "runtime/partitions/partition.h"
 #include "runtime/partitions/partition_context.h"
+#include "runtime/partitions/patient_sync.h"
 #include "runtime/storage/partition_directory.h"
 
 namespace pabal::runtime {
@@ -174,12 +175,11 @@ io::Task<void> Partition::flush_while_wanted() {
         const bool sync_names = !names_synced_ && !SABOTAGED("partition-name-is-not-synced");
         const std::string directory = log_->directory();
         const std::string parent = directory_->path;
-        IoStatus status;
-        std::function<void()> work = [&] {
-            status = flush.run();
-            if (status.ok() && sync_names) status = sync_partition_names(*disk, parent, directory);
+        const std::function<IoStatus()> sync = [&]() -> IoStatus {
+            PABAL_TRY(flush.run());
+            return sync_names ? sync_partition_names(*disk, parent, directory) : IoStatus();
         };
-        co_await disk->run_in(io::DiskQueue::background, work);
+        const IoStatus status = co_await sync_patiently(storage_, io::DiskQueue::background, sync);
         ++storage_->traffic.flushes;
         storage_->traffic.file_syncs += flush.sync_count() + (sync_names ? 3 : 0);
         if (!log_ || log_generation_ != generation) break;

@@ -371,6 +371,11 @@ io::Task<void> Partitions::remove(std::vector<Leaving> partitions,
         const std::string kept = parent + set_aside_name(name, unique, kept_suffix);
         renamings.back().kept = DeletedReplica{directory->index, kept, std::move(*note)};
     }
+    for (const Leaving& leaving : partitions) {
+        // The last step of a move holds this turnstile until the folder has the partition's name.
+        io::Turnstile::Pass pass(leaving.partition->writers(), &clock());
+        co_await pass.admitted();
+    }
     for (auto* journal : journals) {
         const bool written = co_await journal->written();
         static_cast<void>(written);  // If not, the directory is offline.

@@ -16,6 +16,46 @@ constexpr std::int64_t check_step_bytes = 1 << 20;
 // What opening a segment and its indexes costs a disk, expressed in bytes.
 constexpr std::int64_t least_step_bytes = 16 << 10;
 
+// A segment that is being checked. Its log may be closed or opened again during any wait.
+struct CheckedSegment {
+    Storage* storage;
+    Partition* partition;
+    std::uint32_t log_generation;
+    Offset base;
+
+    bool is_open() const {
+        return !storage->background.stopping() && partition->log() &&
+               partition->log_generation() == log_generation && partition->log()->usable();
+    }
+};
+
+// Returns the finished check, or null if it was interrupted.
+io::Task<std::unique_ptr<log::SegmentCheck>> read_segment(CheckedSegment checked,
+                                                          std::int64_t bytes_per_second) {
+    if (!checked.is_open()) co_return nullptr;
+    auto plan = checked.partition->writable_log()->plan_check(checked.base);
+    if (!plan.ok() || plan->extent.first != checked.base) co_return nullptr;
+    Storage* storage = checked.storage;
+    io::Disk* disk = &storage->ports->disk;
+    if (bytes_per_second > 0 && plan->file) {
+        auto uncached = disk->open(plan->file->path(), io::OpenMode::uncached);
+        if (uncached.ok()) plan->file = std::move(*uncached);
+    }
+    auto check = std::make_unique<log::SegmentCheck>(std::move(*plan));
+    while (!check->is_finished()) {
+        IoResult<std::int64_t> read = IoError{ECANCELED, {}};
+        const std::function<void()> step = [&] { read = check->step(check_step_bytes); };
+        co_await disk->run_in(io::DiskQueue::background, step);
+        if (!read.ok() || !checked.is_open()) co_return nullptr;
+        if (bytes_per_second == 0) continue;
+        storage->traffic.bytes_scrubbed += static_cast<std::uint64_t>(*read);
+        const auto pause = Duration::microseconds(std::max(*read, least_step_bytes) * 1'000'000 /
+                                                  bytes_per_second);
+        co_await storage->background.sleep(pause);
+    }
+    co_return check;
+}
+
 }  // namespace
 
 io::Task<void> Scrubber::run(std::size_t shard_count) {
@@ -65,34 +105,18 @@ io::Task<void> Scrubber::check_suspects(std::shared_ptr<Partition> partition) {
 
 io::Task<bool> Scrubber::check(std::shared_ptr<Partition> partition, Offset segment,
                                std::int64_t bytes_per_second) {
-    const std::uint32_t generation = partition->log_generation();
-    const auto goes_on = [&] {
-        return !storage_->background.stopping() && partition->log() &&
-               partition->log_generation() == generation && partition->log()->usable();
-    };
-    if (!goes_on()) co_return false;
-    auto plan = partition->writable_log()->plan_check(segment);
-    if (!plan.ok() || plan->extent.first != segment) co_return false;
-    io::Disk* disk = &storage_->ports->disk;
-    if (bytes_per_second > 0 && plan->file) {
-        auto uncached = disk->open(plan->file->path(), io::OpenMode::uncached);
-        if (uncached.ok()) plan->file = std::move(*uncached);
+    const CheckedSegment checked{storage_, partition.get(), partition->log_generation(), segment};
+    auto check = co_await read_segment(checked, bytes_per_second);
+    // The first reader of a segment may rebuild or shorten its index files during the check. So the
+    // indexes of an intact segment count as damaged only if a second check agrees.
+    if (check && check->damage().empty() && !check->stored_indexes_are_right()) {
+        auto second = co_await read_segment(checked, bytes_per_second);
+        check = std::move(second);
     }
-    log::SegmentCheck check(std::move(*plan));
-    while (!check.is_finished()) {
-        IoResult<std::int64_t> read = IoError{ECANCELED, {}};
-        const std::function<void()> step = [&] { read = check.step(check_step_bytes); };
-        co_await disk->run_in(io::DiskQueue::background, step);
-        if (!read.ok() || !goes_on()) co_return false;
-        if (bytes_per_second == 0) continue;
-        storage_->traffic.bytes_scrubbed += static_cast<std::uint64_t>(*read);
-        const auto pause = Duration::microseconds(std::max(*read, least_step_bytes) * 1'000'000 /
-                                                  bytes_per_second);
-        co_await storage_->background.sleep(pause);
-    }
+    if (!check) co_return false;
     io::Turnstile::Pass pass(partition->writers(), &storage_->ports->clock);
     co_await pass.admitted();
-    co_return goes_on() && partition->checked(check).ok();
+    co_return checked.is_open() && partition->checked(*check).ok();
 }
 
 }  // namespace pabal::runtime
