@@ -26,9 +26,6 @@ constexpr Duration shortest_preference = Duration::seconds(1);
 constexpr wire::VersionRange fetch_by_name{0, 12};
 constexpr wire::VersionRange fetch_with_epoch{12, INT16_MAX};
 
-// The error of a fetch that was cancelled to send a newer one.
-constexpr const char* fetch_replaced = "a newer fetch replaces this one";
-
 // Returns the leader epoch of the record before the next fetch, if that record was seen. A link
 // cuts a log within one leader epoch, so each fetch has the leader confirm it.
 LeaderEpoch epoch_to_confirm(const Assigned& partition, LeaderEpoch leader_epoch) {
@@ -131,7 +128,8 @@ void Consumer::start_requests() {
             node.running = true;
             tasks_.start(fetch_from(&node));
         } else if (must_replace_fetch(node)) {
-            node.channel->fail(Error{ErrorCode::network_exception, fetch_replaced});
+            node.replaced = true;
+            node.channel->fail({ErrorCode::network_exception, "a newer fetch replaces this one"});
         }
     }
     pumping_ = false;
@@ -314,6 +312,7 @@ io::Task<bool> Consumer::fetch(Node* node) {
     auto response = co_await open->call<wire::FetchResponse>(
         std::move(request), clock_.now() + options_.max_wait + options_.brokers.request_timeout);
     node->waiting = false;
+    const bool was_replaced = std::exchange(node->replaced, false);
     if (stopping_) co_return false;
     if (response.ok() && response->error_code == ErrorCode::none) {
         const WallTime sent_at = std::min(latest, clock_.wall_now());
@@ -324,7 +323,7 @@ io::Task<bool> Consumer::fetch(Node* node) {
     }
     node->session.reset();
     if (response.ok()) co_return is_session_lost(response->error_code);
-    if (response.error().message == fetch_replaced) co_return true;
+    if (was_replaced) co_return true;
     static_cast<void>(brokers_.unanswered(node->broker, response.error()));
     co_return false;
 }

@@ -89,9 +89,10 @@ private:
     struct Node {
         BrokerId broker;
         bool running = false;
-        bool waiting = false;  // A fetch request is in flight.
-        bool crowded = false;  // That request leaves out a partition that is full or paused.
-        Instant due_at;        // When its max_wait_ms is over.
+        bool waiting = false;   // A fetch request is in flight.
+        bool crowded = false;   // That request leaves out a partition that is full or paused.
+        bool replaced = false;  // That request was cancelled, to send a newer one.
+        Instant due_at;         // When its max_wait_ms is over.
         std::size_t target_count = 0;  // The number of its partitions.
         Instant target_count_since;
         std::size_t held_back_count = 0;  // The partitions that are full or paused now.
