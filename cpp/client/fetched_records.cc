@@ -224,6 +224,8 @@ void FetchedRecords::put_back(const Lock& lock, const std::vector<FetchedSlice>&
             rest->at = end_of_record(*rest, rest->at);
         partition.position = offset_of_record(*rest, rest->at);
         partition.leader_epoch = rest->leader_epoch;
+        // The holder may never ask again, and would then hold back all later commits.
+        unfinished_.put_back(&partition, partition.position);
         taken_.record_count -= static_cast<std::size_t>(rest->record_count - rest->taken);
         taken_.bytes -= rest->records.size() - rest->at;
         partition.ready_bytes += rest->records.size();

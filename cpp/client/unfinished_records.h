@@ -35,6 +35,12 @@ public:
             if (held.partition == partition) held.offset = std::max(held.offset, offset);
         }
     }
+    // Called when the records from this offset on were put back, so that no holder has them.
+    void put_back(const Assigned* partition, std::int64_t offset) {
+        std::erase_if(held_, [&](const Held& held) {
+            return held.partition == partition && held.offset == offset;
+        });
+    }
     // Called when the consumer no longer reads the partition.
     void forget(const Assigned* partition) {
         std::erase_if(held_, [&](const Held& held) { return held.partition == partition; });

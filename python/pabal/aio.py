@@ -628,7 +628,7 @@ class Consumer(_Client[blocking_consumer.Consumer]):
             until_empty=until_empty,
         )
         await self._begin()
-        await self._runs.run_in(self._loop, plan)
+        await self._runs.run_in(self._loop, plan, TaskWorker.current())
 
     def __aiter__(self) -> AsyncIterator[Record]:
         return _LoopOverConsumer(self)

@@ -6,12 +6,14 @@ import copy
 import pickle
 import random
 import re
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from itertools import islice
 
 import pytest
 
 import pabal
+from pabal.serializers import SerializationError
 from support.clients_world import PATIENCE, eventually, fresh, read
 from support.seed import seeds
 
@@ -45,6 +47,13 @@ def test_loops_polls_and_reads_share_one_position(cluster: pabal.Cluster, seed: 
     visible = write_transactions(cluster, topic, choices)
     handed, finished = [0, 0, 0], [0, 0, 0]  # Indexes into `visible`.
     paused: set[int] = set()
+    failures = random.Random(f"failures {seed}")
+
+    def deserialize(value: bytes) -> bytes:
+        if any(handed) and failures.random() < 0.02:
+            raise ValueError("a bad record")
+        return value
+
     consumer = cluster.consumer(
         topic,
         group=topic,
@@ -54,6 +63,7 @@ def test_loops_polls_and_reads_share_one_position(cluster: pabal.Cluster, seed: 
         max_poll_records=choices.choice([1, 7, 500]),
         auto_commit_interval_ms=choices.choice([0, 5000]),
         fetch_max_wait_ms=20,
+        value_deserializer=deserialize,
     )
     loop = iter(consumer)
 
@@ -64,6 +74,19 @@ def test_loops_polls_and_reads_share_one_position(cluster: pabal.Cluster, seed: 
             assert record.partition not in paused
             assert record.offset == visible[record.partition][handed[record.partition]]
             handed[record.partition] += 1
+
+    @contextmanager
+    def passing_bad_record() -> Iterator[None]:
+        nonlocal loop
+        try:
+            yield
+        except SerializationError as error:
+            assert error.offset == visible[error.partition][handed[error.partition]]
+            if failures.random() < 0.7:  # Otherwise the next step tries the record again.
+                consumer.seek((topic, error.partition), error.offset + 1)
+                handed[error.partition] += 1
+            finished[:] = handed
+            loop = iter(consumer)
 
     def work() -> None:
         take([next(loop)])
@@ -78,11 +101,13 @@ def test_loops_polls_and_reads_share_one_position(cluster: pabal.Cluster, seed: 
                 handed[index] = finished[index] = choices.randrange(len(visible[index]))
                 consumer.seek((topic, index), visible[index][handed[index]])
             elif count and action == 2:
-                take(consumer.poll(20, max_records=count))
+                with passing_bad_record():
+                    take(consumer.poll(20, max_records=count))
             elif count:
                 records = consumer.read() if action == 3 else choices.choice([loop, consumer])
-                for record in islice(records, count):
-                    take([record])
+                with passing_bad_record():
+                    for record in islice(records, count):
+                        take([record])
         raise WorkError
 
     with pytest.raises(WorkError), consumer:

@@ -11,7 +11,7 @@ from pabal._base import ending, greenlets
 from pabal._base.arguments import LOG_END
 from pabal._base.real_time import is_readable_by, monotonic
 from pabal._client.finished_ahead import FinishedRanges
-from pabal._client.holders import Holder, ThreadWorker
+from pabal._client.holders import Holder, Worker
 from pabal._client.offset_lookups import list_offsets
 from pabal._client.poller import Partition, Poller, Taker
 from pabal._client.read_positions import finished, handed_out, states
@@ -42,6 +42,7 @@ class Chunk(NamedTuple):
 class Feed:
     """Takes records for one thread. No commit passes them before `finish`.
 
+    ``caller`` is the thread or task that has called `run`, and so has finished its earlier records.
     With a ``loop``, the listeners run as they do in `pabal.aio`.
     """
 
@@ -51,6 +52,7 @@ class Feed:
         taker: Taker,
         loop: asyncio.AbstractEventLoop | None,
         *,
+        caller: Worker,
         until_empty: bool,
     ) -> None:
         self.client = self._poller = poller
@@ -65,7 +67,7 @@ class Feed:
         self.report = self._core.outages.report
         poller.check_may_take("run")
         poller.end_read()
-        poller.holders.ask_for_more(self._holder, ThreadWorker.current())
+        poller.holders.ask_for_more(self._holder, caller)
         poller.taker, self._ahead.of_run = taker, taker.finished
         poller.start.is_bounded = until_empty
 

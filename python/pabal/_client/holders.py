@@ -2,6 +2,9 @@
 
 The core keeps the unfinished offsets by holder. Each loop is a holder, so that several can share a
 consumer. All polls and reads share one holder. This module knows each holder's thread or task.
+
+No commit passes a holder's record, so a holder that is forgotten here would stop the commits of its
+partition. A step that fails in the core, as in a deserializer, leaves its holder without records.
 """
 
 from __future__ import annotations
@@ -84,6 +87,7 @@ class Holders:
         self.has_group = has_group
         self._repeats_failed_work = repeats_failed_work
         self._working: dict[int, tuple[weakref.ref[Holder], Worker]] = {}
+        self._last_asker = POLLS.number
         self.polled: PolledRecords | None = None
         self._has_batch = False  # The last records came from a poll, not one by one.
         self._is_repeat_expected = False
@@ -128,8 +132,11 @@ class Holders:
         """Finish all records, except those of loops that other workers are still in."""
         self._permit.revoke()
         self.polled = None
-        if asking.number not in self._working:  # An error may have come before `note`.
-            self._core.finish(asking.number, {})
+        if self._last_asker not in self._working:
+            # A signal's handler may have raised between the taking of records and `note`. The
+            # program has never seen those records, so they are handed out again.
+            self._core.take_back(self._last_asker)
+        self._last_asker = asking.number
         for number, (reference, worker) in tuple(self._working.items()):
             holder = reference()
             if worker != caller:

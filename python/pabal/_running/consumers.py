@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 from pabal._base.arguments import INT32, whole
 from pabal._base.duration import Duration, seconds
 from pabal._client.feed import Feed
+from pabal._client.holders import ThreadWorker, Worker
 from pabal._client.poller import Poller
 from pabal._client.steps import Steps
 from pabal._running.failures import LetterWriter, Retries
@@ -87,11 +88,12 @@ class ConsumerRuns:
 
     def run(self, plan: Plan) -> None:
         """Carry a run out."""
-        self._runs.run(self._work(plan, None), plan.function, plan.concurrency)
+        work = self._work(plan, None, ThreadWorker.current())
+        self._runs.run(work, plan.function, plan.concurrency)
 
-    async def run_in(self, loop: asyncio.AbstractEventLoop, plan: Plan) -> None:
+    async def run_in(self, loop: asyncio.AbstractEventLoop, plan: Plan, caller: Worker) -> None:
         """Do the same in the running event loop, which handles Ctrl-C itself."""
-        work = self._work(plan, loop)
+        work = self._work(plan, loop, caller)
         await self._runs.run_in_loop(work, plan.function, plan.concurrency, signal.SIGTERM)
 
     def end(self, limit: float) -> Steps[None]:
@@ -102,6 +104,6 @@ class ConsumerRuns:
             self._poller.stop()
             yield from self._runs.ending(limit)
 
-    def _work(self, plan: Plan, loop: asyncio.AbstractEventLoop | None) -> NewWork:
-        feed = partial(Feed, self._poller, loop=loop, until_empty=plan.until_empty)
+    def _work(self, plan: Plan, loop: asyncio.AbstractEventLoop | None, caller: Worker) -> NewWork:
+        feed = partial(Feed, self._poller, loop=loop, caller=caller, until_empty=plan.until_empty)
         return partial(RecordWork, feed, plan, self.progress)
