@@ -17,6 +17,10 @@ ConsumerGroupMember::ConsumerGroupMember(io::Clock* clock, Prng random, Options 
                                          Brokers* brokers, FetchedRecords* records,
                                          TaskGroup* tasks)
     : GroupMembership(clock, random, std::move(options), brokers, records, tasks) {
+    choose_member_id();
+}
+
+void ConsumerGroupMember::choose_member_id() {
     member_id_ = Uuid::random(random_).text();
 }
 

@@ -21,6 +21,7 @@ protected:
     void owned_changed(bool given_up) override;
     io::Task<ErrorCode> send_leave_to(BrokerId coordinator) override;
     void reset_membership() override;
+    void choose_member_id() override;
 
 private:
     io::Task<Result<Reply>> exchange(BrokerId coordinator, Duration timeout);

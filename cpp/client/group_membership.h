@@ -109,7 +109,8 @@ private:
     };
 
     // A renewal's requests are sent once, because what it has read may soon be out of date.
-    enum class Use { ordinary, renewal };
+    // A plain renewal lacks the mark of wire/renewal.h.
+    enum class Use { ordinary, renewal, plain_renewal };
 
     Instant poll_deadline() override;
     io::Task<void> advance() override;
@@ -137,6 +138,8 @@ private:
     io::Task<Status> in_turn(io::Task<Status> task, Instant deadline);
     io::Task<Status> send_renewal(std::vector<NamedPartition> partitions, bool restores,
                                   Instant deadline);
+    io::Task<Status> commit_again(std::vector<CommittedPosition> stored, std::uint64_t loss_count,
+                                  Instant deadline);
     std::vector<CommittedPosition> renewable(const std::vector<CommittedPosition>& stored,
                                              bool is_member, bool restores);
     void remember(const std::vector<CommittedPosition>& stored);
@@ -144,6 +147,7 @@ private:
 
     std::uint64_t loss_count_ = 0;  // How often the member has lost its place in the group.
     bool is_removed_ = false;       // It has lost its place, and got no assignment since.
+    bool refuses_marked_renewals_ = false;  // The coordinator is Kafka, or an older pabal.
     std::uint64_t last_commit_ = 0;
     std::set<std::uint64_t> commits_;  // The numbers of commits that have not ended.
     io::Condition commit_ended_;

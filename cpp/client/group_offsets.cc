@@ -5,7 +5,9 @@
 #include "client/group_membership.h"
 #include "client/offset_fetch.h"
 #include "client/refusal.h"
+#include "client/retry.h"
 #include "wire/offset_commit.h"
+#include "wire/renewal.h"
 
 namespace pabal::client {
 namespace {
@@ -17,6 +19,10 @@ constexpr int most_renewal_attempts = 3;
 
 bool is_unknown_topic(ErrorCode code) {
     return code == ErrorCode::unknown_topic_id || code == ErrorCode::unknown_topic_or_partition;
+}
+
+ErrorCode error_code_of(const Status& status) {
+    return status.ok() ? ErrorCode::none : status.error().code;
 }
 
 }  // namespace
@@ -33,7 +39,7 @@ io::Task<Result<Response>> GroupMembership::call_coordinator(std::set<std::strin
     });
     for (int attempt = 0; !stopping_; ++attempt) {
         if (attempt > 0) {
-            if (use == Use::renewal) break;
+            if (use != Use::ordinary) break;
             const bool may_retry = co_await brokers_.wait_to_retry(attempt, deadline);
             if (!may_retry) break;
         }
@@ -55,7 +61,9 @@ io::Task<Result<Response>> GroupMembership::call_coordinator(std::set<std::strin
         const BrokerId broker = *coordinator;
         auto request = make();
         if (!request.ok()) co_return request.error();
-        const Duration time_left = deadline - clock_.now();
+        // Commits wait for a renewal, so its requests must not use up the time of the whole call.
+        const Duration time_left =
+            use == Use::ordinary ? deadline - clock_.now() : brokers_.request_time(deadline);
         interrupted_ = heartbeat_running_;
         auto response = co_await brokers_.call<Response>(broker, std::move(*request), time_left);
         if (!response.ok()) {
@@ -116,17 +124,45 @@ io::Task<Status> GroupMembership::send_renewal(std::vector<NamedPartition> parti
             co_await fetch_offsets(std::move(requested), deadline, Use::renewal, no_broker);
         if (stored.ok()) {
             std::vector<CommittedPosition> due = renewable(*stored, is_member, restores);
-            auto sent = co_await send_commit(std::move(due), loss_count, deadline, Use::renewal);
+            auto sent = co_await commit_again(std::move(due), loss_count, deadline);
             status = std::move(sent);
         } else {
             status = stored.error();
         }
-        const ErrorCode code = status.ok() ? ErrorCode::none : status.error().code;
+        const ErrorCode code = error_code_of(status);
         if (coordinator_is_unavailable(code) || code == ErrorCode::stale_member_epoch) continue;
         if (stored.ok()) remember(*stored);
         break;
     }
     co_return status;
+}
+
+// A request that gets no answer may still reach the coordinator, after any later commit. That is
+// harmless if the coordinator knows the mark of a renewal. Otherwise a member changes its id, so
+// that the coordinator refuses the request. A consumer that is no member can only warn.
+// Invariant: renewal-undoes-no-commit.
+io::Task<Status> GroupMembership::commit_again(std::vector<CommittedPosition> stored,
+                                               std::uint64_t loss_count, Instant deadline) {
+    const bool is_member = subscribed_;
+    if (!is_member || !refuses_marked_renewals_) {
+        std::vector<CommittedPosition> copy = stored;
+        auto marked = co_await send_commit(std::move(copy), loss_count, deadline, Use::renewal);
+        if (!is_member && is_unreachable(error_code_of(marked))) {
+            events().warn("a renewal of the offsets of group " + group_id_ +
+                          " got no answer; unless the brokers run pabal 0.5 or newer, it can undo "
+                          "a later commit if it still arrives");
+        }
+        if (!is_member || error_code_of(marked) != ErrorCode::unknown_member_id) co_return marked;
+    }
+    auto plain = co_await send_commit(std::move(stored), loss_count, deadline, Use::plain_renewal);
+    if (plain.ok()) refuses_marked_renewals_ = true;
+    if (subscribed_ && is_unreachable(error_code_of(plain))) {
+        events().warn("a renewal of the offsets of group " + group_id_ +
+                      " got no answer; the consumer joins again as a new member, so that the "
+                      "renewal cannot undo a later commit, and records may be repeated");
+        rejoin_as_new_member();
+    }
+    co_return plain;
 }
 
 // Kafka has no conditional commit. A member's partitions are its own, but any client may commit
@@ -191,6 +227,10 @@ io::Task<Status> GroupMembership::send_commit(std::vector<CommittedPosition> pos
             request.member_id = member_id_;
             request.generation_id_or_member_epoch = epoch_;
             request.group_instance_id = options_.instance_id;
+        }
+        if (use == Use::renewal) {
+            request.member_id.insert(0, wire::renewal_prefix);
+            request.group_instance_id.reset();  // Kafka would report a fenced instance.
         }
         for (const auto& position : positions) {
             // Invariant: position-belongs-to-one-topic.

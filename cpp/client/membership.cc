@@ -65,6 +65,7 @@ void Membership::stop() {
 io::Task<void> Membership::run() {
     while (subscribed_) {
         woken_ = false;
+        if (needs_new_id_) co_await replace_member_id();
         co_await watch_poller();
         co_await advance();
         const bool due = urgent_ || next_heartbeat_ <= clock_.now();
@@ -102,6 +103,22 @@ io::Task<void> Membership::watch_poller() {
     } else if (epoch_ == 0 && next_heartbeat_ == Instant::never() && !has_stopped) {
         next_heartbeat_ = clock_.now();
     }
+}
+
+void Membership::rejoin_as_new_member() {
+    drop_partitions();
+    needs_new_id_ = true;
+    wake();
+}
+
+// If the member cannot leave, the coordinator keeps the partitions for the old id until its session
+// expires. So the new id never has a partition that the old one can still commit.
+io::Task<void> Membership::replace_member_id() {
+    needs_new_id_ = false;
+    co_await send_leave();
+    lost();
+    choose_member_id();
+    next_heartbeat_ = Instant::never();  // `watch_poller` joins, unless the poller has stopped.
 }
 
 io::Task<void> Membership::heartbeat_by(Exchange exchange) {

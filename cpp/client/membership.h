@@ -89,6 +89,8 @@ protected:
     virtual io::Task<ErrorCode> send_leave_to(BrokerId coordinator) = 0;
     // Resets the state for the next membership.
     virtual void reset_membership() {}
+    // Chooses a new member id, in a protocol in which the coordinator does not do that.
+    virtual void choose_member_id() {}
 
     // The parts that depend on the consumer.
 
@@ -112,6 +114,9 @@ protected:
     void lost();
     // Does the same after the coordinator has answered with this code.
     void removed(ErrorCode code);
+    // Loses all partitions at once, leaves the group, and joins it with another member id. The
+    // coordinator then refuses all earlier requests of this member that are still on their way.
+    void rejoin_as_new_member();
     // Reports an error to the poller. The member joins again later, or ends its subscription.
     void fail(Error error);
     io::Task<Result<BrokerId>> find_coordinator(Instant deadline = Instant::never());
@@ -147,6 +152,7 @@ protected:
 private:
     io::Task<void> run();
     io::Task<void> watch_poller();
+    io::Task<void> replace_member_id();
     io::Task<void> send_leave();
     void take(Reply reply, Instant began);
     void take_failure(const Result<Reply>& reply, BrokerId broker);
@@ -154,6 +160,7 @@ private:
 
     bool running_ = false;
     bool woken_ = false;
+    bool needs_new_id_ = false;        // `rejoin_as_new_member` was called, and `run` has to act.
     bool has_sent_heartbeat_ = false;  // Since it last left. The response may have been lost.
     bool was_assigned_ = false;        // Has had partitions since it joined.
     int early_heartbeats_ = 0;

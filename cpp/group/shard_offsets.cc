@@ -8,6 +8,7 @@
 #include "group/shard.h"
 #include "metadata/cluster_image.h"
 #include "metadata/links.h"
+#include "wire/renewal.h"
 
 namespace pabal::group {
 namespace {
@@ -28,6 +29,15 @@ template <class Group>
 bool is_behind(const Group* group, const std::string& topic, PartitionIndex index, Offset offset) {
     const CommittedOffset* stored = group ? group->offsets.find(topic, index) : nullptr;
     return stored && offset < stored->offset && !SABOTAGED("copied-offsets-go-backwards");
+}
+
+// Returns true if a commit would change an offset that the group has stored.
+template <class Group, class Partition>
+bool would_change(const Group& group, const std::string& topic, const Partition& partition) {
+    const CommittedOffset* stored = group.offsets.find(topic, partition.partition_index);
+    return stored && (stored->offset != partition.committed_offset ||
+                      stored->leader_epoch != partition.committed_leader_epoch ||
+                      stored->metadata != partition.committed_metadata.value_or(""));
 }
 
 }  // namespace
@@ -62,6 +72,8 @@ ErrorCode Shard::check_member(const Group& group, const std::string& member, std
 template <class Response, class Request>
 Response Shard::write_commits(const Request& request, ErrorCode error, ProducerId producer,
                               Moment moment, Effects* effects) {
+    const Group* renewed =
+        request.member_id.starts_with(wire::renewal_prefix) ? find(request.group_id) : nullptr;
     Response response;
     response.topics.reserve(request.topics.size());
     for (const auto& topic : request.topics) {
@@ -81,6 +93,10 @@ Response Shard::write_commits(const Request& request, ErrorCode error, ProducerI
             }
             if (request.member_id == metadata::link_member_id &&
                 is_behind(find(request.group_id), topic.name, index, partition.committed_offset))
+                continue;
+            // Invariant: renewal-undoes-no-commit.
+            if (renewed && (would_change(*renewed, topic.name, partition) ||
+                            has_pending(*renewed, topic.name, index)))
                 continue;
             CommittedOffset offset;
             offset.metadata = partition.committed_metadata.value_or("");
@@ -118,11 +134,14 @@ wire::OffsetCommitResponse Shard::commit(const wire::OffsetCommitRequest& reques
                                          Moment moment, Effects* effects) {
     Group* group = find(request.group_id);
     const std::int32_t epoch = request.generation_id_or_member_epoch;
+    const bool is_renewal = request.member_id.starts_with(wire::renewal_prefix);
+    const std::string member =
+        request.member_id.substr(is_renewal ? wire::renewal_prefix.size() : 0);
     ErrorCode error = ErrorCode::none;
     if (group && !group->is_classic()) {
-        error = check_member(*group, request.member_id, epoch, version, request.topics);
+        error = check_member(*group, member, epoch, version, request.topics);
     } else if (group) {
-        error = group->classic.commit(request.member_id, request.group_instance_id, epoch, moment);
+        error = group->classic.commit(member, request.group_instance_id, epoch, moment);
     } else if (epoch >= 0) {
         error = version >= 9 ? ErrorCode::group_id_not_found : ErrorCode::illegal_generation;
     }
