@@ -218,7 +218,7 @@ void bind_arrow_batch(py::module_& module) {
              })
         .def("_repr_html_",
              [](const py::object& batch) {
-                 return py::module_::import("pabal.records").attr("batch_table")(batch);
+                 return call_with(imported("pabal.records", "batch_table"), batch);
              })
         .def_property_readonly("column_names", &Batch::names)
         .def_property_readonly("data_bytes", &Batch::data_bytes, "Bytes of all keys and values.")

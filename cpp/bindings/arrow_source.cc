@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "bindings/arrow_stream.h"
+#include "bindings/released.h"
 
 namespace py = pybind11;
 
@@ -171,7 +172,7 @@ void warn_of_unsent(const std::vector<std::string>& columns) {
     }
     if (names.empty()) return;
     const std::string message = "send_arrow() does not send these columns: " + names + rows_hint;
-    py::module_::import("pabal._base.notices").attr("warn")(message);
+    call_with(imported("pabal._base.notices", "warn"), message);
 }
 
 }  // namespace

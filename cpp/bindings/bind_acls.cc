@@ -1,6 +1,6 @@
 #include <pybind11/stl.h>
 
-#include "bindings/module.h"
+#include "bindings/bind.h"
 #include "embedded/access.h"
 
 namespace py = pybind11;

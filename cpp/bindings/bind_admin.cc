@@ -1,11 +1,10 @@
 #include <pybind11/stl.h>
-#include <unistd.h>
 
 #include <algorithm>
 
-#include "bindings/module.h"
+#include "bindings/bind.h"
+#include "bindings/lifetime.h"
 #include "bindings/options.h"
-#include "bindings/released.h"
 #include "bindings/waiting.h"
 #include "embedded/admin.h"
 
@@ -49,18 +48,22 @@ class Admin {
 public:
     Admin(const std::string& bootstrap_servers, std::string client_id, double request_timeout,
           std::shared_ptr<rpc::Credentials> credentials, double max_idle)
-        : pid_(getpid()),
-          admin_(std::make_unique<embedded::Admin>(
-              parse_bootstrap(bootstrap_servers),
-              client::Admin::Options{std::move(client_id), duration(request_timeout),
-                                     std::move(credentials), outages_, idle_limit(max_idle)})) {}
-    ~Admin() { close(); }
+        : admin_({"client"}, [&, addresses = parse_bootstrap(bootstrap_servers)] {
+              return std::make_unique<embedded::Admin>(
+                  addresses,
+                  client::Admin::Options{std::move(client_id), duration(request_timeout),
+                                         std::move(credentials), outages_, idle_limit(max_idle)});
+          }) {}
 
     py::tuple metadata(std::optional<std::vector<std::string>> names, bool with_partitions,
                        double timeout) {
-        auto future = live().ask(&client::Admin::metadata, std::move(names), duration(timeout));
+        auto future =
+            admin_.live().ask(&client::Admin::metadata, std::move(names), duration(timeout));
         auto response = answer(future);
-        if (!response.ok()) raise(response.error());
+        if (!response.ok()) {
+            admin_.check();  // Another thread may have closed the client.
+            raise(response.error());
+        }
         py::list brokers;
         for (const auto& one : response->brokers)
             brokers.append(py::make_tuple(one.node_id.value(), one.host, one.port, one.rack));
@@ -76,54 +79,34 @@ public:
     py::list exchange(const std::vector<py::tuple>& requests, double timeout) {
         std::vector<client::EncodedRequest> encoded;
         for (const py::tuple& request : requests) encoded.push_back(encoded_request(request));
-        auto future = live().ask(&client::Admin::exchange, std::move(encoded), duration(timeout));
+        auto future =
+            admin_.live().ask(&client::Admin::exchange, std::move(encoded), duration(timeout));
         py::list out;
         for (const auto& one : answer(future)) {
             if (one.ok()) {
                 out.append(py::make_tuple(0, one->address, one->version, py::bytes(one->body)));
             } else {
+                admin_.check();
                 const int code = static_cast<int>(one.error().code);
                 out.append(py::make_tuple(code, "", -1, py::bytes(one.error().message)));
             }
         }
         return out;
     }
-    void close() {
-        if (!admin_) return;
-        if (pid_ != getpid()) {
-            // Its thread exists only in the parent process, so it cannot be joined.
-            static_cast<void>(admin_.release());
-            return;
-        }
-        const Released released;
-        admin_.reset();
-    }
+    void close() { admin_.stop(Duration()); }
 
 private:
-    embedded::Admin& live() const {
-        if (pid_ != getpid() || !admin_) {
-            raise_unusable(
-                admin_ ? "this client belongs to the parent process of a fork; create a new one"
-                       : "the client is closed");
-        }
-        return *admin_;
-    }
-    // Returns the result of a call. Another thread may close the client meanwhile.
     template <class T>
     T answer(std::future<T>& future) {
-        while (!wait_until_ready(future, 0)) {
-            static_cast<void>(live());
-            warn_of(outages_.get());
-        }
+        T result = wait_for(future, outages_.get());
         const std::uint64_t count = outages_->events().error_count();
         if (std::exchange(warning_count_, count) != count) warn_of(outages_.get());
-        return future.get();
+        return result;
     }
 
-    pid_t pid_;
     std::uint64_t warning_count_ = 0;  // At the end of the last call.
     std::shared_ptr<client::Outages> outages_ = std::make_shared<client::Outages>();
-    std::unique_ptr<embedded::Admin> admin_;
+    Owned<embedded::Admin> admin_;
 };
 
 void check_topic_pattern(const std::string& expression) {

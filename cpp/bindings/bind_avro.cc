@@ -10,7 +10,7 @@
 
 #include "bindings/arrow_export.h"
 #include "bindings/arrow_stream.h"
-#include "bindings/module.h"
+#include "bindings/bind.h"
 #include "columns/avro_json.h"
 
 namespace py = pybind11;

@@ -2,7 +2,7 @@
 
 #include <string_view>
 
-#include "bindings/module.h"
+#include "bindings/bind.h"
 #include "embedded/batch_codecs.h"
 #include "embedded/batch_runs.h"
 

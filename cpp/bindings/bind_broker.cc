@@ -1,11 +1,14 @@
 #include <pybind11/stl.h>
-#include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <deque>
+#include <future>
+#include <memory>
 #include <mutex>
 
-#include "bindings/module.h"
+#include "bindings/bind.h"
+#include "bindings/lifetime.h"
 #include "bindings/released.h"
 #include "bindings/waiting.h"
 #include "embedded/broker.h"
@@ -40,149 +43,147 @@ private:
     std::deque<std::string> lines_;
 };
 
-// The time that the brokers of one cluster share.
+// The time that the brokers of one cluster share. A step of it waits for all their shards, so it
+// must not overlap with a pause.
 class World {
 public:
-    // Advances in steps, so that Ctrl-C is handled in between: a year takes about a minute.
+    // Makes `advance` raise while it exists. The constructor waits for the step that is running.
+    class Standstill {
+    public:
+        explicit Standstill(std::shared_ptr<World> world) : world_(std::move(world)) {
+            const Released released;
+            ++world_->standstill_count_;
+            const std::lock_guard lock(world_->stepping_);
+        }
+        ~Standstill() { --world_->standstill_count_; }
+        Standstill(const Standstill&) = delete;
+        Standstill& operator=(const Standstill&) = delete;
+
+    private:
+        std::shared_ptr<World> world_;
+    };
+
+    // Advances in steps, so that Ctrl-C is handled in between. A year takes about a minute in an
+    // idle cluster, but much longer in a busy one, so the steps adapt.
     void advance(double by) {
-        Duration left = duration(by);
-        do {
-            const Duration step = std::min(left, Duration::seconds(6 * 3600));
-            {
-                const Released released;
-                time_->advance(step);
-            }
-            left = left - step;
+        constexpr Duration shortest = Duration::seconds(60), longest = Duration::seconds(6 * 3600);
+        Duration step = Duration::seconds(600);
+        for (Duration left = duration(by); left > Duration();) {
+            const Instant began = embedded::Producer::now();
+            if (!try_step(std::min(left, step)))
+                raise_unusable("a broker is paused: resume it before advancing");
             if (PyErr_CheckSignals() != 0) throw py::error_already_set();
-        } while (left > Duration());
+            left = left - step;
+            const bool was_quick = embedded::Producer::now() - began < Duration::milliseconds(250);
+            const Duration half = Duration::nanoseconds(step.to_nanoseconds() / 2);
+            step = std::clamp(was_quick ? step + step : half, shortest, longest);
+        }
     }
     const std::shared_ptr<os::PolicyTime>& time() const { return time_; }
 
 private:
+    bool try_step(Duration step) {
+        const Released released;
+        const std::lock_guard lock(stepping_);
+        if (standstill_count_ > 0) return false;
+        time_->advance(step);
+        return true;
+    }
+
     std::shared_ptr<os::PolicyTime> time_ = std::make_shared<os::PolicyTime>();
+    std::mutex stepping_;
+    std::atomic<int> standstill_count_ = 0;
 };
+
+[[noreturn]] void raise_late(const char* message) {
+    PyErr_SetString(PyExc_TimeoutError, message);
+    throw py::error_already_set();
+}
 
 class Broker {
 public:
-    Broker(const std::map<std::string, std::string>& properties, const World& world, bool temporary,
-           std::optional<std::string> cluster_id, bool joins,
+    Broker(const std::map<std::string, std::string>& properties, std::shared_ptr<World> world,
+           bool temporary, std::optional<std::string> cluster_id, bool joins,
            std::shared_ptr<embedded::FaultFile> faults)
-        : pid_(getpid()), log_(std::make_unique<LogTail>()) {
-        {
-            const Released released;
-            embedded::BrokerOptions options;
-            options.temporary = temporary;
-            options.policy_time = world.time();
-            options.faults = std::move(faults);
-            options.cluster_id = std::move(cluster_id);
-            options.no_initial_controllers = joins;
-            auto made = embedded::Broker::make(properties, Logger(*log_), std::move(options));
-            if (made.ok()) {
-                broker_ = std::move(*made);
-            } else {
-                refused_ = made.error();
-            }
-        }
-        if (!broker_) raise(refused_);
-        started_ = broker_->start();
-    }
-    // Waits until clients are served.
+        : world_(std::move(world)), broker_({"broker"}, [&] {
+              embedded::BrokerOptions options;
+              options.temporary = temporary;
+              options.policy_time = world_->time();
+              options.faults = std::move(faults);
+              options.cluster_id = std::move(cluster_id);
+              options.no_initial_controllers = joins;
+              return embedded::Broker::make(properties, Logger(log_), std::move(options));
+          }) {}
+
+    // Waits until clients are served. Kills the broker if that fails.
     void wait(double timeout) {
-        bool ready = false;
+        broker_.check();
         try {
-            ready = wait_until_ready(started_, timeout);
+            if (!wait_until_ready(started_, timeout))
+                raise_late("the broker did not become ready in time");
+            if (!started_.get().ok()) raise(started_.get().error());
         } catch (...) {
             kill();
             throw;
         }
-        if (!ready) {
-            kill();
-            PyErr_SetString(PyExc_TimeoutError, "the broker did not become ready in time");
-            throw py::error_already_set();
-        }
-        const Status status = started_.get();
-        if (!status.ok()) {
-            kill();
-            raise(status.error());
-        }
-    }
-    ~Broker() {
-        // In a forked child, the broker's threads do not exist, so it cannot be stopped.
-        if (pid_ != getpid()) static_cast<void>(broker_.release());
-        if (broker_) {
-            const Released released;
-            broker_.reset();
-        }
     }
 
     void stop(double timeout) {
-        check_process();
-        if (!broker_) return;
-        if (started_.valid()) {
-            // The start was never awaited. If it is still running or has failed, there is nothing
-            // to shut down cleanly.
-            const bool is_ready =
-                started_.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
-            if (!is_ready || !started_.get().ok()) {
-                kill();
-                return;
-            }
-        }
-        auto stopped = broker_->stop();
-        if (!wait_until_ready(stopped, timeout)) {
-            kill();
-            PyErr_SetString(PyExc_TimeoutError,
-                            "the broker did not shut down in time, and was killed");
-            throw py::error_already_set();
-        }
-        const Released released;
-        broker_.reset();
+        prepare_end();
+        if (!broker_.stop(duration(timeout)))
+            raise_late("the broker did not shut down in time, and was killed");
     }
     void kill() {
-        check_process();
-        if (!broker_) return;
-        const Released released;
-        broker_->kill();
-        broker_.reset();
+        prepare_end();
+        broker_.kill();
     }
     void pause() {
-        const std::shared_future<void> held = live().pause();
-        const Released released;
-        held.wait();
+        broker_.check();
+        auto standstill = std::make_unique<World::Standstill>(world_);
+        std::shared_future<void> held = broker_.live().pause();
+        standstill_ = std::move(standstill);
+        wait_for(held);
     }
-    void resume() { live().resume(); }
+    void resume() {
+        broker_.live().resume();
+        standstill_.reset();
+    }
     void apply_faults() {
-        if (running()) broker_->apply_faults();
+        if (running()) broker_.live().apply_faults();
     }
-    bool running() const { return broker_ && pid_ == getpid(); }
-    int port() const { return live().listeners().front().port; }
-    std::string cluster_id() const { return live().cluster_id(); }
-    std::string metrics() const {
-        const Released released;
-        return live().metrics();
+    bool running() const { return broker_.is_usable(); }
+    // Empty until the broker has started.
+    std::string cluster_id() const {
+        broker_.check_process();
+        return broker_->has_started() ? broker_->cluster_id() : "";
     }
-    std::vector<std::string> log_lines() const { return log_->lines(); }
+    std::string metrics() {
+        check_not_paused();
+        const Instant deadline = embedded::Producer::now() + Duration::seconds(30);
+        std::future<std::string> text = broker_.live().metrics();
+        while (!wait_until_ready(text, 0)) {
+            check_not_paused();
+            if (embedded::Producer::now() >= deadline)
+                raise_late("the broker did not report its metrics within 30 s");
+        }
+        return text.get();
+    }
+    std::vector<std::string> log_lines() const { return log_.lines(); }
 
 private:
-    void check_process() const {
-        if (pid_ == getpid()) return;
-        PyErr_SetString(PyExc_RuntimeError,
-                        "this broker belongs to the parent process of a fork; start a new one");
-        throw py::error_already_set();
+    void prepare_end() {
+        if (!broker_.is_stopped()) broker_.check_process();
+        standstill_.reset();
     }
-    embedded::Broker& live() const {
-        check_process();
-        if (!broker_) {
-            raise_unusable("the broker is not running");
-        }
-        return *broker_;
+    void check_not_paused() const {
+        if (standstill_) raise_unusable("the broker is paused: call resume() first");
     }
 
-    pid_t pid_;
-    std::unique_ptr<LogTail> log_;  // Must outlive the broker.
-    std::unique_ptr<embedded::Broker> broker_;
-    std::future<Status> started_;
-    Error refused_;
+    LogTail log_;  // Must outlive the broker.
+    const std::shared_ptr<World> world_;
+    std::unique_ptr<World::Standstill> standstill_;  // Set while the broker is paused.
+    Owned<embedded::Broker> broker_;
+    std::shared_future<Status> started_ = broker_.live().start();
 };
 
 }  // namespace
@@ -199,15 +200,15 @@ void bind_broker(py::module_& module) {
             const Instant link = embedded::Producer::now();
             return static_cast<double>((time.at(link) - link).to_nanoseconds()) / 1e9;
         });
-    py::class_<World>(module, "World")
+    py::class_<World, std::shared_ptr<World>>(module, "World")
         .def(py::init<>())
         .def_property_readonly("time", &World::time)
         .def("advance", &World::advance, py::arg("by"));
     py::class_<Broker>(module, "Broker")
-        .def(py::init<const std::map<std::string, std::string>&, const World&, bool,
+        .def(py::init<const std::map<std::string, std::string>&, std::shared_ptr<World>, bool,
                       std::optional<std::string>, bool, std::shared_ptr<embedded::FaultFile>>(),
-             py::arg("properties"), py::arg("world"), py::arg("temporary"), py::arg("cluster_id"),
-             py::arg("joins") = false, py::arg("faults") = py::none())
+             py::arg("properties"), py::arg("world").none(false), py::arg("temporary"),
+             py::arg("cluster_id"), py::arg("joins") = false, py::arg("faults") = py::none())
         .def("wait", &Broker::wait, py::arg("timeout"))
         .def("pause", &Broker::pause)
         .def("resume", &Broker::resume)
@@ -215,7 +216,6 @@ void bind_broker(py::module_& module) {
         .def("stop", &Broker::stop, py::arg("timeout"))
         .def("kill", &Broker::kill)
         .def_property_readonly("running", &Broker::running)
-        .def_property_readonly("port", &Broker::port)
         .def_property_readonly("cluster_id", &Broker::cluster_id)
         .def("metrics", &Broker::metrics)
         .def("log_lines", &Broker::log_lines);

@@ -3,13 +3,14 @@
 #include <algorithm>
 #include <atomic>
 #include <ctime>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "bindings/arrow_batch.h"
-#include "bindings/fork_mark.h"
-#include "bindings/module.h"
+#include "bindings/bind.h"
+#include "bindings/lifetime.h"
 #include "bindings/options.h"
 #include "bindings/pending_call.h"
 #include "bindings/reader.h"
@@ -121,26 +122,10 @@ class Consumer final : public ReaderSource {
 public:
     Consumer(const std::string& bootstrap, const py::dict& options, py::object key_deserializer,
              py::object value_deserializer)
-        : fork_count_(fork_count()),
-          turn_length_(option<std::size_t>(options, "max_poll_records")) {
+        : Consumer(consumer_options(bootstrap, options),
+                   option<std::size_t>(options, "max_poll_records")) {
         if (!key_deserializer.is_none()) deserializers_.key = std::move(key_deserializer);
         if (!value_deserializer.is_none()) deserializers_.value = std::move(value_deserializer);
-        auto made = consumer_options(bootstrap, options);
-        reset_to_ = made.reset_to;
-        max_poll_interval_ = made.group.max_poll_interval;
-        outages_ = made.brokers.outages;
-        const Released released;
-        consumer_ = std::make_unique<embedded::Consumer>(std::move(made), [alarm = alarm_] {
-            if (std::exchange(alarm->is_set, false)) alarm->notice->ring();
-        });
-        records_ = consumer_->records();
-    }
-    ~Consumer() {
-        if (fork_count_ != fork_count()) {
-            static_cast<void>(consumer_.release());
-            return;
-        }
-        stop();
     }
 
     py::list poll(std::size_t most, Holder holder, bool deserializes) {
@@ -218,7 +203,7 @@ public:
     // Returns the next record of a loop, or None.
     py::object step(Holder holder) { return begin_quick_steps(begin_poll(true), holder, nullptr); }
     py::object quick_step(Holder holder) override {
-        if (fork_count_ != fork_count() || stopped_) return py::none();
+        if (!consumer_.is_usable()) return py::none();
         const Instant now = coarse_now();
         auto lock = records_->lock();
         records_->unfinished(lock).finish(holder);
@@ -253,7 +238,7 @@ public:
     StepPermit& permit() { return permit_; }
     // Ends all waits and quick steps, so that their callers look at the consumer's state again.
     void wake() {
-        if (fork_count_ != fork_count()) return;
+        if (consumer_.is_inherited()) return;
         const auto lock = records_->lock();
         quick_until_ = Instant();
         permit_.expire();
@@ -297,7 +282,7 @@ public:
         const Instant now = embedded::Producer::now();
         auto lock = locked();
         records_->polled(lock, now);
-        if (!is_taking_ || stopped_ || records_->needs_poll(lock)) return true;
+        if (!is_taking_ || consumer_.is_stopped() || records_->needs_poll(lock)) return true;
         if (timeout <= 0) return false;
         const std::uint64_t seen = records_->changes(lock);
         lock.unlock();
@@ -329,13 +314,13 @@ public:
     // New partitions start at their offsets in `committed`, if that has them.
     void assign(const std::vector<Place>& places,
                 std::vector<client::CommittedPosition> committed) {
-        live();
+        consumer_.check();
         for (NamedPartition& name : named(places)) committed.push_back({std::move(name)});
         records_->exclusion(records_->lock()).reset();
         records_->assign(committed, reset_to_);
     }
     std::vector<Place> assignment() {
-        live();
+        consumer_.check();
         std::vector<Place> out;
         const auto lock = records_->lock();
         for (const auto& name : records_->assignment(lock)) {
@@ -344,20 +329,18 @@ public:
         return out;
     }
     void subscribe(std::vector<std::string> topics, std::string pattern) {
-        auto& consumer = live();
-        const Released released;
-        consumer.subscribe(std::move(topics), std::move(pattern));
+        consumer_.call([&](embedded::Consumer& consumer) {
+            consumer.subscribe(std::move(topics), std::move(pattern));
+        });
     }
     void use_classic_protocol() {
-        auto& consumer = live();
-        const Released released;
-        consumer.use_classic_protocol();
+        consumer_.call(std::mem_fn(&embedded::Consumer::use_classic_protocol));
     }
-    PendingCall leave() { return pending(live().unsubscribe()); }
+    PendingCall leave() { return pending(consumer_.live().unsubscribe()); }
     // An offset of -1 resets the position when records are read: `reset_to` -1 to the end, -2 to
     // the start, otherwise by timestamp.
     void seek(const Place& place, std::int64_t offset, std::int64_t reset_to) {
-        live();
+        consumer_.check();
         const auto lock = records_->lock();
         Assigned* partition = find(lock, place);
         records_->forget_topic_id(lock, partition);
@@ -366,7 +349,7 @@ public:
     // Goes back to a record that was polled, unless the partition was revoked or reset since.
     // With its leader epoch, the next fetch notices if the log has lost it.
     void rewind(const Place& place, std::int64_t offset, std::int32_t leader_epoch) {
-        live();
+        consumer_.check();
         const auto lock = records_->lock();
         Assigned* partition = records_->find(lock, named(place));
         if (partition != nullptr && offset < partition->position) {
@@ -377,7 +360,7 @@ public:
     // Drops the fetched records of a deleted topic. Its partitions continue at the start of the
     // next topic of that name, unless the group is going to revoke them.
     void forget_topic(const std::string& topic, const std::string& id) {
-        live();
+        consumer_.check();
         const auto lock = records_->lock();
         for (const auto& [name, partition] : records_->assigned(lock)) {
             const TopicId read = partition->topic_id;
@@ -389,7 +372,7 @@ public:
     }
     // With `skips_lost`, partitions that the group has just taken away are no error.
     void pause(const std::vector<Place>& places, bool paused, bool skips_lost) {
-        live();
+        consumer_.check();
         const auto lock = records_->lock();
         std::vector<Assigned*> partitions;
         for (const auto& place : places) {
@@ -422,7 +405,7 @@ public:
         return out;
     }
     std::vector<Place> paused() {
-        live();
+        consumer_.check();
         std::vector<Place> out;
         const auto lock = records_->lock();
         for (const auto& [name, partition] : records_->assigned(lock)) {
@@ -437,7 +420,7 @@ public:
                 partition.log_start_offset};
     }
     State state(const Place& place) {
-        live();
+        consumer_.check();
         return state_of(*find(records_->lock(), place));
     }
     std::map<Place, State> states() {
@@ -452,7 +435,7 @@ public:
     using Commit = std::tuple<std::string, int, std::int64_t, int, std::string>;
     // Returns the known positions of the partitions that have changed after a revision, sorted.
     std::vector<Commit> positions(std::uint64_t since) {
-        live();
+        consumer_.check();
         std::vector<Commit> out;
         const auto lock = records_->lock();
         for (const auto& partition : records_->changed_since(lock, since)) {
@@ -466,7 +449,7 @@ public:
     // Does the same for the positions before all unfinished records. A partition that has such
     // records counts as changed again, because finishing them does not touch it.
     std::vector<Commit> finished(std::uint64_t since) {
-        live();
+        consumer_.check();
         std::vector<Commit> out;
         const auto lock = records_->lock();
         const auto unfinished = records_->unfinished(lock).first_offsets(std::nullopt);
@@ -490,13 +473,13 @@ public:
         return {record_count, bytes, raised_count_, records_->memory_bytes(lock)};
     }
     std::uint64_t replacement_count() {
-        live();
+        consumer_.check();
         return records_->replacement_count(records_->lock());
     }
     // Returns the kind of the current rebalance ("revoked", "lost", "assigned") and its partitions,
     // if the group waits for the polling thread. `begin` marks it as being handled.
     std::optional<std::pair<std::string, std::vector<Place>>> rebalance(bool begin) {
-        live();
+        consumer_.check();
         const auto lock = records_->lock();
         const auto& rebalance = begin ? records_->begin_rebalance(lock) : records_->rebalance(lock);
         if (!rebalance) return std::nullopt;
@@ -511,9 +494,9 @@ public:
     void rebalance_done() { records_->rebalance_done(locked()); }
 
     PendingCall partitions(std::string topic, double timeout) {
-        return pending(live().partition_count(std::move(topic), duration(timeout)));
+        return pending(consumer_.live().partition_count(std::move(topic), duration(timeout)));
     }
-    PendingCall topics() { return pending(live().topic_names()); }
+    PendingCall topics() { return pending(consumer_.live().topic_names()); }
     PendingCall list_offsets(
         const std::vector<std::tuple<std::string, int, std::int64_t>>& requested, double timeout,
         bool includes_open) {
@@ -521,49 +504,44 @@ public:
         for (const auto& [topic, partition, timestamp] : requested) {
             queries.push_back({named(Place{topic, partition}), timestamp});
         }
-        return pending(live().list_offsets(std::move(queries), duration(timeout), includes_open));
+        return pending(
+            consumer_.live().list_offsets(std::move(queries), duration(timeout), includes_open));
     }
     PendingCall commit(const std::vector<Commit>& commits, double timeout) {
-        return pending(live().commit(positions_of(commits), duration(timeout)));
+        return pending(consumer_.live().commit(positions_of(commits), duration(timeout)));
     }
     PendingCall committed(const std::vector<Place>& places, double timeout) {
-        return pending(live().committed(named(places), duration(timeout)));
+        return pending(consumer_.live().committed(named(places), duration(timeout)));
     }
     PendingCall renew(const std::vector<Place>& places, bool restores, double timeout) {
-        return pending(live().renew(named(places), restores, duration(timeout)));
+        return pending(consumer_.live().renew(named(places), restores, duration(timeout)));
     }
     std::pair<std::string, int> member() {
-        auto& consumer = live();
-        const Released released;
-        auto member = consumer.member();
+        embedded::Consumer::Member member;
+        consumer_.call([&](embedded::Consumer& consumer) { member = consumer.member(); });
         return {member.id, member.epoch};
     }
 
     std::shared_ptr<client::Outages> outages() const { return outages_; }
 
     // `patience` is the longest wait for brokers, in seconds.
-    void stop(double patience = 5) {
-        if (fork_count_ != fork_count()) return;
-        stopped_ = true;
-        // Moved out first, because another thread may close the consumer too.
-        const auto consumer = std::move(consumer_);
-        if (!consumer) return;
-        const Released released;
-        consumer->stop(duration(patience));
-    }
+    void stop(double patience) { consumer_.stop(duration(patience)); }
 
 private:
-    embedded::Consumer& live() const {
-        if (fork_count_ == fork_count() && !stopped_) [[likely]] {
-            return *consumer_;
-        }
-        raise_unusable(
-            stopped_ ? "the consumer is closed"
-                     : "this consumer belongs to the parent process of a fork; create a new one");
-    }
+    Consumer(client::Consumer::Options options, std::size_t turn_length)
+        : turn_length_(turn_length),
+          reset_to_(options.reset_to),
+          max_poll_interval_(options.group.max_poll_interval),
+          outages_(options.brokers.outages),
+          consumer_({"consumer", Duration::seconds(5)}, [&] {
+              return std::make_unique<embedded::Consumer>(std::move(options), [alarm = alarm_] {
+                  if (std::exchange(alarm->is_set, false)) alarm->notice->ring();
+              });
+          }) {}
+
     // For calls that also work after `stop`, which another thread may have called.
     FetchedRecords::Lock locked() const {
-        if (fork_count_ != fork_count()) live();
+        consumer_.check_process();
         return records_->lock();
     }
     Assigned* find(const FetchedRecords::Lock& lock, const Place& place) {
@@ -639,7 +617,7 @@ private:
     }
     // Notes a poll, logs the client's events, and raises its next error.
     FetchedRecords::Lock begin_poll(bool is_loop) {
-        live();
+        consumer_.check();
         warn_of(outages_.get());
         auto lock = records_->lock();
         records_->polled(lock, embedded::Producer::now());
@@ -703,21 +681,19 @@ private:
         warn_of(outages_.get());
     }
 
-    const unsigned fork_count_;
     const std::size_t turn_length_;
-    bool stopped_ = false;
     std::atomic<bool> is_taking_ = true;
     StepPermit permit_;
     Instant quick_until_;           // Guarded by the lock of the records.
     std::size_t raised_count_ = 0;  // Likewise.
     std::shared_ptr<LoopAlarm> alarm_ = std::make_shared<LoopAlarm>();
-    std::int64_t reset_to_ = -1;
-    Duration max_poll_interval_;
+    const std::int64_t reset_to_;
+    const Duration max_poll_interval_;
     Deserializers deserializers_;
     std::vector<FetchedSlice> spare_slices_;  // Empty; saves an allocation for each record.
-    std::unique_ptr<embedded::Consumer> consumer_;
-    std::shared_ptr<FetchedRecords> records_;
-    std::shared_ptr<client::Outages> outages_;
+    const std::shared_ptr<client::Outages> outages_;
+    Owned<embedded::Consumer> consumer_;
+    const std::shared_ptr<FetchedRecords> records_ = consumer_->records();
 };
 
 }  // namespace
@@ -726,7 +702,6 @@ void bind_consumer(py::module_& module) {
     bind_record(module);
     bind_arrow_batch(module);
     bind_record_sieve(module);
-    bind_reader(module);
     bind_watched_list(module);
     module.def("count_signals", [] {
         auto counts = embedded::count_signals();

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "bindings/module.h"
+#include "bindings/bind.h"
 #include "columns/csv_block.h"
 
 namespace py = pybind11;

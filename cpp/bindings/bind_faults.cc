@@ -2,7 +2,7 @@
 
 #include <chrono>
 
-#include "bindings/module.h"
+#include "bindings/bind.h"
 #include "bindings/released.h"
 #include "bindings/waiting.h"
 #include "embedded/fault_file.h"

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "bindings/bind.h"
 #include "bindings/byte_argument.h"
-#include "bindings/module.h"
 #include "bindings/queue_model.h"
 #include "bindings/released.h"
 #include "record/key_hash.h"

@@ -7,10 +7,11 @@
 #include <tuple>
 #include <vector>
 
+#include "bindings/bind.h"
 #include "bindings/bulk_sending.h"
 #include "bindings/delivery_future.h"
-#include "bindings/fork_mark.h"
-#include "bindings/module.h"
+#include "bindings/direct_calls.h"
+#include "bindings/lifetime.h"
 #include "bindings/options.h"
 #include "bindings/released.h"
 #include "bindings/send_arguments.h"
@@ -28,6 +29,10 @@ namespace {
 
 using client::DeliveryLog;
 using client::RecordAccumulator;
+using OwnedProducer = Owned<embedded::Producer>;
+
+// The longest wait for a connection attempt when the producer stops.
+constexpr Duration stop_timeout = Duration::milliseconds(500);
 
 RecordAccumulator::Options collecting_options(const py::dict& options) {
     RecordAccumulator::Options out;
@@ -82,28 +87,16 @@ std::vector<DeliveryEntry> take_entries(DeliveryLog& log) {
 class Producer {
 public:
     Producer(const std::string& bootstrap, const py::dict& options)
-        : fork_count_(fork_count()),
-          transactional_(!options["transactional_id"].is_none()),
+        : transactional_(!options["transactional_id"].is_none()),
           producer_(start(sending_options(bootstrap, options), collecting_options(options))),
-          records_(producer_->records()),
+          records_(producer_->live().records()),
           appender_(records_, {milliseconds_option(options, "max_block_ms"),
                                option<std::size_t>(options, "max_request_size")}) {}
     ~Producer() {
-        if (fork_count_ != fork_count()) {
-            static_cast<void>(producer_.release());
-            return;
-        }
         if (has_records_under_way()) leave_records();
-        stop();
-    }
-
-    void check() const {
-        if (fork_count_ == fork_count() && !stopped_) [[likely]] {
-            return;
-        }
-        raise_unusable(
-            stopped_ ? "the producer is closed"
-                     : "this producer belongs to the parent process of a fork; create a new one");
+        if (!producer_ || producer_->is_inherited()) return;
+        producer_.reset();
+        end_callbacks();
     }
 
     PyObject* send(SendArguments* arguments, bool wait) {
@@ -161,13 +154,13 @@ public:
         const py::object owner = owner_();
         if (owner.is_none()) return {};
         if (Py_TYPE(found)->tp_descr_get == nullptr) return method;
-        return method.attr("__get__")(owner, owner_class_);
+        return call_with(method.attr("__get__"), owner, owner_class_);
     }
 
     void follow(std::shared_ptr<os::PolicyTime> time) { appender_.follow(std::move(time)); }
 
     std::size_t partitions(const std::string& topic, bool wait) {
-        check();
+        producer_->check();
         const auto count = appender_.partition_count(topic, wait ? block_until_change : nullptr);
         if (!count.ok()) raise(count.error());
         return *count;
@@ -184,7 +177,7 @@ public:
     using Failures = std::vector<std::tuple<std::string, int, int, std::string, std::size_t>>;
     // Returns nothing if the timeout passed first.
     std::optional<Failures> flush(std::optional<double> timeout) {
-        check();
+        producer_->check();
         const Instant deadline =
             timeout ? embedded::Producer::now() + duration(*timeout) : Instant::never();
         if (!in_time(embedded::flush(*records_, deadline, block_until_change))) return std::nullopt;
@@ -192,7 +185,7 @@ public:
     }
     // The same for an event loop, which asks `has_flushed` about the returned mark.
     std::uint64_t begin_flush() {
-        check();
+        producer_->check();
         return records_->flush(records_->lock());
     }
     bool has_flushed(std::uint64_t mark) { return records_->ended_before(records_->lock(), mark); }
@@ -237,14 +230,12 @@ public:
 
     // For producers with a transactional id.
     void init_transactions(double timeout) {
-        check();
-        ended(producer_->init_transactions(duration(timeout)));
+        ended(producer_->live().init_transactions(duration(timeout)));
     }
     // Topic, partition, offset, leader epoch, metadata.
     using Positions = std::vector<std::tuple<std::string, int, std::int64_t, int, std::string>>;
     void send_positions(const std::string& group, const std::string& member, int generation,
                         const Positions& positions, double timeout) {
-        check();
         client::GroupPositions out;
         out.group = group;
         out.member_id = member;
@@ -253,59 +244,50 @@ public:
             out.positions.push_back(
                 {topic, PartitionIndex(partition), Offset(offset), LeaderEpoch(epoch), metadata});
         }
-        ended(producer_->send_positions(std::move(out), duration(timeout)));
+        ended(producer_->live().send_positions(std::move(out), duration(timeout)));
     }
-    void give_transaction_up() {
-        check();
-        producer_->give_transaction_up();
-    }
+    void give_transaction_up() { producer_->live().give_transaction_up(); }
     void end_transaction(bool commit, double timeout) {
-        check();
-        ended(producer_->end_transaction(commit, duration(timeout)));
+        ended(producer_->live().end_transaction(commit, duration(timeout)));
     }
 
-    int descriptor() const {
-        check();
-        return producer_->notice().descriptor();
-    }
-    bool stopped() const { return stopped_; }
+    int descriptor() const { return producer_->live().notice().descriptor(); }
+    bool stopped() const { return producer_->is_stopped(); }
     std::shared_ptr<client::Outages> outages() const { return records_->options().outages; }
     // Calls the callbacks of deliveries that have ended.
     void drain() {
-        if (fork_count_ != fork_count()) return;
-        if (!stopped_) producer_->notice().clear();
+        if (producer_->is_inherited()) return;
+        if (!stopped()) producer_->live().notice().clear();
         run_callbacks(*records_);
     }
     void set_hook(py::object hook) { set_callback_hook(records_.get(), std::move(hook)); }
 
     void stop() {
-        if (fork_count_ != fork_count()) return;
-        stopped_ = true;
-        if (producer_) {
-            // Moved out first, because another thread may close the producer too.
-            const auto producer = std::move(producer_);
-            {
-                const Released released;
-                producer->stop();
-                // Wakes threads that wait for notices, so that they see that the producer was
-                // closed.
-                producer->notice().ring();
-            }
-            run_callbacks(*records_);
-            forget_callback_hook(records_.get());
+        if (producer_->is_inherited()) return;
+        try {
+            producer_->stop(stop_timeout);
+        } catch (const py::error_already_set&) {
+            end_callbacks();
+            throw;
         }
+        end_callbacks();
     }
 
 private:
-    static std::unique_ptr<embedded::Producer> start(client::Producer::Options sending,
-                                                     RecordAccumulator::Options collecting) {
-        const Released released;
-        return std::make_unique<embedded::Producer>(std::move(sending), collecting);
+    static std::unique_ptr<OwnedProducer> start(client::Producer::Options sending,
+                                                RecordAccumulator::Options collecting) {
+        return std::make_unique<OwnedProducer>(Lifetime::Kind{"producer", stop_timeout}, [&] {
+            return std::make_unique<embedded::Producer>(std::move(sending), collecting);
+        });
+    }
+    void end_callbacks() {
+        run_callbacks(*records_);
+        forget_callback_hook(records_.get());
     }
 
     // A program that only sends never waits, so its failures are logged here.
     void prepare_send() const {
-        check();
+        producer_->check();
         client::Outages* outages = records_->options().outages.get();
         if (outages->events().has_pending()) [[unlikely]] {
             warn_of(outages);
@@ -334,8 +316,7 @@ private:
     // Takes over the undelivered records of a producer that was garbage-collected.
     struct Rest {};
     Producer(Rest, Producer* left)
-        : fork_count_(left->fork_count_),
-          transactional_(left->transactional_),
+        : transactional_(left->transactional_),
           is_rest_(true),
           producer_(std::move(left->producer_)),
           records_(left->records_),
@@ -344,7 +325,7 @@ private:
     // Records of an open transaction are excluded: it will be aborted, so they never become
     // visible.
     bool has_records_under_way() {
-        return !stopped_ && !is_rest_ && !transactional_ && producer_ && outstanding() > 0 &&
+        return producer_->is_usable() && !is_rest_ && !transactional_ && outstanding() > 0 &&
                !is_interpreter_ending();
     }
     // Passes the undelivered records to Python, which keeps them until they are delivered. The
@@ -354,7 +335,7 @@ private:
         const py::error_scope under_way;
         try {
             const auto rest = std::shared_ptr<Producer>(new Producer(Rest{}, this));
-            py::module_::import("pabal.producer").attr("_deliver_the_rest")(rest);
+            call_with(imported("pabal.producer", "_deliver_the_rest"), rest);
         } catch (py::error_already_set& error) {
             error.discard_as_unraisable("a producer that was not closed");
         }
@@ -365,11 +346,9 @@ private:
         if (!status.ok()) raise(status.error());
     }
 
-    const unsigned fork_count_;
     const bool transactional_;
     const bool is_rest_ = false;
-    bool stopped_ = false;
-    std::unique_ptr<embedded::Producer> producer_;
+    std::unique_ptr<OwnedProducer> producer_;  // Null once `leave_records` has passed it on.
     std::shared_ptr<RecordAccumulator> records_;
     embedded::RecordAppender appender_;
 

@@ -1,6 +1,6 @@
 #include <pybind11/stl.h>
 
-#include "bindings/module.h"
+#include "bindings/bind.h"
 #include "bindings/value_error.h"
 #include "metadata/broker_config.h"
 #include "metadata/features.h"

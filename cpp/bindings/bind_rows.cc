@@ -8,7 +8,7 @@
 #include <tuple>
 #include <vector>
 
-#include "bindings/module.h"
+#include "bindings/bind.h"
 #include "columns/json_syntax.h"
 
 namespace py = pybind11;

@@ -1,6 +1,6 @@
 #include <pybind11/stl.h>
 
-#include "bindings/module.h"
+#include "bindings/bind.h"
 #include "bindings/released.h"
 #include "bindings/waiting.h"
 #include "embedded/security.h"

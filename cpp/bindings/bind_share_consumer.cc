@@ -2,14 +2,13 @@
 
 #include <algorithm>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <tuple>
 #include <vector>
 
-#include "bindings/fork_mark.h"
-#include "bindings/module.h"
+#include "bindings/bind.h"
+#include "bindings/lifetime.h"
 #include "bindings/options.h"
 #include "bindings/record_object.h"
 #include "bindings/released.h"
@@ -42,18 +41,7 @@ client::ShareConsumer::Options share_options(const std::string& bootstrap,
 class ShareConsumer {
 public:
     ShareConsumer(const std::string& bootstrap, const py::dict& options)
-        : fork_count_(fork_count()) {
-        auto made = share_options(bootstrap, options);
-        outages_ = made.brokers.outages;
-        const Released released;
-        consumer_ = std::make_unique<embedded::ShareConsumer>(std::move(made));
-        records_ = consumer_->records();
-    }
-    ~ShareConsumer() {
-        // The child of a fork lacks the consumer's thread, so it cannot destroy the consumer.
-        if (fork_count_ != fork_count()) std::ignore = consumer_.release();
-        stop(5);
-    }
+        : ShareConsumer(share_options(bootstrap, options)) {}
 
     // Returns triples of a record, its delivery count and its receipt. While it waits, it calls
     // `goes_on` now and then, and returns nothing if the answer is false.
@@ -70,7 +58,7 @@ public:
             if (!taken->empty()) return deliveries(*taken);
             if (PyErr_CheckSignals() != 0) throw py::error_already_set();
             warn_of(outages_.get());
-            if (left <= between_signals || !goes_on().cast<bool>()) return py::list();
+            if (left <= between_signals || !call_with(goes_on).cast<bool>()) return py::list();
         }
     }
     // Returns the number of the wish, and how many decisions had been refused before it.
@@ -97,17 +85,18 @@ public:
     std::shared_ptr<client::Outages> outages() const { return outages_; }
 
     // `patience` is the longest wait for brokers, in seconds.
-    void stop(double patience) {
-        if (fork_count_ != fork_count()) return;
-        const Released released;
-        const std::lock_guard lock(stopping_);
-        consumer_->stop(duration(patience));
-    }
+    void stop(double patience) { consumer_.stop(duration(patience)); }
 
 private:
+    explicit ShareConsumer(client::ShareConsumer::Options options)
+        : outages_(options.brokers.outages), consumer_({"queue", Duration::seconds(5)}, [&] {
+              return std::make_unique<embedded::ShareConsumer>(std::move(options));
+          }) {}
+
+    // The records need no thread, so a poll or a job can still end after another thread's `stop`.
     client::AcquiredRecords& own_records() const {
-        if (fork_count_ == fork_count()) return *records_;
-        raise_unusable("this queue belongs to the parent process of a fork; create a new one");
+        consumer_.check_process();
+        return *consumer_->records();
     }
     static py::list deliveries(const std::vector<client::AcquiredRecord>& taken) {
         const py::list records;
@@ -120,11 +109,8 @@ private:
         return triples;
     }
 
-    const unsigned fork_count_;
-    std::mutex stopping_;
-    std::unique_ptr<embedded::ShareConsumer> consumer_;
-    std::shared_ptr<client::AcquiredRecords> records_;
-    std::shared_ptr<client::Outages> outages_;
+    const std::shared_ptr<client::Outages> outages_;
+    Owned<embedded::ShareConsumer> consumer_;
 };
 
 }  // namespace

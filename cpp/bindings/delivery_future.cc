@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "bindings/module.h"
+#include "bindings/direct_calls.h"
 #include "bindings/released.h"
 #include "bindings/waiting.h"
 #include "embedded/producer.h"
@@ -187,7 +187,7 @@ PyObject* watch_future(PyObject* self, PyObject* action, bool is_users) {
             }
         }
         if (ended) call(callback);
-        if (hook) hook();
+        if (hook) call_with(hook);
         Py_RETURN_NONE;
     });
 }

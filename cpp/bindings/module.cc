@@ -1,8 +1,10 @@
-#include "bindings/module.h"
-
 #include <cerrno>
 #include <string>
 #include <system_error>
+
+#include "bindings/bind.h"
+#include "bindings/lifetime.h"
+#include "bindings/reader.h"
 
 namespace {
 
@@ -39,6 +41,7 @@ PYBIND11_MODULE(_core, module) {
     if (!require_main_interpreter()) throw pybind11::error_already_set();
     module.doc() = "The native part of pabal. Private: use the classes of the package.";
     pybind11::register_local_exception_translator(translate_refusal);
+    pabal::bindings::Lifetime::watch_process();
     pabal::bindings::bind_avro(module);
     pabal::bindings::bind_csv(module);
     pabal::bindings::bind_security(module);
@@ -51,6 +54,7 @@ PYBIND11_MODULE(_core, module) {
     pabal::bindings::bind_partitioner(module);
     pabal::bindings::bind_batch_codecs(module);
     pabal::bindings::bind_rows(module);
+    pabal::bindings::bind_reader(module);
     pabal::bindings::bind_consumer(module);
     pabal::bindings::bind_share_consumer(module);
     pabal::bindings::bind_producer(module);

@@ -5,7 +5,7 @@
 #include <optional>
 #include <utility>
 
-#include "bindings/module.h"
+#include "bindings/direct_calls.h"
 #include "bindings/released.h"
 #include "bindings/waiting.h"
 #include "embedded/producer.h"

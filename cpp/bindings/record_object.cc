@@ -153,8 +153,8 @@ PyObject* deserialized(const py::object& deserializer, PyObject* record, PyObjec
     if (data == nullptr) throw py::error_already_set();
     const auto bytes = py::reinterpret_steal<py::object>(data);
     const FetchedBatch& batch = *as_record(record)->batch;
-    return deserializer(bytes, *batch.topic, batch.partition.value(),
-                        as_record(record)->parts.offset)
+    return call_with(deserializer, bytes, *batch.topic, batch.partition.value(),
+                     as_record(record)->parts.offset)
         .release()
         .ptr();
 }

@@ -1,16 +1,26 @@
-// Releases the interpreter lock for a scope. If the interpreter ends meanwhile, the thread blocks
-// forever instead of taking the lock again. Python 3.14 and later do this themselves; older
-// versions end the thread. glibc then unwinds it, which destructors do not survive, and macOS frees
-// its stack without them.
+// Releases the interpreter lock for a scope, and calls Python code, which may release it too. If
+// the interpreter ends meanwhile, the thread blocks forever instead of taking the lock again.
+// Python 3.14 and later do this themselves; older versions end the thread. glibc then unwinds it,
+// which destructors do not survive, and macOS frees its stack without them.
 #pragma once
 
 #include <pybind11/pybind11.h>
 #include <pthread.h>
 #include <unistd.h>
 
+#include <span>
 #include <type_traits>
+#include <utility>
 
 namespace pabal::bindings {
+
+// Marks this thread as the one that ends the interpreter, after it has closed the clients. Calls
+// that other daemon threads are still making raise SystemExit, for which no traceback is printed,
+// because these threads cannot handle an error any more.
+void begin_interpreter_end();
+bool is_interpreter_ending();
+// Returns whether the calling thread is such a daemon thread.
+bool is_left_behind();
 
 [[noreturn]] inline void block_forever(void*) {
     for (;;) pause();
@@ -41,13 +51,28 @@ template <class... Arguments>
 PyObject* call_python(const char* module, const char* function, const char* format,
                       Arguments... arguments) {
     return unless_interpreter_ends([&]() -> PyObject* {
-        PyObject* imported = PyImport_ImportModule(module);
-        if (imported == nullptr) return nullptr;
-        PyObject* result = PyObject_CallMethod(imported, function, format, arguments...);
-        Py_DECREF(imported);
+        PyObject* found = PyImport_ImportModule(module);
+        if (found == nullptr) return nullptr;
+        PyObject* result = PyObject_CallMethod(found, function, format, arguments...);
+        Py_DECREF(found);
         return result;
     });
 }
+
+// Calls a function that may be written in Python, and throws its exception. `keywords` is a tuple
+// with the names of all arguments, or null.
+pybind11::object call_python(pybind11::handle function, std::span<PyObject* const> arguments,
+                             pybind11::handle keywords = {});
+
+// Does the same with arguments that pybind11 converts. Use it instead of pybind11's `function(…)`.
+template <class... Arguments>
+pybind11::object call_with(const pybind11::object& function, Arguments&&... arguments) {
+    const pybind11::tuple tuple = pybind11::make_tuple(std::forward<Arguments>(arguments)...);
+    return call_python(function, {PySequence_Fast_ITEMS(tuple.ptr()), tuple.size()});
+}
+
+// Returns a member of a module, which is imported if needed.
+pybind11::object imported(const char* module, const char* name);
 
 class Released {
 public:

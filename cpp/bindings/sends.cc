@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/plural.h"
+#include "bindings/released.h"
 #include "bindings/waiting.h"
 #include "embedded/producer.h"
 #include "embedded/producer_wait.h"
@@ -137,8 +138,9 @@ void bind_sends(py::module_& module) {
         .def("take_error", [](Sends& self) -> py::object {
             const auto error = self.take_error();
             if (!error) return py::none();
-            return py::module_::import("pabal.errors")
-                .attr("error_class")(static_cast<int>(error->code))(error->message);
+            const py::object error_class =
+                call_with(imported("pabal.errors", "error_class"), static_cast<int>(error->code));
+            return call_with(error_class, error->message);
         });
 }
 

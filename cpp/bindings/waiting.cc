@@ -1,38 +1,18 @@
 #include "bindings/waiting.h"
 
 #include <algorithm>
-#include <atomic>
 
 namespace py = pybind11;
 
 namespace pabal::bindings {
 
-namespace {
-
-std::atomic<unsigned long> ending_thread{0};
-
-}  // namespace
-
-void begin_interpreter_end() {
-    ending_thread.store(PyThread_get_thread_ident());
-}
-
-bool is_interpreter_ending() {
-    return ending_thread.load() != 0;
-}
-
-bool is_left_behind() {
-    const unsigned long ending = ending_thread.load();
-    return ending != 0 && ending != PyThread_get_thread_ident();
-}
-
 void raise(const Error& error) {
     if (is_left_behind()) raise_unusable("");
     const py::object error_class =
-        py::module_::import("pabal.errors").attr("error_class")(static_cast<int>(error.code));
+        call_with(imported("pabal.errors", "error_class"), static_cast<int>(error.code));
     const py::object message =
         error.message.empty() ? py::object(py::none()) : py::object(py::str(error.message));
-    PyErr_SetObject(error_class.ptr(), error_class(message).ptr());
+    PyErr_SetObject(error_class.ptr(), call_with(error_class, message).ptr());
     throw py::error_already_set();
 }
 
@@ -98,8 +78,7 @@ std::int64_t integer_argument(PyObject* given, const char* name) {
         const long long value = PyLong_AsLongLongAndOverflow(given, &overflow);
         if (overflow == 0 && value >= 0) return value;
     }
-    return py::module_::import("pabal._base.arguments")
-        .attr("whole")(py::handle(given), name)
+    return call_with(imported("pabal._base.arguments", "whole"), py::handle(given), name)
         .cast<std::int64_t>();
 }
 

@@ -19,14 +19,6 @@ namespace pabal::bindings {
 // The interval at which waits check for Ctrl-C.
 inline constexpr Duration between_signals = Duration::milliseconds(50);
 
-// Marks this thread as the one that ends the interpreter, after it has closed the clients. Calls
-// that other daemon threads are still making raise SystemExit, for which no traceback is printed,
-// because these threads cannot handle an error any more.
-void begin_interpreter_end();
-bool is_interpreter_ending();
-// Returns whether the calling thread is such a daemon thread.
-bool is_left_behind();
-
 // Raises the exception class of pabal.errors for this code, with the message.
 [[noreturn]] void raise(const Error& error);
 // Raises the exception for a record that was not appended.
@@ -36,8 +28,8 @@ bool is_left_behind();
 
 // Waits for `future`. Other Python threads can run and Ctrl-C is handled meanwhile. Lasting
 // `outages` are logged.
-template <class T>
-T wait_for(std::future<T>& future, client::Outages* outages = nullptr) {
+template <class Future>
+auto wait_for(Future& future, client::Outages* outages = nullptr) {
     constexpr std::chrono::milliseconds turn(between_signals.to_milliseconds());
     for (;;) {
         {
@@ -51,8 +43,8 @@ T wait_for(std::future<T>& future, client::Outages* outages = nullptr) {
 }
 
 // Does the same with a timeout. Returns false if it passed first.
-template <class T>
-bool wait_until_ready(std::future<T>& future, double seconds) {
+template <class Future>
+bool wait_until_ready(const Future& future, double seconds) {
     const auto limit = std::chrono::steady_clock::now() + std::chrono::duration<double>(seconds);
     constexpr std::chrono::milliseconds turn(between_signals.to_milliseconds());
     for (;;) {

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cstddef>
 
-#include "bindings/module.h"
+#include "bindings/direct_calls.h"
 #include "bindings/released.h"
 
 namespace py = pybind11;

@@ -1,65 +1,51 @@
 #include "embedded/admin.h"
 
-#include <deque>
-
+#include "embedded/client_thread.h"
+#include "io/turnstile.h"
 #include "metadata/topic_pattern.h"
-#include "os/node_ports.h"
-#include "os/threads.h"
 
 namespace pabal::embedded {
+namespace {
 
-// A client needs neither disk nor store; these ports stay unused.
+io::Task<void> call_in_turn(io::Turnstile* turns, io::Clock* clock, client::Admin* admin,
+                            std::function<io::Task<void>(client::Admin*)> call) {
+    io::Turnstile::Pass pass(turns, clock);
+    co_await pass.admitted();
+    auto task = call(admin);
+    co_await task;
+}
+
+}  // namespace
+
 struct Admin::Parts {
-    Parts(std::vector<io::Address> bootstrap, client::Admin::Options options)
-        : ports("pabal-admin", std::make_shared<os::PolicyTime>(), nullptr) {
-        ports.shard().run([&] {
-            admin = std::make_unique<client::Admin>(&ports.ports(), std::move(bootstrap),
-                                                    std::move(options));
-        });
-    }
-    ~Parts() {
-        ports.shard().run([this] { admin.reset(); });
-    }
-
-    void begin_first() { io::detach(waiting.front()(admin.get())); }
-
-    os::NodePorts ports;
-    // Used on the shard only. The first call in `waiting` is running.
-    std::unique_ptr<client::Admin> admin;
-    std::deque<std::function<io::Task<void>(client::Admin*)>> waiting;
-    bool abandoned = false;
+    io::Turnstile turns;  // Used on the shard only.
+    ClientThread<client::Admin> thread{"pabal-admin"};
 };
 
 Admin::Admin(std::vector<io::Address> bootstrap, client::Admin::Options options)
-    : parts_(std::make_unique<Parts>(std::move(bootstrap), std::move(options))) {}
-
-Admin::~Admin() {
-    // Abandoned calls end by their deadlines; the last one frees the parts.
-    bool busy = false;
-    parts_->ports.shard().run([&] {
-        busy = !parts_->waiting.empty();
-        parts_->abandoned = busy;
+    : parts_(std::make_unique<Parts>()) {
+    auto& thread = parts_->thread;
+    thread.ports.shard().run([&] {
+        thread.client = std::make_unique<client::Admin>(&thread.ports.ports(), std::move(bootstrap),
+                                                        std::move(options));
     });
-    if (busy) static_cast<void>(parts_.release());
+}
+
+Admin::~Admin() = default;
+
+StopWait Admin::begin_stop() {
+    return parts_->thread.begin_stop();
+}
+
+void Admin::kill() {
+    parts_.reset();
 }
 
 void Admin::post(std::function<io::Task<void>(client::Admin* admin)> call) {
-    Parts* parts = parts_.get();
-    parts->ports.shard().post([parts, call = std::move(call)]() mutable {
-        parts->waiting.push_back(std::move(call));
-        if (parts->waiting.size() == 1) parts->begin_first();
-    });
-}
-
-void Admin::ended(Parts* parts) {
-    parts->ports.shard().post([parts] {
-        parts->waiting.pop_front();
-        if (!parts->waiting.empty()) {
-            parts->begin_first();
-        } else if (parts->abandoned) {
-            // A separate thread, because the destructor joins this one.
-            os::destroy_in_background(std::unique_ptr<Parts>(parts));
-        }
+    parts_->thread.ports.shard().post([parts = parts_.get(), call = std::move(call)]() mutable {
+        auto& thread = parts->thread;
+        thread.calls.start(call_in_turn(&parts->turns, &thread.ports.shard(), thread.client.get(),
+                                        std::move(call)));
     });
 }
 

@@ -13,17 +13,19 @@
 
 #include "base/exported.h"
 #include "client/admin.h"
+#include "embedded/stoppable.h"
 #include "io/task.h"
 
 namespace pabal::embedded {
 
-class PABAL_EXPORTED Admin {
+class PABAL_EXPORTED Admin final : public Stoppable {
 public:
     Admin(std::vector<io::Address> bootstrap, client::Admin::Options options);
-    // Must not be called while another thread waits for a call.
-    ~Admin();
-    Admin(const Admin&) = delete;
-    Admin& operator=(const Admin&) = delete;
+    ~Admin() override;
+
+    // Waits for the calls that were started.
+    StopWait begin_stop() override;
+    void kill() override;
 
     // Starts a call of the client, such as ask(&client::Admin::metadata, topics, timeout).
     template <class T, class... Parameters>
@@ -31,10 +33,10 @@ public:
                        std::type_identity_t<Parameters>... arguments) {
         auto result = std::make_shared<std::promise<T>>();
         auto future = result->get_future();
-        post([parts = parts_.get(), call, result,
+        post([call, result,
               held = std::make_tuple(std::move(arguments)...)](client::Admin* admin) mutable {
             auto begin = [&](auto&... each) { return (admin->*call)(std::move(each)...); };
-            return finish<T>(parts, std::apply(begin, held), result);
+            return finish<T>(std::apply(begin, held), result);
         });
         return future;
     }
@@ -42,17 +44,13 @@ public:
 private:
     struct Parts;
 
-    // These functions do not use the object, which may have been destroyed by then.
     template <class T>
-    static io::Task<void> finish(Parts* parts, io::Task<T> task,
-                                 std::shared_ptr<std::promise<T>> result) {
+    static io::Task<void> finish(io::Task<T> task, std::shared_ptr<std::promise<T>> result) {
         auto value = co_await task;
-        ended(parts);
         result->set_value(std::move(value));
     }
     // Starts `call` on the shard after all earlier calls.
     void post(std::function<io::Task<void>(client::Admin* admin)> call);
-    static void ended(Parts* parts);
 
     std::unique_ptr<Parts> parts_;
 };

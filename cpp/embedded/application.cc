@@ -1,7 +1,6 @@
 #include "embedded/application.h"
 
 #include <chrono>
-#include <mutex>
 
 #ifdef __GLIBC__
 #include <malloc.h>
@@ -17,7 +16,6 @@ namespace {
 
 using application::State;
 
-constexpr Duration default_stop_timeout = Duration::seconds(5);
 // The time to leave the group after a stop has timed out, and for connection attempts to end.
 constexpr Duration stop_grace = Duration::milliseconds(500);
 
@@ -69,14 +67,12 @@ struct Threads {
 struct Application::Parts {
     streams::Layout layout;
     std::shared_ptr<application::Board> board;
-    std::mutex mutex;                  // Guards the two below.
-    std::unique_ptr<Threads> threads;  // Null after `stop`.
-    bool was_abandoned = false;
+    std::unique_ptr<Threads> threads;  // Null after `kill`.
 };
 
 Result<std::unique_ptr<Application>> Application::start(streams::Layout layout,
                                                         application::Settings settings) {
-    auto parts = std::make_shared<Parts>();
+    auto parts = std::make_unique<Parts>();
     parts->layout = layout;
     parts->board =
         std::make_shared<application::Board>(settings.thread_count, layout.plan->topics.size());
@@ -94,27 +90,25 @@ Result<std::unique_ptr<Application>> Application::start(streams::Layout layout,
     return std::unique_ptr<Application>(new Application(std::move(parts)));
 }
 
-Application::Application(std::shared_ptr<Parts> parts) : parts_(std::move(parts)) {}
+Application::Application(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
 
 Application::~Application() {
-    stop(default_stop_timeout);
+    kill();
 }
 
-State Application::wait_until_ended(Duration timeout) {
+State Application::wait_until_ended(Duration timeout) const {
     return parts_->board->wait(is_over, timeout);
 }
 
-bool Application::stop(Duration timeout) {
-    std::unique_lock lock(parts_->mutex);
-    if (parts_->threads) parts_->threads->instance->stop();
-    lock.unlock();
-    const bool is_in_time = is_over(wait_until_ended(timeout));
-    lock.lock();
+StopWait Application::begin_stop() {
+    parts_->threads->instance->stop();
+    return [board = parts_->board](Duration limit) { return is_over(board->wait(is_over, limit)); };
+}
+
+void Application::kill() {
     std::unique_ptr<Threads> threads = std::move(parts_->threads);
-    if (!threads) return !parts_->was_abandoned;
-    parts_->was_abandoned = !is_in_time;
-    lock.unlock();
-    if (!is_in_time) threads->instance->abandon();
+    if (!threads) return;
+    if (!is_over(wait_until_ended(Duration()))) threads->instance->abandon();
     // A thread whose function hangs cannot be joined, nor can a thread join itself.
     if (!threads->has_ended_within(stop_grace) || os::Shard::on_any()) {
         os::destroy_in_background(std::move(threads));
@@ -122,24 +116,18 @@ bool Application::stop(Duration timeout) {
         threads.reset();
         return_free_memory();
     }
-    return is_in_time;
 }
 
-void Application::set_paused(std::size_t topic, bool is_paused) {
+void Application::set_paused(std::size_t topic, bool is_paused) const {
     parts_->board->set_paused(topic, is_paused);
 }
 
 std::future<application::Answer> Application::ask(application::Query query) {
     auto answer = std::make_shared<std::promise<application::Answer>>();
     auto future = answer->get_future();
-    const std::lock_guard lock(parts_->mutex);
-    if (parts_->threads) {
-        parts_->threads->instance->ask(std::move(query), [answer](application::Answer given) {
-            answer->set_value(std::move(given));
-        });
-    } else {
-        answer->set_value({application::Answer::Kind::elsewhere});
-    }
+    parts_->threads->instance->ask(std::move(query), [answer](application::Answer given) {
+        answer->set_value(std::move(given));
+    });
     return future;
 }
 

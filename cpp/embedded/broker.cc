@@ -10,6 +10,7 @@
 #include <mutex>
 
 #include "base/mistake.h"
+#include "client/task_group.h"
 #include "embedded/fault_file.h"
 #include "embedded/sync_delay.h"
 #include "embedded/wires.h"
@@ -131,6 +132,18 @@ struct Broker::Parts {
         for (std::size_t shard = 0; shard < sync_delays.size(); ++shard)
             ports.shard(shard).post([delay = &sync_delays[shard], event] { (delay->*event)(); });
     }
+    // Stops or kills the node. Its metrics would read the parts that this frees.
+    io::Task<void> end_node(bool is_clean, std::shared_ptr<std::promise<void>> ended) {
+        co_await metrics_calls.ended();
+        auto ending = is_clean ? node->stop() : node->kill();
+        co_await ending;
+        ended->set_value();
+    }
+    void begin_end(bool is_clean) {
+        auto ended = std::make_shared<std::promise<void>>();
+        stopped = ended->get_future();
+        ports.shard().post([this, is_clean, ended] { io::detach(end_node(is_clean, ended)); });
+    }
     // Runs on the first shard.
     void update_watchdog() {
         if (!watchdog || client_listeners.empty()) return;
@@ -160,14 +173,13 @@ struct Broker::Parts {
     std::unique_ptr<node::Node> node;
     std::vector<io::Address> client_listeners;  // Empty until the node has started.
     std::optional<os::Watchdog> watchdog;
-    bool running = false;       // True from start until stop or kill.
-    std::future<void> stopped;  // Valid once stop was called.
+    client::TaskGroup metrics_calls{&ports.shard()};
+    bool running = false;              // True from start until stop or kill.
+    std::shared_future<void> stopped;  // Valid once the node is being stopped or killed.
     std::shared_ptr<Pause> pause;
 };
 
 namespace {
-
-using Promise = std::shared_ptr<std::promise<void>>;
 
 io::Task<void> start_node(node::Node* node, std::shared_ptr<std::promise<Status>> result,
                           Broker* broker, void (*serving)(Broker*, node::Node*)) {
@@ -176,20 +188,9 @@ io::Task<void> start_node(node::Node* node, std::shared_ptr<std::promise<Status>
     result->set_value(std::move(status));
 }
 
-io::Task<void> stop_node(node::Node* node, Promise result, Promise ended) {
-    co_await node->stop();
-    result->set_value();
-    ended->set_value();
-}
-
 io::Task<void> render_metrics(node::Node* node, std::shared_ptr<std::promise<std::string>> result) {
     std::string text = co_await node->metrics();
     result->set_value(std::move(text));
-}
-
-io::Task<void> kill_node(node::Node* node, Promise result) {
-    co_await node->kill();
-    result->set_value();
 }
 
 node::NodeOptions node_options_of(const BrokerOptions& options) {
@@ -272,48 +273,38 @@ std::future<Status> Broker::start() {
             broker->listeners_ = node->listeners();
             broker->cluster_id_ = node->cluster_id();
             broker->parts_->node_started();
+            broker->has_started_ = true;
         };
         io::detach(start_node(parts_->node.get(), result, this, serving));
     });
     return future;
 }
 
-std::future<void> Broker::stop() {
+std::shared_future<void> Broker::stop() {
     resume();
     parts_->node_stopping();
-    auto result = std::make_shared<std::promise<void>>();
-    auto future = result->get_future();
-    auto ended = std::make_shared<std::promise<void>>();
-    parts_->stopped = ended->get_future();
-    parts_->ports.shard().post(
-        [this, result, ended] { io::detach(stop_node(parts_->node.get(), result, ended)); });
-    return future;
+    parts_->begin_end(true);
+    return parts_->stopped;
+}
+
+StopWait Broker::begin_stop() {
+    if (has_started_) return stop_wait_of(stop());
+    return [](Duration) { return true; };
 }
 
 void Broker::kill() {
-    if (parts_->stopped.valid()) {
-        end_stop();
-        return;
-    }
-    if (!parts_->running) return;
-    parts_->ports.cut();
-    parts_->node_stopping();
-    resume();
-    parts_->kill_ports();
-    auto result = std::make_shared<std::promise<void>>();
-    auto future = result->get_future();
-    parts_->ports.shard().post(
-        [this, result] { io::detach(kill_node(parts_->node.get(), result)); });
-    future.wait();
-}
-
-// Ends a running stop, without further effects.
-void Broker::end_stop() {
-    if (parts_->stopped.wait_for(std::chrono::seconds(0)) != std::future_status::ready) {
+    if (!parts_) return;
+    if (parts_->running) {
+        parts_->ports.cut();
+        parts_->node_stopping();
+        resume();
         parts_->kill_ports();
-        parts_->stopped.wait();
+        parts_->begin_end(false);
+    } else if (parts_->stopped.valid() && !stop_wait_of(parts_->stopped)(Duration())) {
+        parts_->kill_ports();  // The running stop ends without further effects.
     }
-    parts_->stopped = {};
+    if (parts_->stopped.valid()) parts_->stopped.wait();
+    parts_.reset();
 }
 
 std::shared_future<void> Broker::pause() {
@@ -339,12 +330,13 @@ void Broker::apply_faults() {
     parts_->ports.shard().post([node = parts_->node.get()] { io::detach(node->apply_faults()); });
 }
 
-std::string Broker::metrics() {
+std::future<std::string> Broker::metrics() {
     auto result = std::make_shared<std::promise<std::string>>();
     auto future = result->get_future();
-    parts_->ports.shard().post(
-        [this, result] { io::detach(render_metrics(parts_->node.get(), result)); });
-    return future.get();
+    parts_->ports.shard().post([parts = parts_.get(), result] {
+        parts->metrics_calls.start(render_metrics(parts->node.get(), result));
+    });
+    return future;
 }
 
 }  // namespace pabal::embedded

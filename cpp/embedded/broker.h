@@ -1,8 +1,9 @@
 // One broker on its own thread in this process: a node with its shard and ports, whose functions
-// can be called from any other thread. pabal-server consists of one broker and signal handling; the
+// are called from other threads. pabal-server consists of one broker and signal handling; the
 // Python package can have several.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <future>
@@ -17,6 +18,7 @@
 #include "base/log.h"
 #include "base/result.h"
 #include "base/time.h"
+#include "embedded/stoppable.h"
 #include "node/node.h"
 
 namespace pabal::os {
@@ -64,27 +66,26 @@ PABAL_EXPORTED Result<bool> recover_quorum(const std::map<std::string, std::stri
                                            const BrokerOptions& options, const Logger& log,
                                            const std::function<bool(const std::string&)>& agrees);
 
-class PABAL_EXPORTED Broker {
+class PABAL_EXPORTED Broker final : public Stoppable {
 public:
     // Validates `properties` (Kafka's names) and creates the node without starting it. Logs
     // settings that Kafka has and this broker does not use. Errors: invalid_config.
     static Result<std::unique_ptr<Broker>> make(
         const std::map<std::string, std::string>& properties, Logger log,
         BrokerOptions options = {});
-    // Kills the broker if it is still running.
-    ~Broker();
-    Broker(const Broker&) = delete;
-    Broker& operator=(const Broker&) = delete;
+    ~Broker() override;
 
     // Starts the broker. The future is ready when clients are served, or when the start has failed.
     // Call it once.
     std::future<Status> start();
     // Shuts the broker down cleanly. The future is ready when everything is on disk and freed. Call
     // it once, after start() is ready.
-    std::future<void> stop();
+    std::shared_future<void> stop();
+    // Calls stop() if the broker has started. Otherwise there is nothing to shut down cleanly.
+    StopWait begin_stop() override;
     // Ends the broker like a SIGKILL: it has no further effects, then everything is freed. Also
     // ends a running stop().
-    void kill();
+    void kill() override;
     // Stops and continues the broker's shards, like SIGSTOP and SIGCONT. May be called repeatedly.
     // The future is ready when all shards have stopped.
     std::shared_future<void> pause();
@@ -92,18 +93,19 @@ public:
     // Makes the broker act on a change of its FaultFile, without waiting for that.
     void apply_faults();
 
+    bool has_started() const { return has_started_; }
     // Available after a successful start.
     const std::vector<node::Endpoint>& listeners() const { return listeners_; }
     const std::string& cluster_id() const { return cluster_id_; }
-    // Returns the metrics in Prometheus' text format. Only while the broker runs.
-    std::string metrics();
+    // Returns the metrics in Prometheus' text format. A pause holds the future up.
+    std::future<std::string> metrics();
 
 private:
     struct Parts;
     explicit Broker(std::unique_ptr<Parts> parts);
-    void end_stop();
 
-    std::unique_ptr<Parts> parts_;
+    std::unique_ptr<Parts> parts_;  // Null after `kill`.
+    std::atomic<bool> has_started_ = false;
     std::vector<node::Endpoint> listeners_;
     std::string cluster_id_;
 };

@@ -1,19 +1,10 @@
 #include "embedded/consumer.h"
 
-#include <chrono>
-
+#include "embedded/client_thread.h"
 #include "embedded/waker.h"
-#include "os/node_ports.h"
 
 namespace pabal::embedded {
 namespace {
-
-io::Task<void> stop_consumer(client::Consumer* consumer, client::TaskGroup* calls,
-                             std::shared_ptr<std::promise<void>> stopped) {
-    co_await consumer->stop();
-    co_await calls->ended();
-    stopped->set_value();
-}
 
 io::Task<Status> leave_group(client::Consumer* consumer) {
     co_await consumer->group().leave();
@@ -31,36 +22,27 @@ io::Task<void> finish(io::Task<T> task, std::shared_ptr<std::promise<T>> result,
 
 }  // namespace
 
-// A client needs neither disk nor store; these ports stay unused.
-struct Consumer::Parts {
-    Parts() : ports("pabal-consumer", std::make_shared<os::PolicyTime>(), nullptr) {}
-    ~Parts() {
-        ports.shard().run([this] { consumer.reset(); });
-    }
-
-    os::NodePorts ports;
-    // Used on the shard only.
-    std::unique_ptr<client::Consumer> consumer;
-    client::TaskGroup calls{&ports.shard()};
+struct Consumer::Parts : ClientThread<client::Consumer> {
+    Parts() : ClientThread("pabal-consumer") {}
 };
 
 Consumer::Consumer(client::Consumer::Options options, std::function<void()> notify)
     : parts_(std::make_unique<Parts>()) {
     Parts* parts = parts_.get();
     waker_ = std::make_shared<Waker>(&parts->ports.shard(), [parts] {
-        if (parts->consumer) parts->consumer->pump();
+        if (parts->client) parts->client->pump();
     });
     records_ = std::make_shared<client::FetchedRecords>([waker = waker_] { waker->wake(); },
                                                         std::move(notify));
     const Prng random = parts->ports.ports().random.fork("consumer");
     parts->ports.shard().run([&] {
-        parts->consumer = std::make_unique<client::Consumer>(&parts->ports.ports(), random,
-                                                             std::move(options), records_);
+        parts->client = std::make_unique<client::Consumer>(&parts->ports.ports(), random,
+                                                           std::move(options), records_);
     });
 }
 
 Consumer::~Consumer() {
-    stop();
+    kill();
 }
 
 template <class T, class Make>
@@ -77,20 +59,20 @@ std::future<T> Consumer::call(Make make) {
 std::future<Result<std::size_t>> Consumer::partition_count(std::string topic, Duration timeout) {
     return call<Result<std::size_t>>(
         [parts = parts_.get(), topic = std::move(topic), timeout]() mutable {
-            return parts->consumer->partition_count(std::move(topic), timeout);
+            return parts->client->partition_count(std::move(topic), timeout);
         });
 }
 
 std::future<Result<std::vector<std::string>>> Consumer::topic_names() {
     return call<Result<std::vector<std::string>>>(
-        [parts = parts_.get()] { return parts->consumer->topic_names(); });
+        [parts = parts_.get()] { return parts->client->topic_names(); });
 }
 
 std::future<Result<std::vector<std::int64_t>>> Consumer::list_offsets(
     std::vector<client::Consumer::OffsetQuery> queries, Duration timeout, bool includes_open) {
     return call<Result<std::vector<std::int64_t>>>(
         [parts = parts_.get(), queries = std::move(queries), timeout, includes_open]() mutable {
-            return parts->consumer->list_offsets(std::move(queries), timeout, includes_open);
+            return parts->client->list_offsets(std::move(queries), timeout, includes_open);
         });
 }
 
@@ -98,7 +80,7 @@ std::future<Status> Consumer::commit(std::vector<client::CommittedPosition> posi
                                      Duration timeout) {
     return call<Status>(
         [parts = parts_.get(), positions = std::move(positions), timeout]() mutable {
-            return parts->consumer->group().commit(std::move(positions), timeout);
+            return parts->client->group().commit(std::move(positions), timeout);
         });
 }
 
@@ -106,7 +88,7 @@ std::future<Result<std::vector<client::CommittedPosition>>> Consumer::committed(
     std::vector<client::NamedPartition> partitions, Duration timeout) {
     return call<Result<std::vector<client::CommittedPosition>>>(
         [parts = parts_.get(), partitions = std::move(partitions), timeout]() mutable {
-            return parts->consumer->group().committed(std::move(partitions), timeout);
+            return parts->client->group().committed(std::move(partitions), timeout);
         });
 }
 
@@ -114,7 +96,7 @@ std::future<Status> Consumer::renew(std::vector<client::NamedPartition> partitio
                                     Duration timeout) {
     return call<Status>(
         [parts = parts_.get(), partitions = std::move(partitions), restores, timeout]() mutable {
-            return parts->consumer->group().renew(std::move(partitions), restores, timeout);
+            return parts->client->group().renew(std::move(partitions), restores, timeout);
         });
 }
 
@@ -122,40 +104,40 @@ void Consumer::subscribe(std::vector<std::string> topics, std::string pattern) {
     records_->polled(records_->lock(), os::Shard::steady_now());
     parts_->ports.shard().run([&] {
         records_->exclusion(records_->lock()).reset();
-        parts_->consumer->group().subscribe(std::move(topics), std::move(pattern));
+        parts_->client->group().subscribe(std::move(topics), std::move(pattern));
     });
 }
 
 void Consumer::use_classic_protocol() {
-    parts_->ports.shard().run([&] { parts_->consumer->use_classic_protocol(); });
+    parts_->ports.shard().run([&] { parts_->client->use_classic_protocol(); });
 }
 
 std::future<Status> Consumer::unsubscribe() {
     records_->exclusion(records_->lock()).reset();
-    return call<Status>([parts = parts_.get()] { return leave_group(parts->consumer.get()); });
+    return call<Status>([parts = parts_.get()] { return leave_group(parts->client.get()); });
 }
 
 Consumer::Member Consumer::member() {
     Member member;
     parts_->ports.shard().run([&] {
-        const auto& group = parts_->consumer->group();
+        const auto& group = parts_->client->group();
         member = {group.member_id(), group.member_epoch()};
     });
     return member;
 }
 
-void Consumer::stop(Duration patience) {
+StopWait Consumer::begin_stop() {
+    return parts_->begin_stop();
+}
+
+void Consumer::kill() {
     if (!parts_) return;
-    auto promise = std::make_shared<std::promise<void>>();
-    auto stopped = promise->get_future();
-    parts_->ports.shard().post([parts = parts_.get(), promise] {
-        io::detach(stop_consumer(parts->consumer.get(), &parts->calls, promise));
-    });
-    const std::chrono::nanoseconds limit(patience.to_nanoseconds());
-    if (stopped.wait_for(limit) != std::future_status::ready) parts_->ports.kill();
-    stopped.wait();
+    parts_->kill();
     waker_->disconnect();
     parts_.reset();
+    const auto lock = records_->lock();
+    for (const auto& [name, partition] : records_->assigned(lock))
+        records_->seek(lock, partition.get(), partition->position, partition->reset_to);
 }
 
 }  // namespace pabal::embedded

@@ -12,19 +12,17 @@
 #include "base/time.h"
 #include "client/consumer.h"
 #include "client/fetched_records.h"
+#include "embedded/stoppable.h"
 
 namespace pabal::embedded {
 
 class Waker;
 
-class PABAL_EXPORTED Consumer {
+class PABAL_EXPORTED Consumer final : public Stoppable {
 public:
     // `notify` is that of `FetchedRecords`.
     explicit Consumer(client::Consumer::Options options, std::function<void()> notify = nullptr);
-    // Calls `stop` if needed.
-    ~Consumer();
-    Consumer(const Consumer&) = delete;
-    Consumer& operator=(const Consumer&) = delete;
+    ~Consumer() override;
 
     const std::shared_ptr<client::FetchedRecords>& records() const { return records_; }
 
@@ -46,9 +44,11 @@ public:
         std::int32_t epoch = 0;
     };
     Member member();
-    // Leaves the group and stops everything. May be called repeatedly. Waits for the thread, and
-    // for brokers at most `patience`.
-    void stop(Duration patience = Duration::seconds(5));
+
+    // Leaves the group.
+    StopWait begin_stop() override;
+    // Also drops the records that were fetched ahead.
+    void kill() override;
 
 private:
     struct Parts;

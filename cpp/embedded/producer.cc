@@ -2,31 +2,12 @@
 
 #include <chrono>
 
-#include "os/node_ports.h"
+#include "embedded/client_thread.h"
 
 namespace pabal::embedded {
-namespace {
 
-// The longest wait for a connection attempt when the producer stops.
-constexpr std::chrono::milliseconds end_patience(500);
-
-io::Task<void> stop_producer(client::Producer* producer,
-                             std::shared_ptr<std::promise<void>> stopped) {
-    co_await producer->stop();
-    stopped->set_value();
-}
-
-}  // namespace
-
-// A client needs neither disk nor store; these ports stay unused.
-struct Producer::Parts {
-    Parts() : ports("pabal-producer", std::make_shared<os::PolicyTime>(), nullptr) {}
-    ~Parts() {
-        ports.shard().run([this] { producer.reset(); });
-    }
-
-    os::NodePorts ports;
-    std::unique_ptr<client::Producer> producer;  // Used on the shard only.
+struct Producer::Parts : ClientThread<client::Producer> {
+    Parts() : ClientThread("pabal-producer") {}
 };
 
 Producer::Producer(client::Producer::Options options, client::RecordAccumulator::Options collecting)
@@ -36,16 +17,18 @@ Producer::Producer(client::Producer::Options options, client::RecordAccumulator:
     collecting.outages = options.brokers.outages;
     records_ = std::make_shared<client::RecordAccumulator>(
         collecting, random.fork("partitions"), [] { return os::Shard::steady_now(); },
-        [parts] { parts->ports.shard().post([parts] { parts->producer->pump(); }); },
-        [notice = notice_] { notice->ring(); });
+        [parts] { parts->ports.shard().post([parts] { parts->client->pump(); }); },
+        [notice = std::weak_ptr(notice_)] {  // The records may outlive the descriptor.
+            if (const auto open = notice.lock()) open->ring();
+        });
     parts->ports.shard().run([&] {
-        parts->producer = std::make_unique<client::Producer>(&parts->ports.ports(), random,
-                                                             std::move(options), records_);
+        parts->client = std::make_unique<client::Producer>(&parts->ports.ports(), random,
+                                                           std::move(options), records_);
     });
 }
 
 Producer::~Producer() {
-    stop();
+    kill();
 }
 
 Notice& Producer::notice() {
@@ -56,7 +39,7 @@ std::future<Status> Producer::carry_out(std::function<io::Task<Status>(client::P
     auto promise = std::make_shared<std::promise<Status>>();
     auto ended = promise->get_future();
     parts_->ports.shard().post([parts = parts_.get(), promise, call = std::move(call)] {
-        parts->producer->carry_out(call(parts->producer.get()), [promise](Status status) {
+        parts->client->carry_out(call(parts->client.get()), [promise](Status status) {
             promise->set_value(std::move(status));
         });
     });
@@ -81,18 +64,18 @@ std::future<Status> Producer::end_transaction(bool commit, Duration timeout) {
 }
 
 void Producer::give_transaction_up() {
-    parts_->ports.shard().post([parts = parts_.get()] { parts->producer->give_transaction_up(); });
+    parts_->ports.shard().post([parts = parts_.get()] { parts->client->give_transaction_up(); });
 }
 
-void Producer::stop() {
+StopWait Producer::begin_stop() {
+    return parts_->begin_stop();
+}
+
+void Producer::kill() {
     if (!parts_) return;
-    auto promise = std::make_shared<std::promise<void>>();
-    auto stopped = promise->get_future();
-    parts_->ports.shard().post(
-        [this, promise] { io::detach(stop_producer(parts_->producer.get(), promise)); });
-    if (stopped.wait_for(end_patience) != std::future_status::ready) parts_->ports.kill();
-    stopped.wait();
     parts_.reset();
+    notice_->ring();  // Threads that wait on a copy of the descriptor see that the producer ended.
+    notice_.reset();
 }
 
 Instant Producer::now() {

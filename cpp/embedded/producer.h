@@ -11,28 +11,26 @@
 #include "client/producer.h"
 #include "client/record_accumulator.h"
 #include "embedded/notice.h"
+#include "embedded/stoppable.h"
 
 namespace pabal::embedded {
 
-class PABAL_EXPORTED Producer {
+class PABAL_EXPORTED Producer final : public Stoppable {
 public:
     Producer(client::Producer::Options options, client::RecordAccumulator::Options collecting);
-    // Calls `stop` if needed.
-    ~Producer();
-    Producer(const Producer&) = delete;
-    Producer& operator=(const Producer&) = delete;
+    ~Producer() override;
 
     const std::shared_ptr<client::RecordAccumulator>& records() const { return records_; }
-    // Rings when a watched delivery has ended.
+    // Rings when a watched delivery has ended, and when the producer is killed.
     Notice& notice();
-    // Transaction calls of client::Producer. They must not be used after `stop`.
+    // Transaction calls of client::Producer.
     std::future<Status> init_transactions(Duration timeout);
     std::future<Status> send_positions(client::GroupPositions positions, Duration timeout);
     std::future<Status> end_transaction(bool commit, Duration timeout);
     void give_transaction_up();
-    // Stops everything; undelivered records fail. May be called repeatedly. Waits for the thread,
-    // and for brokers at most half a second.
-    void stop();
+    // Fails the records that are not delivered.
+    StopWait begin_stop() override;
+    void kill() override;
 
     static Instant now();
     static WallTime wall_now();

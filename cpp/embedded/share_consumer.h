@@ -4,26 +4,23 @@
 #include <memory>
 
 #include "base/exported.h"
-#include "base/time.h"
 #include "client/acquired_records.h"
 #include "client/share_consumer.h"
+#include "embedded/stoppable.h"
 
 namespace pabal::embedded {
 
 class Waker;
 
-class PABAL_EXPORTED ShareConsumer {
+class PABAL_EXPORTED ShareConsumer final : public Stoppable {
 public:
     explicit ShareConsumer(client::ShareConsumer::Options options);
-    // Calls `stop` if needed.
-    ~ShareConsumer();
-    ShareConsumer(const ShareConsumer&) = delete;
-    ShareConsumer& operator=(const ShareConsumer&) = delete;
+    ~ShareConsumer() override;
 
     const std::shared_ptr<client::AcquiredRecords>& records() const { return records_; }
-    // Sends the remaining decisions and leaves the group. May be called repeatedly. Waits for the
-    // thread, and for brokers at most `patience`.
-    void stop(Duration patience = Duration::seconds(5));
+    // Sends the remaining decisions and leaves the group.
+    StopWait begin_stop() override;
+    void kill() override;
 
 private:
     struct Parts;

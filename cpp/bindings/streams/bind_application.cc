@@ -5,8 +5,8 @@
 #include <optional>
 #include <string>
 
-#include "bindings/fork_mark.h"
-#include "bindings/module.h"
+#include "bindings/bind.h"
+#include "bindings/lifetime.h"
 #include "bindings/options.h"
 #include "bindings/released.h"
 #include "bindings/streams/report_object.h"
@@ -54,44 +54,18 @@ application::Settings application_settings(const std::string& bootstrap, const p
 class ApplicationObject {
 public:
     ApplicationObject(const streams::Layout& layout, const std::string& bootstrap,
-                      const py::dict& options) {
-        auto settings = application_settings(bootstrap, options);
-        outages_ = settings.brokers.outages;
-        auto started = [&] {
-            const Released released;
-            return embedded::Application::start(layout, std::move(settings));
-        }();
-        if (!started.ok()) raise(started.error());
-        application_ = std::move(*started);
-    }
-    ~ApplicationObject() {
-        if (fork_count_ != fork_count()) {
-            static_cast<void>(application_.release());
-            return;
-        }
-        const Released released;
-        application_.reset();
-    }
+                      const py::dict& options)
+        : ApplicationObject(layout, application_settings(bootstrap, options)) {}
 
     const char* wait_until_ended(double timeout) {
-        embedded::Application& running = usable();
+        const embedded::Application& running = usable();
         const Released released;
         return state_name(running.wait_until_ended(duration(timeout)));
     }
 
-    // Ctrl-C ends the wait as the timeout would.
     bool stop(double timeout) {
-        embedded::Application& running = usable();
-        auto stopped = std::async(std::launch::async, &embedded::Application::stop, &running,
-                                  duration(timeout));
-        try {
-            return wait_for(stopped);
-        } catch (const py::error_already_set&) {
-            const Released released;
-            running.stop(Duration());
-            stopped.wait();
-            throw;
-        }
+        application_.check_process();
+        return application_.stop(duration(timeout));
     }
 
     void set_paused(std::size_t topic, bool is_paused) {
@@ -103,7 +77,8 @@ public:
     py::object read(std::size_t store, std::int32_t partition, std::string key,
                     std::optional<std::size_t> limit, double timeout) {
         if (!plan().stores.at(store).is_queryable) throw py::index_error("the store is no table");
-        auto future = usable().ask({store, partition, std::move(key), limit});
+        if (application_.is_stopped()) return py::str("moving");
+        auto future = application_.live().ask({store, partition, std::move(key), limit});
         if (!wait_until_ready(future, timeout)) return py::str("busy");
         const application::Answer answer = future.get();
         using Kind = application::Answer::Kind;
@@ -119,17 +94,20 @@ public:
     std::shared_ptr<client::Outages> outages() const { return outages_; }
 
 private:
-    embedded::Application& usable() {
-        if (fork_count_ != fork_count()) {
-            raise_unusable("this instance belongs to the parent process of a fork");
-        }
+    ApplicationObject(const streams::Layout& layout, application::Settings settings)
+        : outages_(settings.brokers.outages), application_({"instance", Duration::seconds(5)}, [&] {
+              return embedded::Application::start(layout, std::move(settings));
+          }) {}
+
+    // Reports and states can still be read after a stop.
+    const embedded::Application& usable() const {
+        application_.check_process();
         return *application_;
     }
     const streams::Plan& plan() { return *usable().layout().plan; }
 
-    const unsigned fork_count_ = fork_count();
-    std::unique_ptr<embedded::Application> application_;
-    std::shared_ptr<client::Outages> outages_;
+    const std::shared_ptr<client::Outages> outages_;
+    Owned<embedded::Application> application_;
 };
 
 }  // namespace

@@ -4,7 +4,7 @@
 #include <tuple>
 
 #include "base/varint.h"
-#include "bindings/module.h"
+#include "bindings/bind.h"
 #include "bindings/released.h"
 #include "bindings/streams/frame_object.h"
 #include "bindings/streams/python_functions.h"

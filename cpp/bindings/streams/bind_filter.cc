@@ -3,9 +3,10 @@
 #include <array>
 #include <utility>
 
-#include "bindings/module.h"
+#include "bindings/bind.h"
 #include "bindings/record_object.h"
 #include "bindings/record_sieve.h"
+#include "bindings/released.h"
 #include "bindings/streams/column_types.h"
 #include "bindings/streams/descriptions.h"
 #include "bindings/streams/expression_object.h"

@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "bindings/module.h"
+#include "bindings/bind.h"
 #include "bindings/record_object.h"
 #include "columns/arena.h"
 

@@ -11,11 +11,11 @@
 #include <string>
 #include <vector>
 
-#include "bindings/module.h"
+#include "bindings/bind.h"
 #include "bindings/record_sieve.h"
+#include "bindings/released.h"
 #include "bindings/streams/descriptions.h"
 #include "bindings/streams/key_value.h"
-#include "bindings/streams/locked.h"
 #include "columns/arena.h"
 #include "streams/change_records.h"
 #include "streams/slot_table.h"

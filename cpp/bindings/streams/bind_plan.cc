@@ -3,7 +3,7 @@
 
 #include <array>
 
-#include "bindings/module.h"
+#include "bindings/bind.h"
 #include "bindings/streams/column_types.h"
 #include "bindings/streams/locked.h"
 #include "bindings/streams/step_object.h"
@@ -27,7 +27,7 @@ std::shared_ptr<Plan> plan_object(const std::shared_ptr<const Plan>& plan) {
 
 // Returns the getter of an index, which gives None for `streams::none`.
 template <class T>
-auto index_or_none(std::size_t T::*index) {
+auto index_or_none(std::size_t T::* index) {
     return [index](const T& owner) {
         return owner.*index == streams::none ? std::nullopt : std::optional(owner.*index);
     };
@@ -35,7 +35,7 @@ auto index_or_none(std::size_t T::*index) {
 
 // Returns the getter of a field that only the failure of a source record has.
 template <class T>
-auto of_source_record(T Failure::*field) {
+auto of_source_record(T Failure::* field) {
     return [field](const Failure& failure) {
         return failure.topic.empty() ? std::nullopt : std::optional(failure.*field);
     };

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "bindings/module.h"
+#include "bindings/bind.h"
 #include "bindings/streams/column_types.h"
 #include "columns/time_zone.h"
 

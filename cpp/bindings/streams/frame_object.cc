@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "bindings/module.h"
+#include "bindings/bind.h"
 #include "bindings/released.h"
 #include "bindings/streams/column_types.h"
 #include "bindings/streams/frame_from_arrow.h"

@@ -53,14 +53,4 @@ std::shared_ptr<const py::object> shared_object(py::object object) {
             }};
 }
 
-py::object call_python(py::handle function, std::span<PyObject* const> arguments,
-                       py::handle keywords) {
-    PyObject* result = unless_interpreter_ends([&] {
-        return PyObject_Vectorcall(function.ptr(), arguments.data(),
-                                   keywords ? 0 : arguments.size(), keywords.ptr());
-    });
-    if (result == nullptr) throw py::error_already_set();
-    return py::reinterpret_steal<py::object>(result);
-}
-
 }  // namespace pabal::bindings

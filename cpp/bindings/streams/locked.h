@@ -7,7 +7,6 @@
 #include <pybind11/pybind11.h>
 
 #include <memory>
-#include <span>
 
 namespace pabal::bindings {
 
@@ -24,10 +23,5 @@ private:
 
 // Returns a reference to `object` that may be copied and dropped without the interpreter lock.
 std::shared_ptr<const pybind11::object> shared_object(pybind11::object object);
-
-// Calls a function that may be written in Python, and throws its exception. If the interpreter ends
-// meanwhile, the thread blocks. `keywords` is a tuple with the names of all arguments, or null.
-pybind11::object call_python(pybind11::handle function, std::span<PyObject* const> arguments,
-                             pybind11::handle keywords = {});
 
 }  // namespace pabal::bindings

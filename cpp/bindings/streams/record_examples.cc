@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "bindings/record_list.h"
+#include "bindings/released.h"
 #include "bindings/streams/descriptions.h"
 #include "bindings/streams/key_value.h"
-#include "bindings/streams/locked.h"
 
 namespace py = pybind11;
 

@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
+#include "bindings/released.h"
 #include "bindings/streams/column_types.h"
 #include "bindings/streams/frame_object.h"
-#include "bindings/streams/locked.h"
 #include "bindings/streams/scalar_objects.h"
 #include "columns/append.h"
 

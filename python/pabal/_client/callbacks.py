@@ -68,6 +68,9 @@ class CallbackThread:
             # A duplicate, because the producer may close its descriptor at any time.
             descriptor = os.dup(core.descriptor)
             opened.callback(os.close, descriptor)
+            if core.stopped:  # The number may have belonged to another file already.
+                opened.close()
+                return
             selector = opened.enter_context(selectors.DefaultSelector())
             selector.register(descriptor, selectors.EVENT_READ)
             selector.register(rung, selectors.EVENT_READ, rung)

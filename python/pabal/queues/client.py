@@ -312,8 +312,8 @@ class QueueClient:
             self._log_warnings()  # Raises in the child of a fork, before any lock is taken.
             self.jobs.close(limit)
         finally:
-            self._core.stop(max(BRIEF_END, time_until(deadline)))
-            self._security.close()
+            with closing(self._security):
+                self._core.stop(max(BRIEF_END, time_until(deadline)))
         self._log_warnings()
 
     def describe(self, name: str) -> str:

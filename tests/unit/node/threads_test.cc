@@ -48,7 +48,7 @@ TEST(Threads, records_survive_moves_stops_and_kills) {
         TopicClient reader(&client.ports(), run, address, &topic);
         if (topic == TopicId()) writer.create_topic(4);
         const auto moves = [&](const std::string& kind) {
-            return metric(broker->metrics(), "pabal_" + kind + "_moves_total");
+            return metric(broker->metrics().get(), "pabal_" + kind + "_moves_total");
         };
         for (int i = 0; !HasFailure() && moves("connection") < 4; ++i)
             exchange_records(&writer, &reader, {i / 10 % 4}, &ends);

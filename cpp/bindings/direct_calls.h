@@ -1,0 +1,34 @@
+// For functions that Python calls directly, because pybind11's dispatch would cost too much.
+#pragma once
+
+#include <pybind11/pybind11.h>
+
+#include <exception>
+#include <new>
+
+namespace pabal::bindings {
+
+// Casts a function with other parameters than PyCFunction for use in a PyMethodDef.
+template <class Function>
+PyCFunction erased(Function function) {
+    return reinterpret_cast<PyCFunction>(reinterpret_cast<void (*)()>(function));
+}
+
+// Runs the body of such a function, and turns its exceptions into Python's, as pybind11 would.
+template <class Body>
+PyObject* guarded(Body body) {
+    try {
+        return body();
+    } catch (pybind11::error_already_set& error) {
+        error.restore();
+    } catch (const pybind11::builtin_exception& error) {
+        error.set_error();
+    } catch (const std::bad_alloc&) {
+        PyErr_NoMemory();
+    } catch (const std::exception& error) {
+        PyErr_SetString(PyExc_RuntimeError, error.what());
+    }
+    return nullptr;
+}
+
+}  // namespace pabal::bindings

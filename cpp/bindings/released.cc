@@ -1,0 +1,43 @@
+#include "bindings/released.h"
+
+#include <atomic>
+
+namespace py = pybind11;
+
+namespace pabal::bindings {
+namespace {
+
+std::atomic<unsigned long> ending_thread{0};
+
+}  // namespace
+
+void begin_interpreter_end() {
+    ending_thread.store(PyThread_get_thread_ident());
+}
+
+bool is_interpreter_ending() {
+    return ending_thread.load() != 0;
+}
+
+bool is_left_behind() {
+    const unsigned long ending = ending_thread.load();
+    return ending != 0 && ending != PyThread_get_thread_ident();
+}
+
+py::object call_python(py::handle function, std::span<PyObject* const> arguments,
+                       py::handle keywords) {
+    PyObject* result = unless_interpreter_ends([&] {
+        return PyObject_Vectorcall(function.ptr(), arguments.data(),
+                                   keywords ? 0 : arguments.size(), keywords.ptr());
+    });
+    if (result == nullptr) throw py::error_already_set();
+    return py::reinterpret_steal<py::object>(result);
+}
+
+py::object imported(const char* module, const char* name) {
+    PyObject* found = unless_interpreter_ends([module] { return PyImport_ImportModule(module); });
+    if (found == nullptr) throw py::error_already_set();
+    return py::reinterpret_steal<py::object>(found).attr(name);
+}
+
+}  // namespace pabal::bindings
