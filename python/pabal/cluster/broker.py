@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import os
+import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Literal, Protocol
 
@@ -24,7 +25,10 @@ BrokerChange = Literal["started", "stopped", "killed", "paused", "resumed"]
 
 
 class BrokerRun(Protocol):
-    """One run of a broker, from its start to its end: a thread or a process."""
+    """One run of a broker, from its start to its end: a thread or a process.
+
+    Several threads may stop and kill it, and each of these calls returns when it has ended.
+    """
 
     @property
     def cluster_id(self) -> str: ...
@@ -86,7 +90,9 @@ class Broker(BrokerHandle):
         self._is_controller = is_controller
         # With an empty directory the broker joins the existing quorum as an observer.
         self._joins = False
-        self._run: BrokerRun | None = None
+        self._run: BrokerRun | None = None  # None as soon as its end begins.
+        self._latest_run: BrokerRun | None = None  # Another thread may still be stopping it.
+        self._changing = threading.RLock()  # Not held while a run waits for other brokers.
         self._processes: list[ServerProcess] = []  # The latest one, and those that have crashed.
         self._is_paused = False
         self._listeners = listeners or Listeners.on_free_ports(is_secured=is_secured)
@@ -147,7 +153,7 @@ class Broker(BrokerHandle):
     @property
     def is_running(self) -> bool:
         """Whether the broker is running, paused or not."""
-        return self._run is not None and self._run.running
+        return (run := self._run) is not None and run.running
 
     @property
     def is_paused(self) -> bool:
@@ -171,48 +177,61 @@ class Broker(BrokerHandle):
             If it cannot start. The message says why.
         TimeoutError
             If it does not serve clients in time.
+        RuntimeError
+            If another thread stops it or closes the cluster meanwhile.
         """
-        limit = seconds(timeout, "timeout")
-        if not self.is_running:
-            self._begin()
-            self._wait(limit)
+        start_brokers([self], seconds(timeout, "timeout"))
 
-    def _begin(self) -> None:
-        if isinstance(self._run, ServerProcess):
-            self._run.kill()  # It has ended by itself, and its files are still open.
-        self._is_paused = False
-        self._run = self._start_run(
-            {
-                "process.roles": "broker,controller" if self._is_controller else "broker",
-                "node.id": str(self._id),
-                "log.dirs": str(self._directory),
-                "listeners": self._listeners.text(is_controller=self._is_controller),
-                "controller.listener.names": "CONTROLLER",
-                **self._config,
-            },
-            self._joins,
-        )
-        if isinstance(self._run, ServerProcess):
-            self._processes = [*filter(_has_crashed, self._processes), self._run]
+    def _begin(self, timeout: float = 30.0) -> BrokerRun | None:
+        """Begin a run without waiting for it, unless the broker is running."""
+        with self._changing:
+            ending = None if self.is_running else self._latest_run
+        if ending is not None:
+            with suppress(TimeoutError):
+                ending.stop(timeout)  # Another thread's shutdown still needs the port and files.
+        with self._changing:
+            if self.is_running:
+                return None
+            if self._latest_run is not None:
+                self._latest_run.kill()
+            self._is_paused = False
+            run = self._run = self._latest_run = self._start_run(self._properties(), self._joins)
+            if isinstance(run, ServerProcess):
+                self._processes = [*filter(_has_crashed, self._processes), run]
+            return run
+
+    def _properties(self) -> dict[str, str]:
+        return {
+            "process.roles": "broker,controller" if self._is_controller else "broker",
+            "node.id": str(self._id),
+            "log.dirs": str(self._directory),
+            "listeners": self._listeners.text(is_controller=self._is_controller),
+            "controller.listener.names": "CONTROLLER",
+            **self._config,
+        }
 
     def _unasked_end(self) -> UnaskedEnd | None:
         return self._processes[-1].unasked_end if self._processes else None
 
-    def _wait(self, timeout: float) -> None:
-        """Return when the broker serves clients. If it fails to, it counts as not running."""
-        if self._run is None:
-            return
+    def _wait(self, run: BrokerRun, timeout: float) -> None:
+        """Return when the run serves clients. If it fails to, the broker counts as not running."""
         try:
-            self._run.wait(timeout)
-        except BaseException:
-            self._run = None
+            run.wait(timeout)
+        except BaseException as error:
+            with self._changing:
+                if self._run is run:
+                    self._run, self._is_paused = None, False
+                elif isinstance(error, Exception):
+                    message = f"broker {self._id} was stopped while it was starting"
+                    raise RuntimeError(message) from None
             raise
-        self._note("started")
+        if self._run is run:
+            self._note("started")
 
     def _live(self) -> BrokerRun:
-        if self._run is None:
+        if (run := self._run) is None:
             raise RuntimeError(f"broker {self._id} is not running: call restart() first")
-        return self._run
+        return run
 
     def stop(self, *, timeout: Duration = 30.0) -> None:
         """Shut the broker down cleanly. One that is not running is left alone.
@@ -234,15 +253,18 @@ class Broker(BrokerHandle):
             self._after_loss(self)
 
     def _stop(self, limit: float) -> None:
-        if self._is_paused:
-            self.resume()
-        run, self._run = self._run, None
+        with self._changing:
+            if self._is_paused:
+                self.resume()
+            run, latest, self._run = self._run, self._latest_run, None
         if run is not None:
             self._before_outage()
             try:
                 run.stop(limit)
             finally:
                 self._note("stopped")  # It served until other brokers led its partitions.
+        elif latest is not None:
+            latest.stop(limit)
 
     def kill(self) -> None:
         """End the broker at once, without a shutdown, as SIGKILL does.
@@ -253,13 +275,15 @@ class Broker(BrokerHandle):
             self._kill()
 
     def _kill(self) -> None:
-        self._is_paused = False
-        run, self._run = self._run, None
+        with self._changing:
+            run, latest, self._run, self._is_paused = self._run, self._latest_run, None, False
         if run is not None:
             self._before_outage()
             self._note("killed")
             run.kill()
             self._after_kill(self._id)
+        elif latest is not None:
+            latest.kill()
 
     def pause(self) -> None:
         """Suspend the broker, as SIGSTOP does. Its connections stay open.
@@ -271,7 +295,7 @@ class Broker(BrokerHandle):
         RuntimeError
             If the broker is not running.
         """
-        with self._reporting_loss():
+        with self._reporting_loss(), self._changing:
             self._before_outage()
             self._live().pause()
             self._is_paused = True
@@ -285,10 +309,11 @@ class Broker(BrokerHandle):
         RuntimeError
             If the broker is not running.
         """
-        self._live().resume()
-        if self._is_paused:
-            self._is_paused = False
-            self._note("resumed")
+        with self._changing:
+            self._live().resume()
+            if self._is_paused:
+                self._is_paused = False
+                self._note("resumed")
 
     def restart(self, *, timeout: Duration = 30.0) -> None:
         """Stop the broker if it is running, and start it on the same directory and port."""
@@ -360,10 +385,11 @@ class Broker(BrokerHandle):
         wanted = whole(lines, "lines")
         if wanted == 0:
             return []
-        if isinstance(self._run, _core.Broker):
-            return self._run.log_lines()[-wanted:]
-        if isinstance(self._run, ServerProcess) and self._run.running:
-            return self._run.log_tail(wanted * 200).splitlines()[-wanted:]
+        run = self._run
+        if isinstance(run, _core.Broker):
+            return run.log_lines()[-wanted:]
+        if isinstance(run, ServerProcess) and run.running:
+            return run.log_tail(wanted * 200).splitlines()[-wanted:]
         return end.lines[-wanted:] if (end := self._unasked_end()) else []
 
     def metrics(self) -> str:
@@ -372,15 +398,17 @@ class Broker(BrokerHandle):
         Raises
         ------
         RuntimeError
-            If the broker is not a thread of this process. For such brokers, set
-            ``pabal.metrics.listener`` and read the metrics over HTTP.
+            If the broker is paused, or is not a running thread of this process. For a broker in
+            another process, set ``pabal.metrics.listener`` and read the metrics over HTTP.
         """
-        if not isinstance(self._run, _core.Broker):
+        if not isinstance(run := self._run, _core.Broker):
             raise RuntimeError(  # noqa: TRY004 - a wrong state, not a wrong argument
                 f"broker {self._id} is not a running thread of this process: "
                 "set pabal.metrics.listener and read http://host:port/metrics"
             )
-        return self._run.metrics()
+        if self._is_paused:
+            raise RuntimeError(f"broker {self._id} is paused: call resume() first")
+        return run.metrics()
 
     def __repr__(self) -> str:
         return f"<pabal.Broker {self._id} {self.address} {self._state()}>"
@@ -423,11 +451,8 @@ def raise_crashes(brokers: Iterable[Broker]) -> None:
 
 def start_brokers(brokers: Iterable[Broker], timeout: float) -> None:
     """Start those that are not running, all at once, because each waits for a majority."""
-    started: list[Broker] = []
     deadline = monotonic() + timeout
-    for broker in brokers:
-        if not broker.is_running:
-            broker._begin()
-            started.append(broker)
-    for broker in started:
-        broker._wait(time_until(deadline))
+    runs = [(broker, broker._begin(time_until(deadline))) for broker in brokers]
+    for broker, run in runs:
+        if run is not None:
+            broker._wait(run, time_until(deadline))

@@ -196,8 +196,8 @@ class Cluster(BaseCluster):
     def close(self) -> None:
         """Stop all brokers, and remove the directory if it is temporary.
 
-        A second call does nothing. Neither does a call in a forked child, since the brokers belong
-        to the parent.
+        Any thread may call it. A second call only waits until the first has finished. A call in a
+        forked child does nothing, since the brokers belong to the parent.
 
         Raises
         ------

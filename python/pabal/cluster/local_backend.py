@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import threading
 import warnings
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
@@ -99,6 +100,9 @@ class LocalBackend(Backend):
         super().__init__(owner)
         self.created_topics: set[str] = set()  # By `Cluster.create_topic`, for the plugin.
         self._pid = os.getpid()
+        self.resizing = threading.RLock()  # Held while `brokers` and `roster` change.
+        self._closing = threading.RLock()
+        self._every_broker: list[Broker] = []  # With the removed ones, which users can start again.
         self.has_chosen_id = self.layout.first_id != 0
         self._isolation = isolation
         self._directory = ClusterDirectory(data_dir)
@@ -169,6 +173,7 @@ class LocalBackend(Backend):
             after_kill=self.fault_table.file.forget_connections,
             after_loss=self._report_loss,
         )
+        self._every_broker.append(broker)
         self.brokers = (*self.brokers, broker)
         self.network.place(broker)
         return broker
@@ -206,8 +211,8 @@ class LocalBackend(Backend):
     @property
     def cluster_id(self) -> str:
         for broker in self.brokers:
-            if broker._run is not None:
-                return broker._run.cluster_id
+            if (run := broker._run) is not None and run.cluster_id:
+                return run.cluster_id
         if self.stored_id is not None:
             return self.stored_id
         raise RuntimeError("the cluster id is unknown while no broker is running")
@@ -219,10 +224,10 @@ class LocalBackend(Backend):
     def admin(self) -> Client:
         """The cluster's own connection, which no fault hits."""
         self.check_open()
-        if self._admin_client is None:
+        if (client := self._admin_client) is None:  # Read once: another thread may forget it.
             addresses = (broker._internal_address for broker in self.network.best_connected())
-            self._admin_client = self._connect(",".join(addresses))
-        return self._admin_client
+            client = self._admin_client = self._connect(",".join(addresses))
+        return client
 
     def connect_to(self, broker_id: int) -> Client:
         """A new such connection, whose first request goes to this broker."""
@@ -382,27 +387,31 @@ class LocalBackend(Backend):
         """Stop the services and brokers, and release everything."""
         if is_interrupted and self._directory.is_temporary:
             self._abandon()  # A clean shutdown only delays Ctrl-C when the data are removed anyway.
-        if self.is_closed or self._pid != os.getpid():
+        if self._pid != os.getpid():
             return
-        self.end_faults()
+        if not self.is_closed:
+            self.end_faults()  # Without the lock, because the action of a fault may close too.
+        with self._closing:  # A second thread returns when the first has finished.
+            if self.is_closed:
+                return
+            self._shut_down()
+        self.end_faults()  # Those that other threads have set meanwhile.
+        raise_crashes(self.brokers)
+
+    def _shut_down(self) -> None:
         self.is_closed = True
         open_clusters.discard(self)
-        ending.unregister(self)
-        self.clock._release_producers()
-        self._close_admin()
         try:
+            self.clock._release_producers()
+            self._close_admin()
             self.close_services()
             for broker in self.brokers:
                 broker.stop()
         finally:
-            for broker in self.brokers:
-                broker._listeners.release()
+            self._kill_brokers()  # After Ctrl-C or an error, some are still running.
             if self.timeline is not None:
                 self.timeline._close()  # It reads the directory.
-            self.fault_file.close()
-            self.remove_client_files()
-            self._directory.remove()
-        raise_crashes(self.brokers)
+            self._remove_files()
 
     def _abandon(self) -> None:
         """Kill all brokers instead of stopping them."""
@@ -412,13 +421,20 @@ class LocalBackend(Backend):
         self.clock._release_producers()
         self.close_services()
         self._close_admin()
-        for broker in self.brokers:
+        self._kill_brokers()
+        self.end_faults()
+        self._remove_files()
+
+    def _kill_brokers(self) -> None:
+        for broker in self._every_broker:
             broker.kill()
             broker._listeners.release()
-        self.end_faults()
+
+    def _remove_files(self) -> None:
         self.fault_file.close()
         self.remove_client_files()
         self._directory.remove()
+        ending.unregister(self)  # Last, so that the exit waits for a daemon thread that closes.
 
 
 def _close_at_exit(backend: LocalBackend, error: BaseException | None) -> None:

@@ -163,7 +163,7 @@ class ServerProcess:
             If the server is not ready in time, or has ended. The message includes its output.
         """
         try:
-            ready = self._await_ready(self._ready_pipe.fileno(), timeout)
+            ready = self._await_ready(timeout)
         except BaseException:
             self.kill()
             raise
@@ -251,16 +251,19 @@ class ServerProcess:
         self._ready_pipe.close()
         self._log.close()
 
-    def _await_ready(self, reader: int, timeout: float) -> dict[str, str]:
+    def _await_ready(self, timeout: float) -> dict[str, str]:
         """The fields of the line that reports readiness: ``ready port=9092 cluster.id=…``."""
         deadline = monotonic() + timeout
         line = b""
         while not line.endswith(b"\n"):
-            if not is_readable_by(deadline, reader):
+            # In slices, because another thread that ends the server closes the pipe.
+            if not is_readable_by(min(deadline, monotonic() + 0.1), self._ready_pipe.fileno()):
+                if monotonic() < deadline:
+                    continue
                 raise TimeoutError(
                     f"pabal-server is not ready after {timeout:g} s; its output:\n{self.log_tail()}"
                 )
-            chunk = os.read(reader, 4096)
+            chunk = self._ready_pipe.read(4096)
             if not chunk:
                 code = self._process.wait()
                 raise PabalError(f"pabal-server exited with {code}; its output:\n{self.log_tail()}")

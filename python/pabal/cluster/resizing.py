@@ -27,16 +27,17 @@ _TIMEOUT = 30.0
 def add_broker(
     backend: LocalBackend, rack: str | None, timeout: float, *, is_controller: bool = False
 ) -> Broker:
-    backend.layout.check_size(len(backend.brokers) + 1)
-    backend.stored_id = backend.cluster_id  # A single broker chose the id itself.
-    if rack is None:
-        sizes = Counter(one.rack for one in backend.brokers if one.rack is not None)
-        rack = min(sizes, key=lambda name: sizes[name], default=None)
-    index = max([backend.brokers[-1].id, *backend.roster.removed]) + 1
-    added = backend.append_broker(index, rack, is_controller=is_controller)
-    backend.roster.added[index] = rack
-    backend.roster.save()
-    backend.quorum.configure(backend.brokers)
+    with backend.resizing:
+        backend.layout.check_size(len(backend.brokers) + 1)
+        backend.stored_id = backend.cluster_id  # A single broker chose the id itself.
+        if rack is None:
+            sizes = Counter(one.rack for one in backend.brokers if one.rack is not None)
+            rack = min(sizes, key=lambda name: sizes[name], default=None)
+        index = max([backend.brokers[-1].id, *backend.roster.removed]) + 1
+        added = backend.append_broker(index, rack, is_controller=is_controller)
+        backend.roster.added[index] = rack
+        backend.roster.save()
+        backend.quorum.configure(backend.brokers)
     added.start(timeout=timeout)
     backend.forget_admin()  # The next one knows the new broker's address, too.
     return added
@@ -142,10 +143,12 @@ def discard(backend: LocalBackend, brokers: Sequence[Broker]) -> None:
     for broker in brokers:
         broker.stop()
         broker._listeners.release()
-        backend.roster.added.pop(broker.id, None)
-    backend.roster.save()
-    backend.brokers = tuple(one for one in backend.brokers if one not in brokers)
-    backend.quorum.configure(backend.brokers)
+    with backend.resizing:
+        for broker in brokers:
+            backend.roster.added.pop(broker.id, None)
+        backend.roster.save()
+        backend.brokers = tuple(one for one in backend.brokers if one not in brokers)
+        backend.quorum.configure(backend.brokers)
     backend.forget_admin()
     for broker in brokers:
         shutil.rmtree(broker.directory)

@@ -120,7 +120,7 @@ class Running(Connected):
         self._plan = plan
         self._pid = os.getpid()
         self._paused: set[str] = set()
-        self._stopping = threading.Lock()
+        self._stopping = threading.RLock()  # A signal handler may stop it during a stop.
         self._is_stopped = False
         with contextlib.ExitStack() as stack:
             stack.enter_context(clients)
