@@ -1,0 +1,198 @@
+"""No order of calls crashes or hangs the process, and Ctrl-C ends each wait."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import re
+import signal
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import psutil
+import pytest
+
+import pabal
+from support.seed import SEED
+
+HERE = Path(__file__).parent
+HOUR = 3600
+ISOLATIONS = ["thread", "process"]
+
+
+def output_of(*arguments) -> str:
+    done = subprocess.run(
+        [sys.executable, *map(str, arguments)], capture_output=True, text=True, check=False
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+@pytest.fixture
+def pool():
+    with ThreadPoolExecutor(4) as threads:
+        yield threads
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", [SEED * 100, SEED * 100 + 51])
+def test_random_calls_from_several_threads(seed):
+    output = output_of(HERE / "random_calls.py", "--seed", seed, "--minutes", 0.12)
+    assert re.search(r"of which [1-9]\d* returned", output), output
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("roles", "waits"),
+    [
+        (["broker", "clock", "admin"], ["admin.list_topics"]),
+        (["producer", "member", "queue"], ["producer.send", "member.commit", "queue.close"]),
+        pytest.param(
+            ["cluster", "connected", "topic", "group"],
+            ["cluster.topics", "topic.read"],
+            marks=pytest.mark.exhaustive,
+        ),
+        pytest.param(
+            ["transactions", "consumer", "program", "running"],
+            ["transactions.begin_transaction", "program.start", "running.wait"],
+            marks=pytest.mark.exhaustive,
+        ),
+    ],
+    ids=lambda names: names[0],
+)
+def test_ctrl_c_ends_each_wait_for_paused_brokers(roles, waits):
+    assert set(output_of(HERE / "interrupted_calls.py", *roles).split()) >= set(waits)
+
+
+@pytest.mark.parametrize("isolation", ISOLATIONS)
+@pytest.mark.parametrize("ending", ["close", "stop", "kill"])
+def test_a_start_raises_if_another_thread_ends_the_broker(pool, isolation, ending):
+    with pabal.Cluster(brokers=2, isolation=isolation) as cluster:
+        for broker in cluster.brokers:
+            broker.kill()
+        starting = pool.submit(broker.start, timeout=HOUR)  # It waits for a majority.
+        cluster.wait_until(lambda: broker.is_running)
+        getattr(cluster if ending == "close" else broker, ending)()
+        with pytest.raises(RuntimeError, match="broker 1 was stopped while it was starting"):
+            starting.result()
+        assert not broker.is_running
+
+
+@pytest.mark.parametrize("isolation", ISOLATIONS)
+def test_a_broker_serves_after_several_threads_have_restarted_it(pool, isolation):
+    with pabal.Cluster(isolation=isolation) as cluster:
+        orders = cluster.create_topic("orders")
+        orders.write(["tea"])
+        broker = cluster.broker(0)
+        for restart in [pool.submit(broker.restart) for _ in range(8)]:
+            error = restart.exception()
+            assert error is None or "was stopped while it was starting" in str(error)
+        assert broker.is_running
+        assert orders.read().values == ["tea"]
+
+
+def test_each_thread_that_closes_a_cluster_waits_for_its_end(pool, tmp_path):
+    cluster = pabal.Cluster(brokers=3, data_dir=tmp_path)
+    pool.submit(cluster.close)
+    with pabal.Cluster() as other:
+        other.wait_until(lambda: cluster.is_closed)
+    cluster.close()
+    assert not any(broker.is_running for broker in cluster.brokers)
+    pabal.Cluster(brokers=3, data_dir=tmp_path).close()
+
+
+def test_an_interrupted_close_leaves_no_broker_running(monkeypatch):
+    cluster = pabal.Cluster(brokers=3)
+    monkeypatch.setattr(cluster.broker(0), "stop", lambda: signal.default_int_handler(0, None))
+    with pytest.raises(KeyboardInterrupt):
+        cluster.close()
+    assert not any(broker.is_running for broker in cluster.brokers)
+
+
+def test_a_paused_broker_refuses_to_report_metrics():
+    with pabal.Cluster() as cluster:
+        broker = cluster.broker(0)
+        broker.pause()
+        with pytest.raises(RuntimeError, match="broker 0 is paused"):
+            broker.metrics()
+        broker.resume()
+        assert "pabal_topics" in broker.metrics()
+
+
+def test_a_pause_ends_an_advance_of_the_clock(pool):
+    with pabal.Cluster() as cluster:
+        before = cluster.clock.timestamp()
+        advancing = pool.submit(cluster.clock.advance, days=36_000)
+        cluster.wait_until(lambda: cluster.clock.timestamp() > before + HOUR * 1000)
+        cluster.broker(0).pause()
+        with pytest.raises(RuntimeError, match="is paused"):
+            advancing.result()
+
+
+def client_threads() -> set[str]:
+    names = {}
+    for path in Path("/proc/self/task").glob("*/comm"):
+        with contextlib.suppress(OSError):  # The thread has ended.
+            names[path.parent.name] = path.read_text().strip()
+    kinds = ("pabal-admin", "pabal-producer", "pabal-consumer")
+    return {thread for thread, name in names.items() if name in kinds}
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="the names of threads are read from /proc")
+def test_closing_releases_threads_and_descriptors_under_waiting_calls(pool):
+    with pabal.Cluster(isolation="process") as cluster:
+        cluster.create_topic("orders")
+        cluster.broker(0).pause()
+        threads, descriptor_count = client_threads(), psutil.Process().num_fds()
+        admin = cluster.admin(request_timeout_ms=HOUR * 1000)
+        producer, consumer = cluster.producer(max_block_ms=HOUR * 1000), cluster.consumer()
+        calls = [
+            pool.submit(admin.list_topics, timeout=HOUR),
+            pool.submit(producer.send, "orders", b"tea"),
+            pool.submit(consumer.end_offsets, ("orders", 0)),
+        ]
+        cluster.wait_until(lambda: all(call.running() for call in calls))
+        for client in (admin, producer, consumer):
+            client.close()
+        for call in calls:
+            assert isinstance(call.exception(), RuntimeError | pabal.errors.KafkaError)
+        cluster.wait_until(lambda: client_threads() <= threads)
+        assert psutil.Process().num_fds() <= descriptor_count
+
+
+def test_closing_a_consumer_drops_the_records_that_it_has_fetched_ahead(cluster):
+    cluster.create_topic("ahead", partitions=1).write(["tea"] * 100)
+    with cluster.consumer("ahead", since="earliest") as consumer:
+        assert consumer.poll(timeout=60, limit=1)
+        assert consumer.metrics()["buffered_bytes"] > 0
+    assert consumer.metrics()["buffered_bytes"] == 0
+
+
+BUSY_DAEMONS = """
+import threading, time, pabal
+
+def deserialize(data):
+    begun.set()
+    while True:
+        time.sleep(0.001)
+
+def start_clusters():
+    while True:
+        pabal.Cluster().close()
+
+begun = threading.Event()
+cluster = pabal.Cluster()
+cluster.create_topic("orders").write(["tea"])
+consumer = cluster.consumer("orders", since="earliest", value_deserializer=deserialize)
+for work in (start_clusters, start_clusters, lambda: consumer.poll(timeout=3600)):
+    threading.Thread(target=work, daemon=True).start()
+begun.wait()
+"""
+
+
+@pytest.mark.slow
+def test_the_interpreter_exits_while_daemons_deserialize_and_start_clusters(monkeypatch):
+    monkeypatch.setitem(os.environ, "PYTHONMALLOC", "debug")  # It notices a free without the lock.
+    output_of("-c", BUSY_DAEMONS)
