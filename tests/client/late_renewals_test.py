@@ -9,7 +9,7 @@ import pytest
 
 import pabal
 from pabal._base.local_clusters import clock_advances
-from pabal.consumer import OffsetAndMetadata
+from pabal.consumer import OffsetAndMetadata, poller_of
 from support.clients_world import PATIENCE, eventually, fresh, read
 from support.port_forward import PortForward
 
@@ -164,3 +164,21 @@ def test_a_member_changes_its_id_where_renewals_are_plain_commits(servers, clust
             shop.commit(consumer, way)
             relay.deliver()
             assert shop.stored().offset == 7
+
+
+@pytest.mark.parametrize("kind", [*MEMBERS, "assign"])
+def test_every_broker_accepts_the_renewals(servers, kind, caplog):
+    commits = []
+    with (
+        pabal.Cluster.connect(servers) as connected,
+        Relay(servers) as relay,
+        Shop(connected, relay).reader(kind) as consumer,
+    ):
+        relay.should_keep = commits.append
+        for _ in range(3):  # So many failures cause a warning.
+            clock_advances.add(125)
+            assert consumer.poll() == []
+            with poller_of(consumer).renewals.suspended(PATIENCE):
+                pass
+    assert len(commits) in (3, 4)  # Kafka refuses only the first marked renewal of a member.
+    assert "renew" not in caplog.text
