@@ -25,11 +25,13 @@ class Server:
         self.address = f"127.0.0.1:{ports[0]}"
         self._metrics_port = ports[2]
         self.program = None  # By default, the installed one.
+        self.cluster_id = CLUSTER_ID
         self.process = None
 
     def begin(self):
         """Start the process without waiting for it."""
-        self.process = ServerProcess(self.properties, CLUSTER_ID, (), launcher_of(self.program))
+        launcher = launcher_of(self.program)
+        self.process = ServerProcess(self.properties, self.cluster_id, (), launcher)
 
     def stop(self):
         self.process.stop(PATIENCE)
