@@ -76,7 +76,7 @@ def test_a_follower_falls_behind_and_catches_up():
         assert logs(picture)[state.leader] == ["ann", "bob", "cy"]
         assert logs(picture)[slow] == ["ann"]
         assert (picture.lanes[0].high_watermark, picture.counts) == (1, (1,))
-        for text in ("log end 3, 2 uncommitted", "log end 1, 2 behind"):
+        for text in ("log end 3", "2 uncommitted", "log end 1", "2 behind"):
             assert text in texts(picture) and text in str(picture)
         cluster.wait_until(lambda: topic.plot(replicas=True).lanes[0].high_watermark == 3)
 

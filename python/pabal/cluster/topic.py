@@ -846,8 +846,8 @@ class Topic(TopicHandle):
         >>> print(orders.plot(replicas=True))
         orders: 1 record in 2 partitions, skew 2.00
         BROKER  PARTITION  REPLICA  LOG        HIGH WATERMARK  OFFSET:KEY
-        0       0          leader   log end 0  0
-        0       1          leader   log end 1  1               0:ann
+        0       0          leader   log end 1  1               0:ann
+        0       1          leader   log end 0  0
         """
         from pabal.partitioning.topic_picture import picture_of
 

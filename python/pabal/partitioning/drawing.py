@@ -155,7 +155,7 @@ class Logs:
                 yield from self._cell(lane, offset, is_committed=is_committed)
         if high_watermark is not None:
             x = self._x(lane, high_watermark) - _GAP / 2
-            yield f'<path d="M{x:.1f} 37h6l-4.5 -7v-33h-3v33l-4.5 7z" fill="{_WATERMARK_COLOR}"/>'
+            yield f'<path d="M{x:.1f} 32h6l-4.5 -6v-29h-3v29l-4.5 6z" fill="{_WATERMARK_COLOR}"/>'
         if lane.position is not None and (replica is None or replica.is_leader):
             x = self._x(lane, lane.position) - _GAP / 2
             yield f'<path d="M{x:.1f} -8h5l-4 6v31h-2v-31l-4 -6z"/>'

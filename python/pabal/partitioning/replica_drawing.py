@@ -39,7 +39,9 @@ def draw_replicas(sheet: Sheet, lanes: Sequence[Lane], notes: Sequence[str]) -> 
         sheet.add(_BROKER_GAP)
     legend = []
     if any(lane.high_watermark is not None for lane in lanes):
-        legend.append("▲ marks the high watermark: consumers read only the records before it.")
+        legend.append(
+            "▲ marks the high watermark: consumers read only the committed records before it."
+        )
     if any(lane.position is not None for lane in lanes):
         legend.append("▼ marks the group's next offset.")
     if logs.has_gaps:
@@ -66,4 +68,5 @@ def _role(lane: Lane, replica: Replica) -> Iterator[str]:
     yield box(BAR_X - 8, -2, _ROLE_WIDTH, 18, color, 0.08 if color == INK else 0.3, rx=9)
     weight = 600 if replica.is_leader else 400
     yield label(BAR_X, 11, replica.role, 11, font_weight=weight)
-    yield caption(BAR_X, 29, lane.state_text(replica))
+    for index, text in enumerate(lane.state_text(replica).split(", ")):
+        yield caption(BAR_X, 28 + 12 * index, text)
