@@ -3,6 +3,9 @@
 Each cell runs twice in a row, and has to show the same text both times unless it has the tag
 ``varies``. A cell with the tag ``exercise`` gets the solution below it for its second run. Of the
 long notebooks, an ordinary run repeats only the exercises, and draws each figure only once.
+
+The text of the course is tied to its code. A rule is in bold, and the code after it asserts it.
+Each number and each formula in the text is also in the code or the output of its section.
 """
 
 from __future__ import annotations
@@ -22,14 +25,26 @@ FOLDER = Path(__file__).parents[2] / "notebooks"
 NOTEBOOKS = {path.stem: path for path in sorted(FOLDER.glob("*.ipynb"))}
 
 # Notebooks that print the same in every run and on every machine, apart from cells that vary.
-REPEATABLE = {"02-partitioning"}
+REPEATABLE = {
+    "01-first-cluster",
+    "02-partitioning",
+    "10-choosing-a-key",
+    "11-clients-that-disagree",
+}
+# The first lessons, and the notebooks that go deeper into them.
+BASICS = [name for name in NOTEBOOKS if name < "06"]
+COURSE = [name for name in NOTEBOOKS if not "06" <= name < "10"]
 # Notebooks that spend most of their time on drawing or waiting.
 LONG = {
     "02-partitioning",
-    "03-consumer-groups",
     "04-replication-and-failover",
     "05-retention-and-compaction-in-fast-forward",
+    "05b-running-a-cluster",
     "06-streams",
+    "10-choosing-a-key",
+    "11-clients-that-disagree",
+    "12-rebalances-and-lag",
+    "13-crashes-and-bad-disks",
 }
 # By default, Matplotlib also draws a figure to crop it, and to update a window.
 DRAW_ONCE = """
@@ -42,6 +57,10 @@ matplotlib.pyplot.uninstall_repl_displayhook()
 # Runs in a process of its own, because nbclient leaves sockets open.
 EXECUTE = FOLDER / "execute.py"
 AGAIN = "-again"  # Ends the id of a cell's second copy.
+NUMBER = re.compile(r"(?<![\w.])\d+(?:\.\d+)?")
+THOUSANDS = re.compile(r"(?<=\d)[,_](?=\d{3})")
+RULE = re.compile(r"(?:^|\s)\*\*(?!Exercise)\S")
+NO_FIGURE = re.compile(r"`.*?`|\]\(.*?\)|\b[A-Z]+-\d+|Exercise \d")
 
 
 def test_there_are_notebooks() -> None:
@@ -75,6 +94,71 @@ def test_a_long_notebook_runs(name: str, tmp_path: Path) -> None:
     check_run(name, tmp_path, quickly=True)
 
 
+@pytest.mark.parametrize("name", COURSE)
+def test_a_notebook_of_the_course_is_short(name: str) -> None:
+    cells = nbformat.read(NOTEBOOKS[name], as_version=4).cells
+    assert len(cells) <= 28
+    for cell in cells if name in BASICS else ():
+        if cell.cell_type == "code":
+            assert len([line for line in cell.source.splitlines() if line]) <= 11, cell.source
+
+
+@pytest.mark.parametrize("name", COURSE)
+def test_each_rule_is_asserted_by_the_next_code(name: str) -> None:
+    for section in sections(nbformat.read(NOTEBOOKS[name], as_version=4))[1:]:
+        for index, cell in enumerate(section):
+            if cell.cell_type == "markdown" and RULE.search(cell.source):
+                code = [one.source for one in section[index:] if one.cell_type == "code"]
+                # The first cells may only prepare the experiment.
+                assert re.search(r"^ *assert ", "\n".join(code[:3]), re.MULTILINE), cell.source
+
+
+@pytest.mark.parametrize("name", COURSE)
+def test_the_stored_output_supports_the_text(name: str) -> None:
+    assert unsupported_figures(nbformat.read(NOTEBOOKS[name], as_version=4)) == []
+
+
+@pytest.mark.parametrize(("right", "wrong"), [("& 0x7FFFFFFF)", "% 2**31)"), ("8 rec", "9 rec")])
+def test_a_wrong_figure_in_the_text_is_noticed(right: str, wrong: str) -> None:
+    notebook = nbformat.read(NOTEBOOKS["02-partitioning"], as_version=4)
+    for cell in notebook.cells:
+        if cell.cell_type == "markdown":
+            cell.source = cell.source.replace(right, wrong)
+    assert unsupported_figures(notebook)
+
+
+def test_the_guide_lists_every_notebook() -> None:
+    guide = (FOLDER.parent / "docs" / "guides" / "notebooks.md").read_text(encoding="utf-8")
+    assert set(re.findall(r"notebooks/([\w-]+)\.ipynb", guide)) == set(NOTEBOOKS)
+
+
+def sections(notebook: Any) -> list[list[Any]]:
+    """The cells from one heading to the next. The first section is the introduction."""
+    found: list[list[Any]] = [[]]
+    for cell in notebook.cells:
+        if cell.cell_type == "markdown" and re.search(r"^## ", cell.source, re.MULTILINE):
+            found.append([])
+        found[-1].append(cell)
+    return found
+
+
+def unsupported_figures(notebook: Any) -> list[str]:
+    """The numbers and formulas in the text that neither the code nor the output has."""
+    missing = []
+    for section in sections(notebook):
+        code = [cell for cell in section if cell.cell_type == "code"]
+        evidence = "\n".join(f"{cell.source}\n{shown(cell)}" for cell in code)
+        numbers = set(NUMBER.findall(THOUSANDS.sub("", evidence)))
+        for cell in section:
+            # The second run of an exercise checks its solution.
+            if cell.cell_type == "markdown" and not cell.source.startswith("<details>"):
+                formulas = re.findall(r"`([^`]* [&%] [^`]*)`", cell.source)
+                missing += [formula for formula in formulas if formula not in evidence]
+                words = THOUSANDS.sub("", NO_FIGURE.sub("", cell.source))
+                missing += [number for number in NUMBER.findall(words) if number not in numbers]
+    return missing
+
+
 def check_run(name: str, folder: Path, *, quickly: bool) -> None:
     notebook = nbformat.read(NOTEBOOKS[name], as_version=4)
     before, figures = steady_texts(notebook), figure_count(notebook)
@@ -104,6 +188,8 @@ def check_run(name: str, folder: Path, *, quickly: bool) -> None:
             assert shown(second) == shown(first), first.source
     after.cells = [cell for cell in after.cells if not cell.id.endswith(AGAIN)]
     assert figure_count(after) == figures
+    if name in COURSE:
+        assert unsupported_figures(after) == []
     if name in REPEATABLE:
         assert steady_texts(after) == before
 
