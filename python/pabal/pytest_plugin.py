@@ -31,10 +31,10 @@ The latter names environment variables that get its address before the applicati
 clusters Kafka's answers and defaults.
 
 Before each test, ``pabal_cluster`` gets its brokers, network, clock and settings back as the
-fixtures of wider scope left them, and the open transactions of tests' producers are aborted. With
-``fresh=True`` or ``--pabal-fresh``, the topics, records and groups of earlier tests are removed as
-well. A cluster that cannot be restored is replaced with a warning, and its fixtures are set up
-again.
+fixtures of wider scope left them, and the open transactions of tests' producers are aborted. A
+group whose topics were all deleted is removed. With ``fresh=True`` or ``--pabal-fresh``, all
+topics, records and groups of earlier tests are removed. A cluster that cannot be restored is
+replaced with a warning, and its fixtures are set up again.
 
 ``@pytest.mark.pabal_faults(rounds=…, fatal=…, spare=…, may_raise=…)`` runs a test again and
 again under faults, and prints the shortest list of them that fails it.
@@ -67,6 +67,7 @@ if TYPE_CHECKING:
     from pabal.connect.worker import Worker
     from pabal.fixtures.applications import Applications
     from pabal.fixtures.early_cluster import EarlyCluster
+    from pabal.fixtures.fault_search import FaultSearch
     from pabal.fixtures.sharing import SharedClusters
     from pabal.links import Link
     from pabal.registry import Registry
@@ -183,6 +184,7 @@ class LinkedClusters(NamedTuple):
 _clusters_of: WeakKeyDictionary[pytest.Item, list[Cluster]] = WeakKeyDictionary()
 _SHARING = "pabal-shared-clusters"  # The name of the plugin `SharedClusters`.
 _EARLY = "pabal-early-cluster"  # The name of the plugin `EarlyCluster`.
+_SEARCH = "pabal-fault-search"  # The name of the plugin `FaultSearch`.
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -249,14 +251,17 @@ def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(SharedClusters(config, early), _SHARING)
     config.pluginmanager.register(ForgottenAwaits(), "pabal-forgotten-awaits")
     search = FaultSearch(_shared(config).renew_fixtures)
-    config.pluginmanager.register(search, "pabal-fault-search")
+    config.pluginmanager.register(search, _SEARCH)
 
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(
-    item: pytest.Item,
+    item: pytest.Item, call: pytest.CallInfo[None]
 ) -> Generator[None, Result[pytest.TestReport], None]:
-    """Add the state of its clusters to the report of a failed test."""
+    """Add the state of its clusters to the report of a failed test, and the search's verdict.
+
+    This runs after pytest's hook for xfail, and before those of reporters such as Allure.
+    """
     from pabal.fixtures.fault_runs import applications_of
 
     outcome = yield
@@ -267,10 +272,12 @@ def pytest_runtest_makereport(
         if applications := applications_of(item):
             applications.add_to(report)
         if report.failed:
-            _hint_at_fixture(report.longrepr)
+            if call.excinfo and call.excinfo.errisinstance(pytest.FixtureLookupError):
+                _hint_at_fixture(report)
             _add_clusters(item, report)
     except (Exception, pytest.fail.Exception) as error:  # It would end the whole run.
         report.sections.append(("pabal", f"the report is incomplete: {error!r}"))
+    _search(item.config).add_to(report)
 
 
 def _add_clusters(item: pytest.Item, report: pytest.TestReport) -> None:
@@ -282,12 +289,11 @@ def _add_clusters(item: pytest.Item, report: pytest.TestReport) -> None:
         cancel_timer(item=item)
     from pabal.cluster.autopsy import autopsy
     from pabal.fixtures.failure_pages import save_pictures
-    from pabal.fixtures.fault_runs import is_unreported
 
     starts: dict[Cluster, Start | None] = {shared.cluster: shared.start} if shared else {}
     starts.update(dict.fromkeys(own))
     texts = [autopsy(cluster, since=start) for cluster, start in starts.items()]
-    pictures = [] if is_unreported(item) else save_pictures(item, starts)
+    pictures = [] if _search(item.config).is_in_round else save_pictures(item, starts)
     report.sections.append(("pabal", "\n\n".join(texts + pictures)))
 
 
@@ -296,26 +302,28 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, None]:
     """End a test whose application has failed."""
     from pabal.fixtures.fault_runs import applications_of
 
-    if "pabal_application_factory" in getattr(item, "fixturenames", ()):
-        # That fixture also looks after the applications of wider fixtures.
-        vars(item)["_request"].getfixturevalue("pabal_application")
     applications = applications_of(item)
     with nullcontext() if applications is None else applications.supervising():
         yield
 
 
-def _hint_at_fixture(error: Any) -> None:
+def _hint_at_fixture(report: pytest.TestReport) -> None:
     """Add the right name to pytest's error for a fixture that does not exist."""
-    name = getattr(error, "argname", None) or ""
-    if name.startswith("pabal") and name not in __all__:
+    missing = re.search(r"fixture '(pabal\w*)' not found", report.longreprtext)
+    if missing and missing[1] not in __all__:
         from pabal._base.guesses import hint
 
-        way = hint("fixtures", name, [known for known in __all__ if known.startswith("pabal_")])
-        error.errorstring = error.errorstring.replace("not found", f"not found{way}", 1)
+        known = [name for name in __all__ if name.startswith("pabal_")]
+        way = hint("fixtures", missing[1], known)
+        report.longrepr = report.longreprtext.replace(missing[0], f"{missing[0]}{way}", 1)
 
 
 def _shared(config: pytest.Config) -> SharedClusters:
     return cast("SharedClusters", config.pluginmanager.get_plugin(_SHARING))
+
+
+def _search(config: pytest.Config) -> FaultSearch:
+    return cast("FaultSearch", config.pluginmanager.get_plugin(_SEARCH))
 
 
 def _marked(request: pytest.FixtureRequest, marker: str) -> dict[str, Any]:
@@ -364,7 +372,9 @@ def pabal_cluster(request: pytest.FixtureRequest) -> Cluster:
     test; ``--pabal-fresh`` also removes the topics, records and groups of earlier tests.
     """
     _refuse_parameter(request)
-    return _shared(request.config).cluster()
+    shared = _shared(request.config)
+    shared.request = request
+    return shared.cluster()
 
 
 @pytest.fixture

@@ -18,7 +18,7 @@ BUGS = re.findall(
 )
 TRIES_ALL = bool(os.environ.get("PABAL_ALL_BUGS"))
 QUICK = ["commit_before_delivery"]
-UNCLEAR = "offsets_forgotten"  # The search can only warn of this one.
+UNCLEAR = "offsets_forgotten"  # The search finds it only if the marker names its group.
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
@@ -30,8 +30,7 @@ def check_pair(folder, selection, quick_rounds):
     outcomes = re.findall(r"(?m)^(PASSED|FAILED) \S+\b(\w+)\]", output)
     if UNCLEAR in selection:
         assert outcomes == [("PASSED", "wrong"), ("PASSED", "corrected")], output
-        assert re.findall(r"(\w+)\]\n.*Warning: pabal_faults", output) == ["wrong"], output
-        assert "pass disturb=['app'] to make this count" in output, output
+        assert "pass disturb=['app'])" in output, output
     else:
         assert outcomes == [("FAILED", "wrong"), ("PASSED", "corrected")], output
         assert "The test fails under" in output, output

@@ -4,8 +4,6 @@ import importlib
 import os
 import re
 import shutil
-import textwrap
-import threading
 from itertools import islice
 from pathlib import Path
 
@@ -15,7 +13,7 @@ from pabal.faults import scenarios
 from pabal.faults.scenarios import Mishap
 from pabal.faults.search import default_rounds, plans, search
 from pabal.faults.steps import step
-from pabal.fixtures import failure_pages, fault_verdict
+from pabal.fixtures import failure_pages, fault_leftovers, fault_verdict
 
 pytest_plugins = ["pytester"]
 
@@ -583,22 +581,13 @@ def gentle_and(*words):
 @pytest.mark.parametrize(
     "words", [("UnknownServer", "times=1"), ("before('OffsetCommit'", "expel")], ids=str
 )
-def test_a_failure_of_an_unclear_client_warns_until_the_advice_is_followed(run, words):
+def test_an_unclear_client_gets_harsh_faults_once_the_marker_names_it(run, words):
     only = gentle_and(*words)
     result = run(unclear(), only=only)
-    result.assert_outcomes(passed=1, warnings=1)
-    argument = re.search(r"pass (\S+) to make this count", result.stdout.str())[1]
-    run(unclear(argument), only=only).stdout.fnmatch_lines(["The test fails under 1 fault*"])
-    (line,) = pasted(result)
-    run(unclear("rounds=0", first=line)).assert_outcomes(failed=1)
-
-
-def test_what_may_be_the_input_is_lost_only_in_the_advised_rounds(run):
-    only = gentle_and("UnknownServer", "times=1")
-    result = run(unclear(group="'cooks'"), only=only)
     result.assert_outcomes(passed=1, warnings=0)
-    argument = re.search(r"role is unclear; (\S+) sets each", result.stdout.str())[1]
-    run(unclear(argument, group="'cooks'"), only=only).assert_outcomes(passed=1, warnings=1)
+    subject = "writing orders" if "UnknownServer" in words else "the group cooks"
+    argument = re.search(rf"{subject}.*role unclear.*, pass (.*)\)", result.stdout.str())[1]
+    run(unclear(argument), only=only).stdout.fnmatch_lines(["The test fails under 1 fault*"])
 
 
 def test_the_warning_ends_once_the_marker_names_the_application(run):
@@ -606,124 +595,190 @@ def test_the_warning_ends_once_the_marker_names_the_application(run):
     run(unclear("disturb=['orders']"), only=only).assert_outcomes(passed=1, warnings=0)
 
 
-def test_the_leftovers_of_an_unclear_client_fail_no_test(run, pytester):
-    pytester.makepyfile(test_z=PRELUDE + textwrap.dedent(unclear()))
-    others = """
-        @pytest.fixture(autouse=True)
-        def tidy(request):
-            request.session.addfinalizer(test_next)
+def test_nothing_runs_after_the_report(run, pytester):
+    pytester.makeconftest("""
+        def pytest_runtest_logreport(report):
+            with open("events", "a") as events:
+                print(report.when, file=events)
+    """)
+    first = "with open('events', 'a') as events: print('body', file=events)"
+    run(unclear(first=first), only=gentle_and("UnknownServer")).assert_outcomes(passed=1)
+    assert Path("events").read_text().split() == [
+        *["body"] * 3,
+        "setup",
+        "body",
+        "call",
+        "teardown",
+    ]
+
+
+STOPPING = """
+        import gc, threading, warnings
+        from concurrent.futures import ThreadPoolExecutor
+
+        stops, closers = [], []
+
+        class Unclosed:
+            def __init__(self):
+                self.cycle, self.is_closed = self, False
+            def __del__(self):
+                if not self.is_closed:
+                    warnings.warn("unclosed", ResourceWarning)
+
+        def listen(stop):
+            stop.wait()
+            assert stop not in stops, "the cluster is gone"
+
+        def start():
+            stops.append(stop := threading.Event())
+            (thread := threading.Thread(target=listen, args=[stop], name="listener")).start()
+            return thread
+
+        def end(thread):
+            stops.pop().set()
+            thread.join()
+
+        @pytest.mark.pabal_faults(rounds=3)
+        def test_it(pabal_cluster):
+            {before}
+            publish(pabal_cluster, "orders", idempotent=True)
+            {after}
 
         def test_next():
-            assert not leftovers
+            gc.collect()
+            left = [thread for thread in threading.enumerate() if thread.name == "listener"]
+            for close in closers:
+                close()
+            for stop in stops:
+                stop.set()
+            for thread in left:
+                thread.join()
+            assert all(thread.daemon for thread in left)
         """
-    source = unclear(otherwise="leftovers.append(1)") + others
-    result = run(source, "-Werror", only=gentle_and("UnknownServer", "times=1"))
-    result.assert_outcomes(passed=3)
-    assert result.ret == pytest.ExitCode.OK
-    result.stdout.fnmatch_lines(["test_z.py::test_it", "*make this count*", "*a teardown failed*"])
+
+CLOSING = "closers.pop()()"
+
+
+@pytest.fixture
+def run_stopping(run):
+    """Runs three rounds that end the test with an error, while warnings are errors."""
+    importlib.import_module("kafka")  # Its import warns.
+
+    def running(before, after="pass"):
+        source = STOPPING.format(before=before, after=after)
+        result = run(source, "-Werror", "-rP", only=having("UnknownServer", "times=1"))
+        result.assert_outcomes(passed=2)
+        assert result.ret == pytest.ExitCode.OK
+        return result.stdout
+
+    return running
+
+
+def test_the_garbage_of_a_round_fails_no_other_test(run_stopping):
+    output = run_stopping("client = Unclosed()", "client.is_closed = True")
+    output.fnmatch_lines(["*The program stopped in 3.*"])
+    output.no_fnmatch_line("*unreliable*")
+
+
+def test_a_thread_that_a_round_leaves_ends_the_search(run_stopping, monkeypatch):
+    monkeypatch.setattr(fault_leftovers, "_GRACE_SECONDS", 0)
+    run_stopping("thread = start()", "end(thread)").fnmatch_lines(
+        ["*The program stopped in 1.*", "*round 1 left the thread listener running, under *fail(*"]
+    )
 
 
 @pytest.mark.parametrize(
-    "header",
+    ("before", "after"),
     [
-        "@pytest.fixture(scope='session', autouse=True)\ndef database():",
-        "@pytest.fixture(autouse=True)\ndef table(request): request.getfixturevalue('database')\n"
-        "@pytest.fixture(scope='module')\ndef database():",
-        "def teardown_module():",
+        ("closers.append((pool := ThreadPoolExecutor()).shutdown); pool.submit(int)", CLOSING),
+        ("(timer := threading.Timer(0.2, int)).start()", "timer.cancel(); timer.join()"),
+        (
+            "import kafka; servers = pabal_cluster.bootstrap_servers; "
+            "closers.append(kafka.KafkaProducer(bootstrap_servers=servers).close)",
+            CLOSING,
+        ),
     ],
-    ids=["session", "requested", "xunit"],
+    ids=["idle pool", "ends by itself", "kafka-python"],
 )
-def test_no_wider_fixture_runs_again_for_an_unclear_client(run, header):
-    source = unclear() + header + "\n    with open('calls', 'a') as file: file.write('once')"
-    result = run(source, only=gentle_and("UnknownServer", "times=1"))
-    assert Path("calls").read_text() == "once"
-    result.assert_outcomes(passed=1, warnings=0)
-    result.stdout.fnmatch_lines(["  not tried: *role is unclear (they would set up * again)"])
-    result.stdout.no_fnmatch_line("*sets each*")
+def test_a_harmless_thread_does_not_end_the_search(run_stopping, before, after):
+    run_stopping(before, after).fnmatch_lines(["*The program stopped in 3.*"])
 
 
-def test_an_unclear_client_cannot_end_the_session(run):
-    source = unclear(otherwise="pytest.exit('no input')")
-    result = run(source, only=gentle_and("UnknownServer", "times=1"))
-    assert result.ret == pytest.ExitCode.OK
-    result.stdout.fnmatch_lines(["*could not run after the last test*no input*"])
-
-
-def test_the_time_limit_of_an_unclear_client_does_not_end_the_process(run):
-    source = "import signal" + unclear(otherwise="pytest.fail(f'alarm in {signal.alarm(0)} s')")
-    limit = ["-p", "pytest_timeout", "--timeout=9999", "--timeout-method=thread"]
-    result = run(source, *limit, only=gentle_and("UnknownServer", "times=1"))
-    result.stdout.fnmatch_lines(["*not judged*alarm in 9??? s*"])
-
-
-def test_what_a_later_test_leaves_cannot_hang_the_session(run):
-    others = """
-        import math, threading
-
-        def prepare(): pass
-
-        def hang():
-            with pytest.MonkeyPatch.context() as patch:
-                patch.setattr("pabal.fixtures.fault_runs.monotonic", lambda: math.inf)
-                threading.Event().wait()
-
-        def test_next():
-            global prepare
-            prepare = hang
-        """
-    result = run(unclear(first="prepare()") + others, only=gentle_and("UnknownServer", "times=1"))
-    result.assert_outcomes(passed=2, warnings=1)
-
-
-def test_a_thread_that_an_unclear_client_leaves_may_die_with_the_session(run):
-    others = """
+def test_a_thread_that_each_run_leaves_hides_no_bug(run):
+    source = """
         import threading
 
-        def die():
-            if leftovers:
-                thread = threading.Thread(target=lambda: 1 / 0)
-                thread.start()
-                thread.join()
+        @pytest.fixture(scope="module")
+        def stop():
+            yield (event := threading.Event())
+            event.set()
 
-        def test_next(pytestconfig):
-            pytestconfig.add_cleanup(die)
+        @pytest.mark.pabal_faults(rounds=2)
+        @pytest.mark.parametrize("idempotent", [True, False])
+        def test_it(pabal_cluster, stop, idempotent):
+            threading.Thread(target=stop.wait, name="metrics", daemon=True).start()
+            publish(pabal_cluster, "orders", idempotent)
         """
-    source = unclear(otherwise="leftovers.append(1)") + others
-    with pytest.warns(pytest.PytestUnhandledThreadExceptionWarning):
-        result = run(source, "-Werror", only=gentle_and("UnknownServer", "times=1"))
+    result = run(source, only=gentle_and("lose_response"))
+    result.assert_outcomes(passed=1, failed=1)
+    result.stdout.fnmatch_lines(["  each run leaves the thread metrics running"])
+
+
+def test_only_subtests_change_the_specification_of_a_hook(run):
+    run("""
+        @pytest.mark.pabal_faults(rounds=1)
+        def test_it(pabal_cluster, pytestconfig):
+            assert not pytestconfig.hook.pytest_runtest_logreport.spec.opts["firstresult"]
+            publish(pabal_cluster, "orders", idempotent=True)
+        """).assert_outcomes(passed=1)
+
+
+def test_a_stop_within_a_subtest_does_not_fail_its_test(run):
+    source = """
+        @pytest.mark.pabal_faults(rounds=1)
+        def test_it(pabal_cluster, subtests):
+            with subtests.test("orders"):
+                publish(pabal_cluster, "orders", idempotent=True)
+        """
+    result = run(source, only=having("UnknownServer"))
     assert result.ret == pytest.ExitCode.OK
+    result.assert_outcomes(passed=1)
 
 
-def test_a_pool_that_an_unclear_client_leaves_does_not_block_the_exit(run, pytester):
-    others = """
-        import threading
-        from concurrent.futures import ThreadPoolExecutor
-        from pabal.faults import scenarios
-
-        every = scenarios.mishaps_of
-        scenarios.mishaps_of = lambda *a, **b: [
-            mishap for mishap in every(*a, **b)
-            if mishap.rank == "gentle" or scenarios.is_for_good(mishap.steps[0])
-        ]
+@pytest.mark.parametrize(("swallows", "outcome"), [(False, "passed"), (True, "failed")])
+def test_a_sweep_that_cannot_be_judged_skips_to_its_last_write(run, swallows, outcome):
+    source = f"""
+        @pytest.mark.pabal_faults(rounds=4)
+        def test_it(pabal_cluster):
+            for number in range(8):
+                try:
+                    with pabal_cluster.producer() as producer:
+                        producer.send("orders", b"tea").result()
+                    continue
+                except pabal.errors.PabalError:
+                    pass
+                if number < 7 or not {swallows}:
+                    raise RuntimeError
+            assert pabal_cluster.topic("orders").count() == 8
         """
-    source = unclear(otherwise="not ThreadPoolExecutor().submit(threading.Event().wait)")
-    pytester.makepyfile(PRELUDE + textwrap.dedent(source + others))
-    result = pytester.runpytest_subprocess("-p", "pabal.pytest_plugin", timeout=60)
-    result.assert_outcomes(passed=1, warnings=1)
+    result = run(source, only=lambda mishap: mishap.sweeps and having("UnknownServer")(mishap))
+    result.assert_outcomes(**{outcome: 1})
+    left_out = "  cut short: 5 rounds left out, since two like them could not be judged"
+    result.stdout.fnmatch_lines(["*fault (round 3,*" if swallows else left_out])
 
 
-def test_a_thread_that_an_unclear_client_leaves_does_not_block_the_exit(run):
-    source = "import threading" + unclear(otherwise="pytest.fail(repr(threading.Thread()))")
-    result = run(source, only=gentle_and("UnknownServer", "times=1"))
-    result.stdout.fnmatch_lines(["*not judged*<Thread(* daemon)>*"])
-    assert not threading.Thread().daemon
-
-
-def test_no_unclear_client_is_blamed_for_what_a_later_test_leaves(run):
-    source = unclear() + "def test_next(): leftovers.append(1)"
-    result = run(source, only=gentle_and("UnknownServer", "times=1"))
-    result.assert_outcomes(passed=2, warnings=1)
-    result.stdout.fnmatch_lines(["*could not run after the last test*fails without faults*"])
+def test_the_summary_names_the_requests_that_never_failed(run):
+    source = """
+        @pytest.mark.pabal_faults(rounds=1)
+        def test_it(pabal_cluster, pabal_topic):
+            with pabal_cluster.consumer(pabal_topic) as consumer:
+                list(consumer.read())
+            publish(pabal_cluster, "orders", idempotent=True)
+        """
+    summary = run(source, only=having("lose_response('Produce'")).stdout.str()
+    names = re.search(r"never failed: (.*) \(", summary)[1].split(", ")
+    assert "ListOffsets" in names
+    assert "Produce" not in names
 
 
 @pytest.mark.parametrize("group", ["'cooks'", RANDOM_GROUP, "str(uuid.uuid4())"])
@@ -754,7 +809,7 @@ def test_the_advised_rounds_set_each_fault(run):
     (argument,) = re.findall(r"not tried: 2 of 3 faults; (\S+) sets each", summary)
     result = run(source.format(argument), only=only)
     result.assert_outcomes(passed=1)
-    result.stdout.no_fnmatch_line("*not covered*")
+    result.stdout.no_fnmatch_line("*not tried*")
 
 
 def test_a_search_whose_faults_come_too_late_says_so(run):

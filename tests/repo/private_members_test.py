@@ -7,11 +7,13 @@ either imports a part that does, or asks for it in a Protocol.
 from __future__ import annotations
 
 import ast
+import re
 from collections import defaultdict, namedtuple
 from collections.abc import Iterator
 from pathlib import Path
 
 PACKAGE = Path(__file__).parents[2] / "python" / "pabal"
+OF_PYTEST = PACKAGE / "fixtures" / "pytest_internals.py"
 PYTHONS_OWN = set(dir(namedtuple("Row", ())))
 
 
@@ -96,6 +98,8 @@ def crossings(sources: dict[Path, str]) -> list[str]:
 
 def test_no_private_name_crosses_a_border() -> None:
     paths = sorted(PACKAGE.rglob("*.py"))
+    paths.remove(OF_PYTEST)  # Its private names are pytest's, since it imports nothing of pabal.
+    assert not re.search("(from|import) pabal", OF_PYTEST.read_text())
     assert paths
     found = crossings({path.relative_to(PACKAGE): path.read_text() for path in paths})
     assert not found, "\n".join(found)
@@ -117,3 +121,35 @@ def test_the_check_finds_each_kind_of_crossing() -> None:
         "imports.py:1 uses _LIMIT",
         "declares.py:3 uses _cash",
     ]
+
+
+def foreign_names(source: str) -> list[str]:
+    """The private names of other objects and packages, also those that are spelled as texts."""
+    found = []
+    for node in ast.walk(ast.parse(source)):
+        match node:
+            case ast.Attribute(ast.Name("self" | "sys")):
+                pass
+            case ast.Attribute(attr=name) if is_private(name):
+                found.append(name)
+            case ast.Constant(str(name)) if re.fullmatch(r"([\w.]+\.)?_[a-z]\w*", name):
+                found.append(name)
+            case ast.ImportFrom(str(name)) | ast.Import([ast.alias(name), *_]):
+                found += [name] if name.startswith(("_pytest", "pluggy._")) else []
+    return found
+
+
+def test_the_private_names_of_pytest_stand_in_one_module() -> None:
+    paths = {PACKAGE / "pytest_plugin.py", *OF_PYTEST.parent.glob("*.py")} - {OF_PYTEST}
+    found = {path.name: foreign_names(path.read_text()) for path in paths}
+    allowed = {  # Members of the same class, and the name of a topic.
+        "applications.py": {"_children", "_resumes", "_restart_policy"},
+        "pytest_plugin.py": {"_schemas"},
+    }
+    assert not [name for file in found for name in found[file] if name not in allowed.get(file, ())]
+
+
+def test_the_check_finds_each_spelling_of_a_private_name() -> None:
+    spellings = ["item._a", "vars(item)['_a']", "vars(item).pop('_a')", "getattr(item, '_a')"]
+    spellings += ["patch.setattr('module._a', 1)", "from _pytest import runner", "import _pytest"]
+    assert [source for source in spellings if not foreign_names(source)] == []

@@ -41,6 +41,7 @@ class RequestKind(NamedTuple):
 _PARTITION = "topic partition"
 _COORDINATOR = "NotCoordinator CoordinatorNotAvailable CoordinatorLoadInProgress"
 _GROUP = f"{_COORDINATOR} GroupAuthorizationFailed InvalidGroupId"
+_EMPTY_GROUP = f"{_GROUP} GroupIdNotFound NonEmptyGroup"
 _MEMBER = f"{_GROUP} UnknownMemberId FencedInstanceId"
 _GENERATION = f"{_MEMBER} IllegalGeneration RebalanceInProgress"
 _HEARTBEAT = (
@@ -177,11 +178,7 @@ _KINDS = [
         f"{_TOPIC} UnknownTopicId UnstableOffsetCommit",
     ),
     RequestKind(
-        47,
-        "OffsetDelete",
-        f"group {_PARTITION}",
-        f"{_GROUP} GroupIdNotFound NonEmptyGroup",
-        f"{_TOPIC} GroupSubscribedToTopic",
+        47, "OffsetDelete", f"group {_PARTITION}", _EMPTY_GROUP, f"{_TOPIC} GroupSubscribedToTopic"
     ),
     RequestKind(16, "ListGroups", "", "CoordinatorNotAvailable CoordinatorLoadInProgress"),
     RequestKind(15, "DescribeGroups", "group", part_errors=f"{_GROUP} GroupIdNotFound"),
@@ -193,13 +190,7 @@ _KINDS = [
             (89, "StreamsGroupDescribe"),
         )
     ),
-    RequestKind(
-        42,
-        "DeleteGroups",
-        "group",
-        "",
-        f"{_GROUP} GroupIdNotFound NonEmptyGroup GroupDeletionFailed",
-    ),
+    RequestKind(42, "DeleteGroups", "group", part_errors=f"{_EMPTY_GROUP} GroupDeletionFailed"),
     # Share groups
     RequestKind(76, "ShareGroupHeartbeat", "group", _HEARTBEAT),
     RequestKind(78, "ShareFetch", "group", f"{_SHARE_SESSION} ShareSessionLimitReached"),
@@ -211,8 +202,8 @@ _KINDS = [
         f"{_LEADER} UnknownTopicId InvalidRecordState CoordinatorNotAvailable",
     ),
     RequestKind(90, "DescribeShareGroupOffsets", "group", part_errors=_GROUP),
-    RequestKind(91, "AlterShareGroupOffsets", "group", f"{_GROUP} GroupIdNotFound NonEmptyGroup"),
-    RequestKind(92, "DeleteShareGroupOffsets", "group", f"{_GROUP} GroupIdNotFound NonEmptyGroup"),
+    RequestKind(91, "AlterShareGroupOffsets", "group", _EMPTY_GROUP),
+    RequestKind(92, "DeleteShareGroupOffsets", "group", _EMPTY_GROUP),
     # Transactions
     RequestKind(
         22,

@@ -7,15 +7,11 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 
 from pabal._base.plurals import counted
-from pabal.faults.roles import JOINS
 from pabal.faults.scenarios import Mishap, is_for_good, is_gentle
 from pabal.faults.steps import Step
 from pabal.faults.traffic import Traffic, groups_reading, listed
 
 __all__ = ["Coverage"]
-
-# Clients send these by the clock or to set a connection up, so a round need not have any.
-_OCCASIONAL = (*JOINS, "Heartbeat", "Metadata", "ApiVersions", "GetTelemetrySubscriptions")
 
 _Plan = tuple[Step, ...]  # The steps of a round. The last is its fault, which the others prepare.
 
@@ -31,6 +27,7 @@ class Coverage:
     tried: set[_Plan] = field(default_factory=set)
     unreached: set[_Plan] = field(default_factory=set)  # The test ended before their faults.
     skipped: set[_Plan] = field(default_factory=set)  # Each would have cost a time-out.
+    abandoned: set[_Plan] = field(default_factory=set)  # Their sweeps could not be judged.
 
     def __str__(self) -> str:
         hit = [sent for sent in self.traffic if any(map(sent.is_hit_by, self.fired))]
@@ -41,34 +38,47 @@ class Coverage:
             text += f"; only by delays: {delayed}"
         return f"The search disturbed: {text}."
 
-    def untried(self, tentative: int, tentative_left: int) -> Iterator[str]:
+    def end_sweep(self, plan: Sequence[Step]) -> None:
+        """Leave out the other places of a plan's mishap, except the last, where programs differ."""
+        for mishap in self.mishaps:
+            plans = [tuple(mishap.at(place)) for place in range(mishap.places)]
+            if tuple(plan) in plans:
+                self.abandoned |= set(plans[:-1]) - self.tried - self.unreached - self.skipped
+
+    def untried(self) -> Iterator[str]:
         """Lines about the faults that have not fired. Each counts once for each of its requests."""
         mishaps = [mishap for mishap in self.mishaps if mishap.rank != "gentle"]
         plans = {tuple(mishap.at(place)) for mishap in mishaps for place in range(mishap.places)}
-        rounds = 1 + len(plans) + tentative  # The first is the gentle one.
-        if tentative_left:
-            faults = counted(tentative_left, "fault")
-            yield f"not tried: {faults} of clients whose role is unclear; rounds={rounds} sets each"
-        if left := plans - self.tried - self.unreached - self.skipped:
+        rounds = 1 + len(plans)  # The first is the gentle one.
+        if left := plans - self.tried - self.unreached - self.skipped - self.abandoned:
             yield f"not tried: {len(left)} of {len(plans)} faults; rounds={rounds} sets each"
             if kinds := _kinds(left) - _kinds(self.tried):
                 yield f"  never tried: {', '.join(sorted(kinds))}"
         if skipped := plans & self.skipped:
             yield f"cut short: {counted(len(skipped), 'failed write')} left out to save time-outs"
+        if self.abandoned:
+            left_out = counted(len(self.abandoned), "round")
+            yield f"cut short: {left_out} left out, since two like them could not be judged"
         if unreached := plans & self.unreached:
             yield (
                 f"cut short: in {counted(len(unreached), 'round')} the test ended before the "
                 f"fault, as it may on a busy machine ({', '.join(sorted(_kinds(unreached)))})"
             )
+        errors = (fault for fault in self.fired if fault.method in ("fail", "lose_response"))
+        failed = {"ApiVersions", *(fault.arguments[0] for fault in errors)}
+        sent = {sent.request for sent in self.traffic if sent.role not in ("test", "spared")}
+        if spared := sorted(sent - failed):
+            yield f"never failed: {', '.join(spared)} (no round injected an error into them)"
 
     def gaps(self) -> Iterator[str]:
         """A line for each reason why requests got fewer faults than an application's should."""
         by_reason: dict[str, list[Traffic]] = defaultdict(list)
         missed: dict[str, list[str]] = defaultdict(list)  # The requests of each sender.
+        aims = {mishap.aim for mishap in self.mishaps}
         for sent in self.traffic:
             if reason := self._reason(sent):
                 by_reason[reason].append(sent)
-            elif self._is_missed(sent):
+            elif sent in aims and not self._is_disturbed(sent):
                 client = f" by {sent.client_id}" if sent.client_id else ""
                 missed[f"{sent.activity}{client}"].append(sent.request)
         for reason, traffic in by_reason.items():
@@ -77,7 +87,7 @@ class Coverage:
         for sender, requests in missed.items():
             yield f"not disturbed: {sender}: {', '.join(requests)} (not reached in these rounds)"
 
-    def advice(self, sent: Traffic) -> str:
+    def _advice(self, sent: Traffic) -> str:
         """How to declare that requests are the application's; empty if the marker cannot say so."""
         option, name = "disturb", sent.activity.name
         if sent.activity.kind == "reading":
@@ -101,23 +111,17 @@ class Coverage:
             return "give random names different prefixes"
         faults = [mishap.steps[-1] for mishap in self.mishaps if mishap.aim is sent]
         if sent.is_unclear and not any(map(is_for_good, faults)):  # With `fatal`, it gets all.
-            return f"role unclear, so only mild faults can fail the test{self.advice(sent)}"
+            return f"role unclear, so it gets only mild faults{self._advice(sent)}"
         if sent.role == "test" and sent.activity.kind == "the transactions of":
             return "they write the test's input"
         if sent.role == "test":
-            return f"taken for the test's own{self.advice(sent)}"
+            return f"taken for the test's own{self._advice(sent)}"
         if sent.request == "Fetch" and not sent.has_records:
             return "it got no record in the body of the test"
         return "a share group, so only delayed briefly" if sent.request == "ShareFetch" else ""
 
     def _is_disturbed(self, sent: Traffic) -> bool:
         return any(sent.is_hit_by(fault) and not is_gentle(fault) for fault in self.fired)
-
-    def _is_missed(self, sent: Traffic) -> bool:
-        """Whether none of the faults for these requests has fired. Most get only a brief delay."""
-        if any(mishap.aim is sent for mishap in self.mishaps):
-            return not self._is_disturbed(sent)
-        return sent.request not in _OCCASIONAL and not any(map(sent.is_hit_by, self.fired))
 
 
 def _kinds(plans: Iterable[_Plan]) -> set[str]:

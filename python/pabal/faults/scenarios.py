@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 from functools import partial
 from itertools import chain, dropwhile
 from typing import Literal, NamedTuple
@@ -14,7 +14,7 @@ from pabal.faults.requests import Request
 from pabal.faults.roles import JOINS
 from pabal.faults.steps import Step, step
 from pabal.faults.target import is_selected
-from pabal.faults.traffic import Traffic, groups_reading
+from pabal.faults.traffic import Traffic
 
 __all__ = [
     "Children",
@@ -26,11 +26,9 @@ __all__ = [
     "is_for_good",
     "is_gentle",
     "is_refusal",
-    "may_lose_input",
     "mishaps_of",
     "needs_batch",
     "omissions_of",
-    "tentative_mishaps",
 ]
 
 Rank = Literal["gentle", "telling", "slow", "other"]
@@ -129,7 +127,8 @@ def mishaps_of(
     A ``brief`` search may end before any long outage, so its test need not wait long for input.
     """
     traffic = [one for one in traffic if one.is_selectable and one.role != "spared"]
-    own = [one for one in traffic if one.role == "application" or _is_unclear_write(one)]
+    writes = [one for one in traffic if one.is_unclear and one.request == "Produce"]
+    own = [one for one in traffic if one.role == "application" or one in writes]
     application = _Application(own, children, fatal, brief)
     if not application.traffic:
         return []
@@ -160,34 +159,6 @@ def mishaps_of(
         return is_possible.get(one.action, True)
 
     return [one for one in mishaps if all(map(is_allowed, one.steps))]
-
-
-def tentative_mishaps(
-    traffic: Sequence[Traffic], mishaps_for: Callable[[Sequence[Traffic]], list[Mishap]]
-) -> Iterator[Mishap]:
-    """The best further mishaps that unclear readers, or writers, would get as the application."""
-    known = [mishap.steps for mishap in mishaps_for(traffic)]
-    writes = [sent for sent in traffic if sent.request == "Produce"]
-    outputs = [sent.activity.name for sent in writes if sent.role == "application"]
-    others = [sent for sent in traffic if sent not in writes and not any(map(sent.names, outputs))]
-    for side in (others, writes):
-        assumed = {replace(sent, role="application"): sent for sent in side if sent.is_unclear}
-        rest = [sent for sent in traffic if sent not in assumed.values()]
-        further = [
-            mishap._replace(aim=assumed[mishap.aim])
-            for mishap in mishaps_for([*assumed, *rest])
-            if mishap.aim in assumed and mishap.steps not in known
-        ]
-        yield from (mishap for mishap in further if mishap.rank == "telling")
-        if side is others:  # Many clients notice a rebalance only during a long pause.
-            yield from [mishap for mishap in further if mishap.rank == "slow"][:1]
-
-
-def may_lose_input(mishap: Mishap, traffic: Sequence[Traffic]) -> bool:
-    """Whether it drops what a group with a fixed name reads. That is mostly the test's input."""
-    fault = mishap.steps[-1]
-    groups = groups_reading(fault.option("topic"), traffic) if is_for_good(fault) else set()
-    return any(not group.endswith("*") for group in groups)
 
 
 def omissions_of(traffic: Sequence[Traffic], children: Children) -> Iterator[str]:
@@ -230,10 +201,6 @@ def needs_batch(fault: Step) -> bool:
     """Whether a fault is a crash that loses records only if the program has several in hand."""
     moments = (("after", "OffsetCommit"), ("before", "Produce"))
     return fault.option("do") == _CRASH and (fault.method, *fault.arguments) in moments
-
-
-def _is_unclear_write(traffic: Traffic) -> bool:
-    return traffic.is_unclear and traffic.request == "Produce"
 
 
 def _is_divisible(fetches: Traffic) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
 from itertools import chain, islice, zip_longest
 from random import Random
 from typing import Generic, TypeVar
@@ -18,13 +19,13 @@ _MOST_REPEATS = 200  # Draws in a row without a new plan, after which there is n
 _FEWEST_ROUNDS, _MOST_ROUNDS = 20, 60  # By default.
 
 
+@dataclass(frozen=True)
 class Finding(Generic[Failure]):
     """The shortest steps that are known to fail the test, and the round that led to them."""
 
-    def __init__(self, round_number: int, steps: list[Step], failure: Failure) -> None:
-        self.round_number = round_number
-        self.steps = steps
-        self.failure = failure
+    round_number: int
+    steps: list[Step]
+    failure: Failure
 
 
 def default_rounds(mishaps: Sequence[Mishap]) -> int:
@@ -85,28 +86,18 @@ def search(
     may_go_on: Callable[[], bool] = lambda: True,
 ) -> Finding[Failure] | None:
     """Run plans until one fails, and then shorten that one for as long as ``may_go_on``."""
-    for number, steps in enumerate(islice(plans, rounds), 1):
-        if (failure := run(steps)) is not None:
-            finding = Finding(number, steps, failure)
-            _shorten(finding, run, may_go_on)
-            return finding
+    for number, plan in enumerate(islice(plans, rounds), 1):
+        if (failure := run(plan)) is None:
+            continue
+        steps = plan
+        passed: list[list[Step]] = [[]]
+        while may_go_on() and (untried := [one for one in _shorter(steps) if one not in passed]):
+            if (again := run(untried[0])) is None:
+                passed.append(untried[0])
+            else:
+                steps, failure = untried[0], again
+        return Finding(number, steps, failure)
     return None
-
-
-def _shorten(
-    finding: Finding[Failure],
-    run: Callable[[list[Step]], Failure | None],
-    may_go_on: Callable[[], bool],
-) -> None:
-    passed: list[list[Step]] = [[]]
-    while may_go_on():
-        steps = next((one for one in _shorter(finding.steps) if one not in passed), None)
-        if steps is None:
-            return
-        if (failure := run(steps)) is None:
-            passed.append(steps)
-        else:
-            finding.steps, finding.failure = steps, failure
 
 
 def _shorter(steps: list[Step]) -> Iterator[list[Step]]:

@@ -39,19 +39,14 @@ class Step:
         """The step with other options."""
         return step(self.method, *self.arguments, **{**dict(self.options), **options})
 
-    def apply(
-        self,
-        cluster: object,
-        applications: Callable[[], object] = object,
-        note: Callable[[Step], object] = bool,
-    ) -> Any:
+    def apply(self, cluster: object, applications: object, note: Callable[[Step], object]) -> Any:
         """Make the call. ``note`` gets this step, and later its action, just before each begins."""
         note(self)
         options = dict(self.options)
         duration = options.pop("end_after", None)
         if "do" in options:
             options["do"] = partial(options["do"].apply, cluster, applications, note)
-        receiver = applications() if self.method in _OF_APPLICATIONS else cluster
+        receiver = applications if self.method in _OF_APPLICATIONS else cluster
         result = getattr(receiver, self.method)(*self.arguments, **options)
         return result if duration is None else result.end_after(duration)
 
@@ -62,14 +57,11 @@ class Step:
         --------
         >>> step("before", "Produce", skip=2, do=step("expel", "billing")).text("test")
         "test.before('Produce', skip=2, do=lambda: test.expel('billing'))"
-        >>> step("cut_clients", end_after=5).text("test"), step("crash", groups=()).text("test")
+        >>> step("cut_clients", end_after=5).text("test"), step("crash", groups=[]).text("test")
         ('test.cut_clients().end_after(5)', 'pabal_application.crash(groups=[])')
         """
-        options: dict[str, object] = {
-            name: [*one] if isinstance(one, tuple) else one for name, one in self.options
-        }
-        action, duration = self.option("do"), self.option("end_after")
-        options.update(do=None, end_after=None)
+        options = dict(self.options)
+        action, duration = options.pop("do", None), options.pop("end_after", None)
         receiver = "pabal_application" if self.method in _OF_APPLICATIONS else cluster
         call = f"{receiver}.{call_text(self.method, *self.arguments, **options)}"
         if action is not None:

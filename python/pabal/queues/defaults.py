@@ -14,7 +14,7 @@ from pabal import errors
 from pabal.descriptions import ConfigEntry
 from pabal.internal_topics.clients import Clients
 from pabal.queues import dead_letters
-from pabal.queues.setting_names import COPIES, DEAD_LETTER_TOPIC, DEFAULTS, DELAY, is_pabals
+from pabal.queues.setting_names import COPIES, DEAD_LETTER_TOPIC, DEFAULTS, DELAY, START, is_pabals
 
 _NOTHING = "nothing"  # Unlike an empty list, it says that a queue has set the group up.
 _NO_DELAY = "retries failed jobs at once, without a delay"
@@ -32,6 +32,14 @@ def names_in(entries: Mapping[str, ConfigEntry]) -> set[str]:
 def listing(values: Mapping[str, str]) -> str:
     """Return ``pabal.queue.defaults`` for these defaults."""
     return ",".join(f"{name}={value}" for name, value in sorted(values.items())) or _NOTHING
+
+
+def unchosen(listed: str) -> dict[str, str]:
+    """Return the settings that a group with this `listing` has without any argument's choice."""
+    values = dict(entry.split("=", 1) for entry in listed.split(",") if "=" in entry)
+    values[START] = "earliest"
+    copies = {COPIES: "true"} if DEAD_LETTER_TOPIC in values else {}
+    return {**values, **copies, DEFAULTS: listing(values)}
 
 
 def give(
