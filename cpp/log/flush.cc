@@ -119,19 +119,17 @@ IoResult<Offset> PartitionLog::flush() {
 IoResult<LogFlush> PartitionLog::prepare_close() {
     State& log = *state_;
     if (!usable()) return IoError{0, log.offline_reason};
-    if (log.active().known_max_timestamp() && log.active().has_index_entries()) {
-        (void)log.active().close_for_appends();
-    }
     // The final size in the list tells the next start that the folder was closed.
     if (log.standing || log.unflushed_bytes > 0) log.list_state = State::ListState::outdated;
-    // Kafka replays a segment that has no index, and does not know the record of a fail-over. It
-    // would then take new writes for repetitions of the source's.
-    for (std::size_t i = 0; log.config.linked && i < log.segments.size(); ++i) {
-        if (log.segments[i]->size() == 0) continue;
-        const auto path = file_path(log.directory, log.segments[i]->base(), offset_index_suffix);
-        (void)log.disk.open(path, io::OpenMode::create);
+    PABAL_TRY_ASSIGN(LogFlush flush, prepare_flush());
+    for (const auto& segment : log.segments) {
+        PABAL_TRY_ASSIGN(const bool has_changed,
+                         segment->complete_indexes(segment.get() == &log.active()));
+        if (!has_changed) continue;
+        segment->collect_files(flush.files_);
+        flush.new_names_ = true;
     }
-    return prepare_flush();
+    return flush;
 }
 
 IoStatus PartitionLog::close(WallTime, bool sync) {

@@ -41,6 +41,8 @@ public:
     // Writes buffered entries once there are enough of them. Failed writes are tried again later.
     void write_if_due();
     IoStatus write();
+    // Returns whether `write` would change the file.
+    bool has_changes() const { return !pending_.empty() || longer_on_disk_; }
     // Drops entry `count` and all later ones, also from the file.
     IoStatus truncate(std::uint32_t count);
 

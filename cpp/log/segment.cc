@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "io/disk.h"
+#include "io/disk_error.h"
 #include "log/batch_scanner.h"
 #include "log/file_name.h"
 #include "log/partition_log.h"
@@ -410,6 +411,35 @@ IoStatus Segment::close_for_appends() {
     }
     recent_ = {};
     return {};
+}
+
+IoResult<bool> Segment::complete_indexes(bool is_active) {
+    if (!file_exists_) return false;
+    auto has_changed = write_complete_indexes(is_active);
+    if (has_changed.ok()) return has_changed;
+    // Kafka would rebuild the indexes of a damaged segment, and cut off its intact batches.
+    if (io::is_damage(has_changed.error())) return false;
+    PABAL_TRY(remove_indexes());
+    return true;
+}
+
+// Kafka takes the last entry of the time index for the segment's largest timestamp, by which it
+// searches and deletes. Without an offset index it replays the segment instead, and thereby loses
+// what only the producer snapshots know.
+IoResult<bool> Segment::write_complete_indexes(bool is_active) {
+    bool has_changed = false;
+    // Reading each old segment again would make the shutdown of a large broker too slow.
+    if (is_active || indexes_loaded_ || files_.time_index == 0) {
+        PABAL_TRY(load_indexes());
+        PABAL_TRY_ASSIGN(const auto largest, max_timestamp());
+        time_index_->append_if_larger(largest);
+        has_changed = offset_index_->file().has_changes() || time_index_->file().has_changes();
+        PABAL_TRY(write_indexes());
+    }
+    if (indexes_loaded_ ? has_index_entries() : files_.offset_index > 0) return has_changed;
+    PABAL_TRY_ASSIGN(const bool exists, disk_.exists(path(offset_index_suffix)));
+    if (!exists) PABAL_TRY(disk_.open(path(offset_index_suffix), io::OpenMode::create));
+    return has_changed || !exists;
 }
 
 TransactionIndex& Segment::transactions() const {

@@ -117,6 +117,9 @@ public:
     // Ends appends to this segment: completes the time index and writes the indexes.
     IoStatus close_for_appends();
     IoStatus write_indexes();
+    // Leaves the index files as Kafka expects them after a clean shutdown. Returns whether a file
+    // has changed. Invariant: no-file-misleads-kafka.
+    IoResult<bool> complete_indexes(bool is_active);
     // Removes index entries from `position` on. Recovery adds them again through `appended`.
     IoStatus forget_indexes_from(std::int64_t position, Offset offset);
     // Extends the segment by bytes that recovery has not indexed, because they are damaged.
@@ -191,6 +194,7 @@ private:
     void create_indexes() const;
     IoResult<std::optional<BatchPlace>> find_from(std::int64_t position, Offset offset) const;
     IoStatus remove_indexes();
+    IoResult<bool> write_complete_indexes(bool is_active);
 
     io::Disk& disk_;
     const std::string& directory_;

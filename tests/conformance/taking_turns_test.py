@@ -1,0 +1,182 @@
+"""Apache Kafka and pabal take turns on one directory, and each must agree with a model of it."""
+
+from __future__ import annotations
+
+import random
+import time
+from contextlib import nullcontext
+from dataclasses import dataclass, field
+
+import pytest
+
+import pabal
+from support.batches import record_batch
+from support.clients_world import eventually
+from support.ledger import Ledger
+from support.seed import SEED
+from support.wire import Wire
+from support.wire_requests import create, settled
+
+pytestmark = pytest.mark.reference
+
+# The records' timestamps are whole ticks apart, so a slow machine does not change what has expired.
+TICK_MS = 600_000
+SETTINGS = {
+    "log.retention.ms": "-1",
+    "log.retention.check.interval.ms": "100",
+    "log.initial.task.delay.ms": "0",
+    "producer.id.expiration.ms": str(2**31 - 1),
+    "group.initial.rebalance.delay.ms": "0",
+}
+# The number of batches in a turn, and the size of a value. An index entry is due every 4 KB.
+LOADS = {"quiet": ((0, 1, 1), 5), "busy": ((0, 1, 30), 700), "large": ((0, 1, 2), 9000)}
+PARTITION_COUNT = 4
+
+
+@dataclass
+class Log:
+    """The model of a partition."""
+
+    topic: str
+    index: int
+    tick: int
+    start: int = 0
+    records: list[tuple[int, bytes]] = field(default_factory=list)  # Timestamps and values.
+    # Each producer's last batch, its base offset, and the next sequence number.
+    producers: dict[int, tuple[bytes, int, int]] = field(default_factory=dict)
+
+
+class Turn:
+    """What clients do while one of the programs runs."""
+
+    def __init__(self, wire, cluster, directory, rng):
+        self._wire, self._cluster, self._directory, self._rng = wire, cluster, directory, rng
+
+    def write(self, log):
+        counts, size = LOADS[log.topic]
+        for _ in range(self._rng.choice(counts)):
+            log.tick += self._rng.choice((1, 2, 3))
+            timestamp = (log.tick - self._rng.choice((0, 0, 0, 5))) * TICK_MS
+            values = [self._rng.randbytes(size) for _ in range(self._rng.randint(1, 3))]
+            producer = self._rng.choice([*log.producers, self._new_producer(), -1])
+            if producer == -1:
+                batch = record_batch(values, timestamp)
+            else:
+                sequence = log.producers.get(producer, (b"", 0, 0))[2]
+                batch = record_batch(
+                    values, timestamp, producer_id=producer, producer_epoch=0, sequence=sequence
+                )
+                log.producers[producer] = (batch, len(log.records), sequence + len(values))
+            assert self._produce(log, batch) == len(log.records)
+            log.records += [(timestamp + delta, value) for delta, value in enumerate(values)]
+
+    def verify(self, log):
+        assert self._offset(log, -2) == log.start
+        assert self._offset(log, -1) == len(log.records)
+        kept = list(enumerate(log.records))[log.start :]
+        read = self._cluster.topic(log.topic).read(partition=log.index, value_deserializer="bytes")
+        assert read.values == [value for _, (_, value) in kept]
+
+        times = sorted(timestamp for _, (timestamp, _) in kept)
+        for wanted in [*times[-2:], *self._rng.sample(times, min(len(times), 5))]:
+            first = next(offset for offset, (timestamp, _) in kept if timestamp >= wanted)
+            assert self._offset(log, wanted) == first, (log.topic, log.index, wanted)
+
+        # A broker that knows a producer's sequence takes its last batch for a repetition.
+        for batch, offset, _ in log.producers.values():
+            assert self._produce(log, batch) == offset, (log.topic, log.index)
+
+    def expire(self, logs):
+        """Lets retention delete from a topic, up to half a tick before one of its records."""
+        times = [timestamp for log in logs for timestamp, _ in log.records[log.start :][-3:]]
+        if not times:
+            return
+        limit = self._rng.choice(times) // TICK_MS * TICK_MS - TICK_MS // 2
+        starts = [self._start_after_retention(log, limit) for log in logs]
+        config = self._cluster.topic(logs[0].topic).config
+        config["retention.ms"] = int(time.time() * 1000) - limit
+        self._await_retention()
+        config["retention.ms"] = -1
+        for log, start in zip(logs, starts, strict=True):
+            log.start = start
+            if start == len(log.records):
+                log.producers.clear()  # Kafka ignores the producer snapshot of an empty log.
+            assert self._offset(log, -2) == start, (log.topic, log.index)
+
+    def _start_after_retention(self, log, limit):
+        files = (self._directory / f"{log.topic}-{log.index}").glob("*.log")
+        bases = sorted(int(file.stem) for file in files)
+        kept = [n for n in range(log.start, len(log.records)) if log.records[n][0] >= limit]
+        return max(base for base in bases if base <= kept[0]) if kept else len(log.records)
+
+    def _await_retention(self):
+        """Retention visits the witness three times, so one whole pass has had the new setting."""
+        witness = Log("witness", 0, tick=0)
+        self._offset(witness, -1)  # Waits for its leader.
+        for _ in range(3):
+            offset = self._produce(witness, record_batch([b"old"], TICK_MS))
+            eventually(lambda offset=offset: self._offset(witness, -2) > offset)
+
+    def _new_producer(self):
+        fresh = {"transactional_id": None, "producer_id": -1, "producer_epoch": -1}
+        return settled(self._wire, "init_producer_id", 4, **fresh)["producer_id"]
+
+    def _produce(self, log, batch):
+        data = [{"name": log.topic, "partition_data": [{"index": log.index, "records": batch}]}]
+        answer = self._wire.ask("produce", 9, acks=-1, timeout=60_000, topic_data=data)
+        (partition,) = answer["responses"][0]["partition_responses"]
+        assert partition["error_code"] == "none", partition
+        return partition["base_offset"]
+
+    def _offset(self, log, timestamp):
+        asked = {"partition_index": log.index, "current_leader_epoch": -1, "timestamp": timestamp}
+        topics = [{"name": log.topic, "partitions": [asked]}]
+
+        partition = {}
+
+        def is_answered():
+            answer = self._wire.ask("list_offsets", 8, replica_id=-1, topics=topics)
+            partition.update(*answer["topics"][0]["partitions"])
+            return partition["error_code"] == "none"
+
+        eventually(is_answered, "the partition has no leader")
+        return partition["offset"]
+
+
+@pytest.mark.parametrize(
+    ("seed", "turn_count"),
+    [(SEED, 5), *(pytest.param(SEED + n, 17, marks=pytest.mark.exhaustive) for n in (1, 2, 3))],
+)
+def test_each_program_finds_what_the_other_has_left(kafka, seed, turn_count):
+    rng = random.Random(seed)
+    first_tick = int(time.time() * 1000) // TICK_MS - 100 * turn_count
+    topics = [[Log(name, index, first_tick) for index in range(PARTITION_COUNT)] for name in LOADS]
+    with kafka.broker(SETTINGS) as broker:
+        with Wire(broker.port) as wire:
+            for name in LOADS:
+                create(wire, name, PARTITION_COUNT, **{"segment.ms": str(20 * TICK_MS)})
+            create(wire, "witness", **{"retention.ms": "1"})
+            create(wire, "orders")
+        orders = Ledger(broker.bootstrap_servers, "orders", transactional=True)
+
+        for number in range(turn_count):
+            is_pabal = number % 2 == 1
+            print("turn", number, "of", "pabal" if is_pabal else "Kafka")
+            with (
+                broker.replaced_by_pabal(SETTINGS) if is_pabal else nullcontext(),
+                Wire(broker.port) as wire,
+                pabal.Cluster.connect(broker.bootstrap_servers) as cluster,
+            ):
+                turn = Turn(wire, cluster, broker.log_dir, rng)
+                for logs in topics:
+                    for log in logs:
+                        turn.verify(log)
+                    if rng.random() < 0.6:
+                        turn.expire(logs)
+                    for log in logs:
+                        turn.write(log)
+                assert orders.read() == orders.expected
+                for _ in range(rng.randint(1, 3)):
+                    orders.write(aborts=rng.random() < 0.5)
+            if is_pabal:
+                broker.start()
