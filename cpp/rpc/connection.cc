@@ -50,14 +50,22 @@ io::Task<Result<std::unique_ptr<Connection>>> Connection::open(
     if (!stream.ok()) {
         co_return Error{ErrorCode::broker_not_available, stream.error().message};
     }
+    std::unique_ptr<io::Stream> connected = std::move(*stream);
+    co_return co_await open_on(ports, std::move(connected), std::move(address),
+                               std::move(client_id), deadline, std::move(credentials));
+}
+
+io::Task<Result<std::unique_ptr<Connection>>> Connection::open_on(
+    const io::Ports* ports, std::unique_ptr<io::Stream> stream, io::Address address,
+    std::string client_id, Instant deadline, std::shared_ptr<Credentials> credentials) {
     if (credentials) {
         Status secured =
-            co_await credentials->start_tls(ports, stream->get(), address.host, deadline);
+            co_await credentials->start_tls(ports, stream.get(), address.host, deadline);
         if (!secured.ok()) co_return credentials->with_tls_problem(secured.error());
     }
     const Session session(ports, address, credentials);
     std::unique_ptr<Connection> connection(
-        new Connection(std::move(*stream), std::move(address), std::move(client_id), session));
+        new Connection(std::move(stream), std::move(address), std::move(client_id), session));
     auto negotiated = co_await connection->negotiate(deadline);
     if (negotiated.ok()) co_return connection;
     // With TLS 1.3, a client learns only now that its certificate was refused.

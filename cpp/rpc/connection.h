@@ -32,6 +32,10 @@ public:
     static io::Task<Result<std::unique_ptr<Connection>>> open(
         const io::Ports* ports, io::Address address, std::string client_id, Instant deadline,
         std::shared_ptr<Credentials> credentials = nullptr, Instant reach_by = Instant::never());
+    // Does the same on a stream that is connected already. Closing that stream ends the wait.
+    static io::Task<Result<std::unique_ptr<Connection>>> open_on(
+        const io::Ports* ports, std::unique_ptr<io::Stream> stream, io::Address address,
+        std::string client_id, Instant deadline, std::shared_ptr<Credentials> credentials);
     ~Connection();
 
     // Sends `request` and waits for its response. After any error except unsupported_version, the

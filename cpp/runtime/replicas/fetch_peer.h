@@ -28,8 +28,8 @@ public:
         std::string client_id;
         BrokerId replica_id = no_broker;  // This broker, unless it fetches as a consumer.
         Duration wait;                    // How long a fetch waits for records.
-        Duration longest_wait;  // The same at most, while the peer is slow to read its records.
-        Duration connect_timeout;
+        Duration longest_wait;     // The same at most, while the peer is slow to read its records.
+        Duration connect_timeout;  // For the TCP connection alone.
     };
 
     explicit FetchPeer(Options chosen) : options(std::move(chosen)) {}

@@ -108,6 +108,7 @@ void Fetcher::leave(const TopicPartition& id) {
     if (found->second->pending) std::erase(pending_, id);
     if (found->second->paused) std::erase(paused_, id);
     followed_.erase(found);
+    give_up_needless_opening();
     send_changes();
 }
 
@@ -157,7 +158,7 @@ io::Task<void> Fetcher::run() {
         }
         if (!connection_) {
             const bool connected = co_await connect();
-            if (connected || stopping_) continue;
+            if (connected || stopping_ || followed_.empty()) continue;
             connect_back_off_ = doubled(connect_back_off_, max_back_off_);
             const auto until = ports_->clock.now() + connect_back_off_;
             co_await wait(until);
@@ -224,20 +225,38 @@ io::Task<void> Fetcher::wait(Instant until) {
     co_await wait_over_.wait(&ports_->clock, until);
 }
 
+// A machine that is up accepts the TCP connection at once, even if its broker is busy. So only the
+// handshakes get as long as any other answer, and they are given up when the leader changes.
+io::Task<Result<std::unique_ptr<rpc::Connection>>> Fetcher::open(io::Address address) {
+    const auto reach_by = ports_->clock.now() + peer_->options.connect_timeout;
+    auto reached = co_await ports_->network.connect(address, reach_by);
+    if (!reached.ok()) co_return Error{ErrorCode::broker_not_available, reached.error().message};
+    std::unique_ptr<io::Stream> stream = std::move(*reached);
+    opening_ = stream.get();
+    give_up_needless_opening();
+    std::string client_id = peer_->options.client_id;
+    const auto credentials = peer_->credentials();
+    const auto deadline = ports_->clock.now() + answer_timeout_;
+    auto opened = co_await rpc::Connection::open_on(ports_, std::move(stream), std::move(address),
+                                                    std::move(client_id), deadline, credentials);
+    if (opened.ok()) {
+        const Status verified = co_await peer_->verify(opened->get(), deadline);
+        if (!verified.ok()) opened = verified.error();
+    }
+    opening_ = nullptr;
+    co_return opened;
+}
+
+void Fetcher::give_up_needless_opening() {
+    if (opening_ && (stopping_ || followed_.empty())) opening_->reset();
+}
+
 io::Task<bool> Fetcher::connect() {
     auto known = peer_->address();
     if (!known) co_return false;
-    io::Address address = *known;
-    std::string client_id = peer_->options.client_id;
-    const auto credentials = peer_->credentials();
-    const auto deadline = ports_->clock.now() + peer_->options.connect_timeout;
-    auto opened = co_await rpc::Connection::open(ports_, std::move(address), std::move(client_id),
-                                                 deadline, credentials);
-    if (opened.ok()) {
-        const auto verified_by = ports_->clock.now() + peer_->options.connect_timeout;
-        const Status verified = co_await peer_->verify(opened->get(), verified_by);
-        if (!verified.ok()) opened = verified.error();
-    }
+    const io::Address address = *known;
+    auto opened = co_await open(address);
+    if (stopping_ || followed_.empty()) co_return false;
     if (!opened.ok()) {
         for (auto& [id, followed] : followed_)
             peer_->failed(*followed->partition, opened.error().message);
@@ -748,6 +767,7 @@ void Fetcher::interrupt(bool killed) {
     killed_ = killed;
     if (retry_timer_ != 0) ports_->clock.cancel(retry_timer_);
     retry_timer_ = 0;
+    give_up_needless_opening();
     if (connection_) {
         if (killed) {
             connection_->reset();

@@ -91,6 +91,8 @@ private:
 
     io::Task<void> run();
     bool has_room() const;
+    io::Task<Result<std::unique_ptr<rpc::Connection>>> open(io::Address address);
+    void give_up_needless_opening();
     io::Task<bool> connect();
     io::Task<void> wait(Instant until);
     io::Task<bool> send_fetch();
@@ -142,6 +144,7 @@ private:
     io::TimerId retry_timer_ = 0;
     Instant retry_due_;
 
+    io::Stream* opening_ = nullptr;  // Of the next connection, during its handshakes.
     std::unique_ptr<rpc::Connection> connection_;
     std::deque<InFlight> in_flight_;
     std::uint64_t request_count_ = 0;
