@@ -1,5 +1,6 @@
 """`pabal cluster check --replace` on made-up answers. tests/conformance asks a real Kafka."""
 
+import re
 from copy import deepcopy
 
 import pytest
@@ -82,6 +83,32 @@ def test_a_setting_gets_the_verdict_of_the_server(survey, settings, start):
 def test_a_default_of_kafka_3_that_pabal_lowers_gets_a_warning(survey):
     survey.nodes[0] |= entries("default", {"log.message.timestamp.after.max.ms": str(2**63 - 1)})
     assert only_finding(survey).startswith("warning: Node 0: pabal refuses timestamps")
+
+
+def test_config_providers_are_not_called_ignored(survey):
+    survey.nodes[0] |= entries("file", {"config.providers": None})
+    assert obstacles_in(survey) == []
+    survey.nodes[0] |= entries("file", {"config.providers.file.class": None})
+    (finding,) = obstacles_in(survey)
+    assert finding.severity == "unchecked"
+    assert "--dry-run" in finding.advice
+
+
+def test_kafka_3_may_have_clients_that_pabal_does_not_serve(survey):
+    survey.features[0].supported["metadata.version"] = (1, 21)
+    assert only_finding(survey).startswith("warning: Kafka 3.9 still serves")
+
+
+def test_the_advice_for_a_retired_broker_ends_the_loop(capsys):
+    with pabal.Cluster(brokers=1) as cluster:
+        cluster.create_topic("orders")
+        retired = cluster.add_broker()
+        retired.stop()
+        at = ["-b", cluster.broker(0).address]
+        assert main(["cluster", "check", "--replace", *at]) == 1
+        advised = re.search(r"run pabal (.*?)\.", " ".join(capsys.readouterr().out.split()))
+        assert main([*advised[1].split(), *at]) == 0
+        eventually(lambda: main(["cluster", "check", "--replace", *at]) == 0)
 
 
 def test_every_tiered_topic_is_named(survey):

@@ -9,7 +9,7 @@ from pabal.descriptions import TopicPartition
 from pabal.health.finding import SEVERITIES, Finding, named, partitions_text
 from pabal.health.findings import findings_of
 from pabal.health.layout import Layout
-from pabal.health.replacement.setting_findings import USE_A_LINK, of_settings
+from pabal.health.replacement.setting_findings import DRY_RUN, USE_A_LINK, of_settings
 from pabal.health.replacement.survey import Survey
 
 __all__ = ["RELEASES", "obstacles_in", "order_of"]
@@ -38,13 +38,41 @@ def obstacles_in(survey: Survey) -> list[Finding]:
         advice = f"Migrate it to KRaft with Kafka 3.9, or {USE_A_LINK}."
         return [Finding("problem", "zookeeper", text, advice, "cluster")]
     found = [*_of_releases(survey), *_of_features(survey), *of_settings(survey)]
+    found += _of_old_clients(survey)
     found += [
-        finding
+        _with_advice_for_retired(finding, layout)
         for finding in findings_of(layout, disks=survey.disks)
         if finding.severity == "problem"
     ]
     found += [*_of_replicas(survey), *_of_voters(survey), *_of_unseen(survey)]
     return sorted(found, key=lambda finding: SEVERITIES.index(finding.severity))
+
+
+def _with_advice_for_retired(finding: Finding, layout: Layout) -> Finding:
+    """A broker that was switched off for good stays registered, and so it counts as down."""
+    if finding.check != "broker-down" or not finding.name:
+        return finding
+    partitions = (state for topic in layout.topics.values() for state in topic.partitions)
+    if any(int(finding.name) in state.replicas for state in partitions):
+        return finding
+    return finding._replace(
+        advice="It has no replicas. If it is gone for good, run pabal kafka-cluster unregister "
+        f"--id {finding.name}. Otherwise, start it again."
+    )
+
+
+def _of_old_clients(survey: Survey) -> Iterator[Finding]:
+    levels = {own.supported.get(_METADATA, (0, 0))[1] for own in survey.features.values()}
+    if "3.9" in map(RELEASES.get, levels):
+        text = (
+            "Kafka 3.9 still serves the requests of clients older than Kafka 2.1. Like Kafka 4, "
+            "pabal closes their connections."
+        )
+        advice = (
+            "Upgrade such clients first. Kafka counts their requests in the JMX metric "
+            "DeprecatedRequestsPerSec."
+        )
+        yield Finding("warning", "old-clients", text, advice, "cluster")
 
 
 def _of_releases(survey: Survey) -> Iterator[Finding]:
@@ -125,7 +153,7 @@ def _of_unseen(survey: Survey) -> Iterator[Finding]:
         subject = f"{kind}{'s' if len(failures) > 1 else ''} {named(failures)}"
         text = f"Could not read the settings of {subject}: {min(failures.values()).rstrip('.')}."
         if kind == "controller":
-            advice = "Make sure that the brokers' release runs there, and read pabal's first log."
+            advice = f"Make sure that the brokers' release runs there. {DRY_RUN}"
             yield Finding("unchecked", "unseen", text, advice, "quorum")
         else:
             yield Finding(

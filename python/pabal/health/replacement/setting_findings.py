@@ -10,8 +10,9 @@ from pabal._core import KEY_STORE_TYPES, SASL_MECHANISMS
 from pabal.health.finding import Finding, Kind, Severity, named
 from pabal.health.replacement.survey import Entries, Survey
 
-__all__ = ["USE_A_LINK", "of_settings"]
+__all__ = ["DRY_RUN", "USE_A_LINK", "of_settings"]
 
+DRY_RUN = "Run pabal-server --dry-run with the node's file, which shows what pabal makes of it."
 USE_A_LINK = "copy the topics to a new cluster with pabal link"
 
 _STORE_SETTINGS = ("ssl.keystore.type", "ssl.truststore.type")
@@ -19,7 +20,7 @@ _FUTURE_LIMIT = "log.message.timestamp.after.max.ms"  # Kafka 4 has lowered its 
 _ADVICE: dict[Severity, str] = {
     "problem": f"Change this on Kafka first, or {USE_A_LINK}.",
     "warning": "Go on only if you can do without it.",
-    "unchecked": "Look it up in the node's file: pabal runs only Kafka's own classes.",
+    "unchecked": f"pabal runs only Kafka's own classes. {DRY_RUN}",
 }
 
 _Verdicts = Iterator[tuple[Severity, str]]
@@ -90,6 +91,8 @@ def _of_entries(kind: str, entries: Entries) -> _Verdicts:
     for name, value, source in _given(entries):
         if value is None and name.endswith(".class"):
             yield "unchecked", f"Kafka hides the value of {name}"
+        elif name.startswith("config.providers") and source == "file":
+            continue  # pabal-server resolves them before it reviews the other settings.
         elif value is not None or not _is_read(name):
             if source == "file":
                 is_refused, reason = _core.review_file_setting(name, value or "")
@@ -103,7 +106,7 @@ def _of_entries(kind: str, entries: Entries) -> _Verdicts:
 def _is_read(name: str) -> bool:
     """Whether pabal reads a setting whose value Kafka hides, as a secret or as unknown to it."""
     known = config.BROKER.keys() | config.GROUP.keys()
-    return name in known or name.startswith(("listener.name.", "config.providers.", "pabal."))
+    return name in known or name.startswith(("listener.name.", "pabal."))
 
 
 def _of_mechanisms(values: dict[str, str]) -> _Verdicts:
