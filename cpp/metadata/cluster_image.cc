@@ -11,6 +11,8 @@ namespace pabal::metadata {
 namespace {
 
 const ConfigMap no_config;
+// Bounds the memory that a wrong partition number can take.
+constexpr std::int64_t most_skipped_partitions = 100'000;
 
 Error contradiction(std::string what) {
     return {ErrorCode::corrupt_message, "the metadata log contradicts itself: " + std::move(what)};
@@ -75,7 +77,7 @@ struct Replay {
                                  " is created, but there is no such topic");
         const auto index = static_cast<std::int64_t>(record.partition_id.value());
         const auto count = static_cast<std::int64_t>(existing->partitions.size());
-        if (index < 0 || index > count)
+        if (index < 0 || index > count + most_skipped_partitions)
             return contradiction(describe(record.topic_id, record.partition_id) +
                                  " is created, but the topic has " + std::to_string(count) +
                                  " partitions so far");
@@ -101,12 +103,13 @@ struct Replay {
         partition.unclean_epoch = record.unclean_epoch;
         note(record.topic_id, record.partition_id);
         TopicImage* topic = image.edit_topic(record.topic_id);
-        if (index == count) {
-            topic->partitions.push_back(std::move(partition));
-            ++image.partition_count_;
-        } else {
-            topic->partitions[static_cast<std::size_t>(index)] = std::move(partition);
+        // A migration from ZooKeeper writes a topic's partitions in any order, in one batch. Copies
+        // stand in for those that are still to come.
+        if (index >= count) {
+            topic->partitions.resize(static_cast<std::size_t>(index) + 1, partition);
+            image.partition_count_ += static_cast<std::size_t>(index + 1 - count);
         }
+        topic->partitions[static_cast<std::size_t>(index)] = std::move(partition);
         return {};
     }
 
@@ -121,9 +124,8 @@ struct Replay {
             topic->partitions[static_cast<std::size_t>(record.partition_id.value())];
         if (record.isr) partition.isr = *record.isr;
         if (record.replicas) partition.replicas = *record.replicas;
-        if (record.directories)
-            partition.directories = *record.directories;
-        else if (record.replicas)
+        if (record.directories) partition.directories = *record.directories;
+        if (!record.directories || record.directories->empty())
             partition.directories.resize(partition.replicas.size());
         if (partition.directories.size() != partition.replicas.size() || partition.replicas.empty())
             return contradiction(describe(record.topic_id, record.partition_id) +

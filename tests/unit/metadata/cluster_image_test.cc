@@ -278,7 +278,7 @@ TEST(ClusterImage, contradictory_records_are_rejected) {
     ASSERT_TRUE(image.replay(topic("t", id), nullptr).ok());
     EXPECT_FALSE(image.replay(topic("t", new_id(random)), nullptr).ok());
     EXPECT_FALSE(image.replay(topic("other", id), nullptr).ok());
-    EXPECT_FALSE(image.replay(partition(id, 1), nullptr).ok());
+    EXPECT_FALSE(image.replay(partition(id, INT32_MAX), nullptr).ok());
     EXPECT_FALSE(image.replay(change_leader(id, 0, 1), nullptr).ok());
 }
 
