@@ -127,6 +127,23 @@ int recover(const Properties& properties, const pabal::embedded::BrokerOptions& 
     return 0;
 }
 
+int report_dry_run(const Properties& properties, const pabal::embedded::BrokerOptions& options,
+                   const pabal::Logger& log) {
+    const auto advertised = pabal::embedded::dry_run(properties, options, log);
+    if (!advertised.ok()) {
+        std::fprintf(stderr, "pabal-server: this node would not start: %s\n",
+                     advertised.error().message.c_str());
+        return exit_failure;
+    }
+    for (const auto& listener : *advertised) {
+        const bool is_ipv6 = listener.host.find(':') != std::string::npos;
+        const std::string host = is_ipv6 ? '[' + listener.host + ']' : listener.host;
+        fmt::print("This node would advertise {}://{}:{}\n", listener.name, host, listener.port);
+    }
+    std::puts("This node would start. Nothing was written.");
+    return 0;
+}
+
 }  // namespace
 
 int main(int argument_count, char** arguments) try {
@@ -177,6 +194,12 @@ int main(int argument_count, char** arguments) try {
                                   "stopped controller the only voter, and exit");
     recovery->excludes("--format")->excludes(users);
     app.add_flag("--yes", has_agreed, "Do not ask before --recover-quorum")->needs(recovery);
+    bool is_dry_run = false;
+    app.add_flag("--dry-run", is_dry_run,
+                 "Check the settings, key stores and directories as a start does, print the "
+                 "advertised addresses, and exit. Writes nothing, so Kafka may still be running")
+        ->excludes("--format")
+        ->excludes(recovery);
     std::optional<std::string> faults_path;
     app.add_option("--faults", faults_path,
                    "For tests only: accept faults, and log requests, through this file; pabal "
@@ -224,10 +247,10 @@ int main(int argument_count, char** arguments) try {
     options.scram_users = scram_users;
     options.no_initial_controllers = no_initial_controllers;
     options.initial_controllers = initial_controllers;
-    if (recovers) {
-        pthread_sigmask(SIG_UNBLOCK, &endings, nullptr);  // Ctrl-C is an answer too.
-        return recover(*properties, options, log, has_agreed);
-    }
+    // Neither has anything to shut down, so Ctrl-C may end it at once.
+    if (recovers || is_dry_run) pthread_sigmask(SIG_UNBLOCK, &endings, nullptr);
+    if (recovers) return recover(*properties, options, log, has_agreed);
+    if (is_dry_run) return report_dry_run(*properties, options, log);
     if (only_format) {
         const auto formatted = pabal::embedded::format_log_directories(*properties, options);
         return formatted.ok() ? 0 : refuse(formatted.error().message);

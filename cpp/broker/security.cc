@@ -4,6 +4,7 @@
 #include <set>
 
 #include "rpc/http.h"
+#include "security/certificate_review.h"
 #include "security/jaas.h"
 #include "security/jwt.h"
 #include "security/renewal.h"
@@ -106,6 +107,19 @@ void Security::want_new_keys() {
         next_fetch_,
         last_fetch_ + Duration::milliseconds(config_->integer("pabal.security.reload.ms")));
     changed_.notify_all();
+}
+
+void Security::review_trust_stores() const {
+    for (const Listener& each : listeners_) {
+        const auto& own_login = each.current->own_login;
+        const auto& tls = own_login ? own_login->tls : each.current->tls;
+        const auto& server = each.current->settings.server;
+        const bool checks_clients = server && server->text("ssl.client.auth", "none") != "none";
+        if (!tls || (!own_login && !checks_clients)) continue;
+        for (const auto& [subject, flaw] : security::flaws_of_trust(*tls, ports_->clock.wall_now()))
+            log_->warning("OpenSSL is stricter than Java about an authority in the trust store",
+                          {{"listener", each.name}, {"subject", subject}, {"why", flaw}});
+    }
 }
 
 void Security::add_metrics(Metrics* sum) const {

@@ -36,6 +36,8 @@ public:
     io::Task<Status> validate(Changes changes);
     // Fetches the key sets soon, because a token was signed with an unknown key.
     void want_new_keys();
+    // Warns of trusted authorities whose certificates Java accepts and OpenSSL refuses.
+    void review_trust_stores() const;
     void add_metrics(Metrics* sum) const;
 
 private:

@@ -21,6 +21,7 @@
 #include "node/quorum_recovery.h"
 #include "os/cores.h"
 #include "os/descriptor_limit.h"
+#include "os/dry_disk.h"
 #include "os/host_name.h"
 #include "os/node_ports.h"
 #include "os/policy_time.h"
@@ -199,6 +200,7 @@ node::NodeOptions node_options_of(const BrokerOptions& options) {
     node_options.reserves_space = !options.temporary;
     node_options.compares_clocks = !options.policy_time;
     node_options.host_name = os::host_name();
+    node_options.find_canonical_host_name = os::find_canonical_host_name;
     node_options.check_descriptors = os::check_descriptors_for_clients;
     node_options.on_failure = options.on_failure;
     node_options.read_provided = options.read_provided;
@@ -214,7 +216,46 @@ node::NodeOptions node_options_of(const BrokerOptions& options) {
     return node_options;
 }
 
+Result<metadata::BrokerConfig> parse_and_review(
+    const std::map<std::string, std::string>& properties, const Logger& log) {
+    metadata::IgnoredSettings ignored;
+    PABAL_TRY_ASSIGN(auto config, metadata::BrokerConfig::parse(properties, &ignored));
+    for (const auto& warning : ignored.warnings) log.warning(warning);
+    if (!ignored.harmless.empty()) {
+        log.info("ignoring settings that only tune Kafka",
+                 {{"settings", fmt::to_string(fmt::join(ignored.harmless, ","))}});
+    }
+    return config;
+}
+
+using Advertised = Result<std::vector<node::Endpoint>>;
+
+io::Task<void> dry_run_node(node::Node* node, std::shared_ptr<std::promise<Advertised>> result) {
+    Advertised advertised = co_await node->dry_run();
+    result->set_value(std::move(advertised));
+}
+
 }  // namespace
+
+Advertised dry_run(const std::map<std::string, std::string>& properties,
+                   const BrokerOptions& options, const Logger& log) {
+    PABAL_TRY_ASSIGN(const auto config, parse_and_review(properties, log));
+    os::NodePorts ports("pabal-dry-run", std::make_shared<os::PolicyTime>(), kv::open_store);
+    std::optional<os::DryDisk> disk;
+    std::optional<node::Node> node;
+    const auto result = std::make_shared<std::promise<Advertised>>();
+    auto ended = result->get_future();
+    ports.shard().run([&] {
+        io::Ports& own = ports.ports();
+        const io::Ports dry{own.clock, own.network, disk.emplace(&own.disk), own.random,
+                            nullptr,   own.compute};
+        node.emplace(std::vector{dry}, config, node_options_of(options), log);
+        io::detach(dry_run_node(&*node, result));
+    });
+    Advertised advertised = ended.get();
+    ports.shard().run([&] { node.reset(); });
+    return advertised;
+}
 
 Status format_log_directories(const std::map<std::string, std::string>& properties,
                               const BrokerOptions& options) {
@@ -251,13 +292,7 @@ Broker::~Broker() {
 
 Result<std::unique_ptr<Broker>> Broker::make(const std::map<std::string, std::string>& properties,
                                              Logger log, BrokerOptions options) {
-    metadata::IgnoredSettings ignored;
-    PABAL_TRY_ASSIGN(auto config, metadata::BrokerConfig::parse(properties, &ignored));
-    for (const auto& warning : ignored.warnings) log.warning(warning);
-    if (!ignored.harmless.empty()) {
-        log.info("ignoring settings that only tune Kafka",
-                 {{"settings", fmt::to_string(fmt::join(ignored.harmless, ","))}});
-    }
+    PABAL_TRY_ASSIGN(auto config, parse_and_review(properties, log));
     os::raise_descriptor_limit();
     survive_mistakes(std::getenv("PABAL_ABORT_ON_MISTAKE") == nullptr);
     return std::unique_ptr<Broker>(new Broker(std::make_unique<Parts>(

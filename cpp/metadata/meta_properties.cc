@@ -29,20 +29,21 @@ Result<MetaProperties> MetaProperties::parse(std::string_view text) {
         if (found == lines.end() || security::trim(found->second).empty()) return std::nullopt;
         return std::string(security::trim(found->second));
     };
-    const auto version = line("version");
-    if (!version) return invalid("it has no version");
-    if (*version != "1")
-        return invalid("its version is " + *version + "; this version of pabal supports version 1");
+    const std::string version = line("version").value_or(line("broker.id") ? "0" : "");
+    if (version.empty()) return invalid("it has no version");
+    if (version != "0" && version != "1")
+        return invalid("its version is " + version + "; this version of pabal supports 0 and 1");
     MetaProperties properties;
     const auto cluster = line("cluster.id");
     if (!cluster) return invalid("it has no cluster.id");
     properties.cluster_id = *cluster;
-    const auto node = line("node.id");
-    if (!node) return invalid("it has no node.id");
+    const std::string id_name = version == "0" ? "broker.id" : "node.id";
+    const auto node = line(id_name.c_str());
+    if (!node) return invalid("it has no " + id_name);
     std::int32_t id = -1;
     auto [end, error] = std::from_chars(node->data(), node->data() + node->size(), id);
     if (error != std::errc() || end != node->data() + node->size() || id < 0)
-        return invalid("its node.id '" + *node + "' is not a number of 0 or more");
+        return invalid("its " + id_name + " '" + *node + "' is not a number of 0 or more");
     properties.node_id = BrokerId(id);
     if (const auto directory = line("directory.id")) {
         const auto parsed = Uuid::parse(*directory);

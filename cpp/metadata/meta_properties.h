@@ -1,5 +1,5 @@
-// The file meta.properties, which identifies a log directory, in Kafka's format, version 1. Pure:
-// the node reads and writes the file.
+// The file meta.properties, which identifies a log directory, in Kafka's format. Version 1 is
+// written; brokers that once used ZooKeeper keep version 0. Pure: the node reads and writes it.
 #pragma once
 
 #include <string>

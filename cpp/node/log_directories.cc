@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "io/disk_error.h"
+#include "metadata/features.h"
 #include "metadata/meta_properties.h"
 #include "metadata/snapshot.h"
 #include "node/foreign_data.h"
@@ -93,7 +94,7 @@ IoStatus make_durable_directories(io::Disk& disk, const std::string& path) {
 
 // With `expendable`, the node can run without this directory if its disk fails.
 Result<Claimed> claim(io::Disk& disk, const std::string& path, const NodeOptions& options,
-                      bool expendable) {
+                      const StoredMetadata& stored, bool expendable) {
     Claimed claimed;
     claimed.path = path;
     const auto refuse = [&](const IoError& error) -> Result<Claimed> {
@@ -118,11 +119,12 @@ Result<Claimed> claim(io::Disk& disk, const std::string& path, const NodeOptions
         auto text = io::read_file(disk, file, 64 << 10);
         if (!text.ok()) return refuse(text.error());
         auto parsed = MetaProperties::parse(*text);
-        if (!parsed.ok() && MetaProperties::is_of_zookeeper(*text)) {
+        if (MetaProperties::is_of_zookeeper(*text) && !(parsed.ok() && stored.is_in_kraft())) {
             return refused(ErrorCode::invalid_config, path,
                            "belongs to a cluster whose metadata is in ZooKeeper: migrate it to "
-                           "KRaft with Kafka 3.9; or use an empty volume or directory, and copy "
-                           "the topics that you need with pabal link");
+                           "KRaft with Kafka 3.9, and let Kafka run this broker after the last "
+                           "step; or use an empty volume or directory, and copy the topics that "
+                           "you need with pabal link");
         }
         if (!parsed.ok()) {
             return refused(ErrorCode::invalid_config, path,
@@ -201,7 +203,7 @@ Result<std::optional<raft::Voters>> first_voters(const metadata::BrokerConfig& c
             return Error{ErrorCode::invalid_config,
                          "a node that is not a controller cannot be the only voter; add controller "
                          "to process.roles"};
-        voters->push_back(own_voter(config, options));
+        voters->push_back(own_voter(config, {.own = options.host_name}));
         return voters;
     }
     std::size_t begin = 0;
@@ -254,20 +256,37 @@ IoStatus write_first_voters(io::Disk& disk, const std::string& path,
     return write_snapshot_with_voters(disk, log, {}, {}, **voters, now);
 }
 
+// pabal 0.4 and older wrote this file with their own feature levels, whatever the cluster's were.
+// Kafka does not start on a level that it lacks, and needs the file only to found a cluster.
+// Invariant: no-file-misleads-kafka.
+IoStatus remove_misleading_bootstrap(io::Disk& disk, const std::string& directory,
+                                     const metadata::ClusterImage& image) {
+    const std::string path = directory + "/" + std::string(metadata::bootstrap_file);
+    const auto content = io::read_file(disk, path, 1 << 20);
+    if (!content.ok() || image.metadata_version() == 0) return {};
+    bool misleads = false;
+    const auto check = [&](const Bytes& frame) -> Status {
+        PABAL_TRY_ASSIGN(const metadata::Record record, metadata::decode(frame));
+        const auto* feature = std::get_if<wire::FeatureLevelRecord>(&record.content);
+        misleads |= feature && feature->name != metadata::kraft_version_feature &&
+                    feature->feature_level > image.feature(feature->name);
+        return {};
+    };
+    static_cast<void>(metadata::read_snapshot(Bytes::copy_of(*content), check));
+    return misleads ? disk.remove(path) : IoStatus();
+}
+
 }  // namespace
 
-raft::Voter own_voter(const metadata::BrokerConfig& config, const NodeOptions& options) {
+raft::Voter own_voter(const metadata::BrokerConfig& config, const HostNames& names) {
     raft::Voter self;
     self.id = config.node_id();
     self.highest_level = raft::dynamic_voters;
     for (const metadata::ListenerConfig& each : config.listeners()) {
         if (!each.controller) continue;
         const bool advertised = each.advertised.port != 0;
-        std::string host = each.advertised.host;
-        if (host.empty()) host = each.bind.host;
-        if (host.empty()) host = options.host_name;
-        self.endpoints.push_back(
-            {each.bind.name, host, advertised ? each.advertised.port : each.bind.port});
+        self.endpoints.push_back({each.bind.name, advertised_host(each, names),
+                                  advertised ? each.advertised.port : each.bind.port});
     }
     return self;
 }
@@ -288,7 +307,8 @@ IoStatus write_snapshot_with_voters(io::Disk& disk, const std::string& folder,
 Result<LogDirectories> claim_log_directories(io::Disk& disk, const metadata::BrokerConfig& config,
                                              const NodeOptions& options, Prng random,
                                              WallTime now) {
-    PABAL_TRY(refuse_foreign_data(disk, config));
+    const StoredMetadata stored(disk, config, StoredMetadata::Scope::without_partitions);
+    PABAL_TRY(refuse_foreign_data(disk, config, stored));
     std::vector<std::string> paths = config.log_directories();
     const std::string& metadata_path = config.metadata_log_directory();
     bool metadata_apart = std::find(paths.begin(), paths.end(), metadata_path) == paths.end();
@@ -300,7 +320,7 @@ Result<LogDirectories> claim_log_directories(io::Disk& disk, const metadata::Bro
     std::vector<DirectoryId> ids;
     for (const std::string& path : paths) {
         const bool expendable = paths.size() > 1 && path != metadata_path;
-        PABAL_TRY_ASSIGN(Claimed claimed, claim(disk, path, options, expendable));
+        PABAL_TRY_ASSIGN(Claimed claimed, claim(disk, path, options, stored, expendable));
         if (claimed.properties) {
             const MetaProperties& properties = *claimed.properties;
             if (cluster_id && properties.cluster_id != *cluster_id) {
@@ -385,6 +405,11 @@ Result<LogDirectories> claim_log_directories(io::Disk& disk, const metadata::Bro
         auto made = disk.make_directories(metadata_folder);
         if (!made.ok()) return failed(metadata_path, made.error());
     }
+    const IoStatus removed = remove_misleading_bootstrap(disk, metadata_path, stored.image());
+    if (!removed.ok()) return failed(metadata_path, removed.error());
+    auto names = settle_host_names(disk, config, options, stored);
+    if (!names.ok()) return failed(metadata_path, names.error());
+    result.host_names = std::move(*names);
     return result;
 }
 

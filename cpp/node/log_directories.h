@@ -13,6 +13,7 @@
 #include "io/disk.h"
 #include "metadata/broker_config.h"
 #include "metadata/snapshot.h"
+#include "node/advertised_host.h"
 #include "raft/voters.h"
 #include "runtime/partitions/partitions.h"
 
@@ -25,6 +26,7 @@ struct LogDirectories {
     std::vector<std::unique_ptr<io::DirectoryLock>> locks;
     DirectoryId metadata_directory;
     std::string cluster_id;
+    HostNames host_names;
     bool formatted = false;     // At least one directory was formatted.
     bool ignores_case = false;  // The file system of at least one does.
     bool holds_partitions = false;  // Only looked for if the metadata log has no quorum-state.
@@ -35,7 +37,7 @@ Result<LogDirectories> claim_log_directories(io::Disk& disk, const metadata::Bro
                                              const NodeOptions& options, Prng random, WallTime now);
 
 // Returns this controller as a voter, without its directory.
-raft::Voter own_voter(const metadata::BrokerConfig& config, const NodeOptions& options);
+raft::Voter own_voter(const metadata::BrokerConfig& config, const HostNames& names);
 // Writes a snapshot that names the voters into the folder of the metadata log, durably.
 IoStatus write_snapshot_with_voters(io::Disk& disk, const std::string& folder,
                                     metadata::SnapshotId id, const std::vector<Bytes>& records,

@@ -1,5 +1,6 @@
 #include "node/node.h"
 
+#include <cerrno>
 #include <deque>
 
 #include "base/probe.h"
@@ -21,6 +22,7 @@
 #include "metadata/features.h"
 #include "node/broker_shard.h"
 #include "node/checked_clock.h"
+#include "node/foreign_data.h"
 #include "node/health.h"
 #include "node/ineffective_settings.h"
 #include "node/lag_metrics.h"
@@ -32,6 +34,7 @@
 #include "runtime/membership/controller_registration.h"
 #include "runtime/membership/directory_assignments.h"
 #include "runtime/partitions/balancer.h"
+#include "security/certificate_review.h"
 
 namespace pabal::node {
 namespace {
@@ -95,8 +98,13 @@ struct Node::Parts {
     }
 
     io::Ports with_checked_clock(const io::Ports& shard);
+    Result<std::unique_ptr<io::Listener>> listen(const std::string& name, io::Address address);
     Status bind();
+    void review_advertised_hosts() const;
+    // The part of the start that needs nothing but this node's settings and files.
+    io::Task<Status> prepare(runtime::ControllerOptions* controller_options);
     io::Task<Status> start();
+    io::Task<Status> dry_run();
     // Stops everything that start() has started, in the order of a clean shutdown.
     io::Task<void> stop();
     io::Task<void> kill();
@@ -159,6 +167,7 @@ struct Node::Parts {
     Uuid incarnation;  // Identifies this run of the broker.
     std::int32_t last_applied_fault = 0;
     bool knows_partitions = false;
+    bool is_dry_run = false;
     bool starting = false;
     bool stopping = false;
     bool killed = false;
@@ -202,6 +211,17 @@ io::Task<Status> Node::start() {
     co_return status;
 }
 
+io::Task<Result<std::vector<Endpoint>>> Node::dry_run() {
+    Parts* parts = parts_.get();
+    const Status status = co_await parts->dry_run();
+    std::vector<Endpoint> advertised;
+    for (const Bound& each : parts->bound)
+        advertised.push_back({each.advertised.name, each.advertised.host, each.advertised.port});
+    co_await parts->stop();
+    if (!status.ok()) co_return status.error();
+    co_return advertised;
+}
+
 io::Task<void> Node::stop() {
     return parts_->stop();
 }
@@ -217,23 +237,28 @@ io::Ports Node::Parts::with_checked_clock(const io::Ports& shard) {
     return {checked, network, disk, random, open_store, compute, give_way};
 }
 
+// In a dry run, returns null for an address that is in use.
+Result<std::unique_ptr<io::Listener>> Node::Parts::listen(const std::string& name,
+                                                          io::Address address) {
+    auto listening = ports.network.listen(std::move(address));
+    if (listening.ok()) return std::move(*listening);
+    if (is_dry_run && listening.error().errno_value == EADDRINUSE)
+        return std::unique_ptr<io::Listener>();
+    return Error{ErrorCode::invalid_config,
+                 name + " cannot be opened: " + listening.error().message};
+}
+
 Status Node::Parts::bind() {
     for (const metadata::ListenerConfig& listener : config.listeners()) {
         Bound made;
         made.config = listener;
-        io::Address address{listener.bind.host, listener.bind.port};
-        auto listening = ports.network.listen(address);
-        if (!listening.ok()) {
-            return Error{ErrorCode::invalid_config,
-                         "listener " + listener.bind.name +
-                             " cannot be opened: " + listening.error().message};
-        }
-        made.listener = std::move(*listening);
+        const io::Address address{listener.bind.host, listener.bind.port};
+        PABAL_TRY_ASSIGN(made.listener, listen("listener " + listener.bind.name, address));
         made.advertised = listener.advertised;
         if (made.advertised.name.empty()) made.advertised.name = listener.bind.name;
-        if (made.advertised.host.empty()) made.advertised.host = listener.bind.host;
-        if (made.advertised.host.empty()) made.advertised.host = options.host_name;
-        if (made.advertised.port == 0) made.advertised.port = made.listener->local().port;
+        made.advertised.host = advertised_host(listener, directories.host_names);
+        if (made.advertised.port == 0)
+            made.advertised.port = made.listener ? made.listener->local().port : address.port;
         bound.push_back(std::move(made));
     }
     std::string metrics_address = config.text("pabal.metrics.listener");
@@ -243,22 +268,37 @@ Status Node::Parts::bind() {
             return Error{ErrorCode::invalid_config,
                          "pabal.metrics.listener is '" + metrics_address + "'; expected HOST:PORT"};
         }
-        auto listening = ports.network.listen(*address);
-        if (!listening.ok()) {
-            return Error{ErrorCode::invalid_config,
-                         "pabal.metrics.listener cannot be opened: " + listening.error().message};
-        }
-        metrics_listener = std::move(*listening);
+        PABAL_TRY_ASSIGN(metrics_listener, listen("pabal.metrics.listener", *address));
     }
     return Status();
 }
 
-io::Task<Status> Node::Parts::start() {
-    runtime::ControllerOptions controller_options;
+void Node::Parts::review_advertised_hosts() const {
+    const HostNames& names = directories.host_names;
+    if (names.of_kafka && names.canonical && names.of_kafka != names.canonical) {
+        log.warning("this machine has another name than Kafka advertised; to keep that one, set "
+                    "advertised.listeners",
+                    {{"host", *names.canonical}, {"before", *names.of_kafka}});
+    }
+    for (const Bound& each : bound) {
+        const auto listener = security.listener(each.config.bind.name);
+        // Static voters are reached by their names in controller.quorum.voters.
+        const bool is_unused = each.config.controller && !config.quorum_voters().empty();
+        if (is_unused || !listener || !listener->tls) continue;
+        if (security::covers_host(*listener->tls, each.advertised.host)) continue;
+        log.warning("the certificate does not cover the advertised host, so clients that check it "
+                    "will not connect; set advertised.listeners, or renew the certificate",
+                    {{"listener", each.advertised.name},
+                     {"host", each.advertised.host},
+                     {"subject", listener->tls->subject}});
+    }
+}
+
+io::Task<Status> Node::Parts::prepare(runtime::ControllerOptions* controller_options) {
     for (const std::string& each : options.scram_users) {
         auto user = controller::parse_scram_user(each);
         if (!user.ok()) co_return user.error();
-        controller_options.first_records.push_back(std::move(*user));
+        controller_options->first_records.push_back(std::move(*user));
     }
     Status secured = co_await security.start();
     if (!secured.ok()) co_return secured;
@@ -278,8 +318,31 @@ io::Task<Status> Node::Parts::start() {
     co_await ports.disk.run(claim);
     if (!claimed->ok()) co_return claimed->error();
     directories = std::move(**claimed);
-    Status bound_all = bind();
-    if (!bound_all.ok()) co_return bound_all;
+    co_return bind();
+}
+
+// The real start meets the partitions' metadata and the dynamic settings only after it has joined
+// its cluster, so they are read from the disk here.
+io::Task<Status> Node::Parts::dry_run() {
+    is_dry_run = true;
+    runtime::ControllerOptions unused;
+    Status prepared = co_await prepare(&unused);
+    if (!prepared.ok()) co_return prepared;
+    const StoredMetadata stored(ports.disk, config, StoredMetadata::Scope::whole);
+    Status understood = refuse_foreign_data(ports.disk, config, stored);
+    if (!understood.ok()) co_return understood;
+    security.apply(stored.image());
+    co_await security.reload();
+    log_unusable_settings(metadata::ClusterDelta::all_of(stored.image()), stored.image(), log);
+    review_advertised_hosts();
+    security.review_trust_stores();
+    co_return Status();
+}
+
+io::Task<Status> Node::Parts::start() {
+    runtime::ControllerOptions controller_options;
+    Status prepared = co_await prepare(&controller_options);
+    if (!prepared.ok()) co_return prepared;
 
     runtime::Partitions::Options partition_options;
     partition_options.log_directories = directories.directories;
@@ -381,6 +444,7 @@ io::Task<Status> Node::Parts::start() {
         if (!joined.ok()) co_return joined;
         log_ineffective(config, *controller->image(), log);
     }
+    review_advertised_hosts();  // By now, the dynamic key stores are loaded.
     serve(false);
     balancer =
         std::make_unique<runtime::Balancer>(first->partitions.get(), config, &first->metrics, &log);

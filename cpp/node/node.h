@@ -48,6 +48,8 @@ struct NodeOptions {
     // The host name for clients of listeners that are bound to all interfaces and have no
     // advertised address.
     std::string host_name = "localhost";
+    // Looks up the name that Kafka uses for that purpose. Called on the disk pool, if it is set.
+    std::function<std::optional<std::string>()> find_canonical_host_name;
     // Called once, on the first shard, when the node can no longer serve because its metadata log
     // or its last log directory failed. The owner must then stop the node.
     std::function<void(const std::string& why)> on_failure;
@@ -83,6 +85,10 @@ public:
     // Returns once clients are served. After an error everything is released, and the node cannot
     // be started again. The error says what to do.
     io::Task<Status> start();
+    // Takes the place of start(), and ends before the node would open a log or meet another node.
+    // Returns the addresses that it would advertise, or the error of the start. Another server may
+    // have the ports. The caller passes a disk that only pretends to write.
+    io::Task<Result<std::vector<Endpoint>>> dry_run();
     // Shuts the node down cleanly: it accepts no new connections, completes waiting requests, sends
     // their responses, flushes the logs and writes Kafka's checkpoint files. Takes a limited time.
     io::Task<void> stop();

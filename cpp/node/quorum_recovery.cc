@@ -81,7 +81,7 @@ Result<bool> recover_quorum(io::Ports& ports, const metadata::BrokerConfig& conf
 
     for (const metadata::Record& record : controller::records_after_lost_majority(*image))
         PABAL_TRY(image->replay(record, nullptr));
-    raft::Voter self = own_voter(config, options);
+    raft::Voter self = own_voter(config, directories.host_names);
     self.directory = directories.metadata_directory;
     const metadata::SnapshotId id{image->offset() + skipped_metadata_offsets,
                                   image->epoch() + skipped_quorum_epochs};

@@ -3,11 +3,13 @@
 
 #include <openssl/err.h>
 #include <openssl/evp.h>
+#include <openssl/ssl.h>
 #include <openssl/x509.h>
 
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace pabal::security {
 
@@ -46,6 +48,16 @@ std::string to_der(auto encode, const auto* object) {
     unsigned char* at = octets(&der);
     if (!der.empty()) encode(object, &at);
     return der;
+}
+
+// Returns the certificates of the trust store, which keeps them alive.
+inline std::vector<X509*> trusted_by(const SSL_CTX* context) {
+    std::vector<X509*> trusted;
+    STACK_OF(X509)* certificates = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(context));
+    for (int index = 0; index < sk_X509_num(certificates); ++index)
+        trusted.push_back(sk_X509_value(certificates, index));
+    sk_X509_pop_free(certificates, X509_free);
+    return trusted;
 }
 
 // Returns the first error of this thread, and clears all.

@@ -3,6 +3,7 @@
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
+#include "security/certificate_review.h"
 #include "security/openssl.h"
 
 namespace pabal::security {
@@ -54,12 +55,8 @@ Status check_validity(const TlsContext& current, const TlsContext& renewed, Wall
 }
 
 Status check_hosts(const TlsContext& current, const TlsContext& renewed) {
-    const auto covers = [](const TlsContext& context, const std::string& host) {
-        return X509_check_ip_asc(certificate_of(context), host.c_str(), 0) == 1 ||
-               X509_check_host(certificate_of(context), host.data(), host.size(), 0, nullptr) == 1;
-    };
     for (const std::string& host : hosts_of(certificate_of(current)))
-        if (covers(current, host) && !covers(renewed, host))
+        if (covers_host(current, host) && !covers_host(renewed, host))
             return refusal(renewed, "is not valid for the host " + host +
                                         "; if that is intended, restart the node, or set "
                                         "ssl.allow.san.changes=true");

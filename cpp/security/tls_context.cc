@@ -105,15 +105,6 @@ Status choose_ciphers(SSL_CTX* context, const Settings& settings) {
     return {};
 }
 
-std::vector<X509*> trusted_by(const SSL_CTX* context) {
-    std::vector<X509*> trusted;
-    STACK_OF(X509)* certificates = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(context));
-    for (int index = 0; index < sk_X509_num(certificates); ++index)
-        trusted.push_back(sk_X509_value(certificates, index));
-    sk_X509_pop_free(certificates, X509_free);  // The store keeps its own references.
-    return trusted;
-}
-
 WallTime expiry_of(const X509* certificate) {
     return wall_time_of(X509_get0_notAfter(certificate));
 }

@@ -75,9 +75,9 @@ def test_kafka_dump_log_decodes_pabals_metadata_log(kafka: KafkaReference, ours:
 def test_kafka_dump_log_decodes_pabals_snapshots(kafka: KafkaReference, ours: Path) -> None:
     snapshots = sorted((ours / "__cluster_metadata-0").glob("*.checkpoint"))
     assert len(snapshots) == 1
-    said = dump(kafka, snapshots[0], ours / "bootstrap.checkpoint")
+    said = dump(kafka, snapshots[0])
     assert "isvalid: false" not in said
-    assert said.count("SnapshotHeader") == 2 and said.count("SnapshotFooter") == 2
+    assert said.count("SnapshotHeader") == 1 and said.count("SnapshotFooter") == 1
     # The level of the records must come first, because readers need it to decode the others.
     first = payloads(said)[0]
     assert first["type"] == "FEATURE_LEVEL_RECORD"

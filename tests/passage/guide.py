@@ -11,7 +11,7 @@ import sysconfig
 from passage.nodes import PATIENCE
 from support.manual import blocks, read_page
 
-CHECK, THERE, BACK = blocks(read_page("guides/migrating"), "sh")
+CHECK, DRY_RUN, THERE, BACK = blocks(read_page("guides/migrating"), "sh")
 
 
 class Operator:
@@ -27,6 +27,11 @@ class Operator:
 
     def check(self):
         print(self._run(CHECK))
+
+    def dry_run(self, node):
+        command = DRY_RUN.removeprefix("sudo -u kafka ").replace("/opt/pabal/bin/", "")
+        said = self._run(command.replace("/etc/kafka/server.properties", str(node.file)))
+        assert all(address in said for address in node.addresses.values())
 
     def next_node(self, program):
         """Returns the first node in the check's order that does not run this program, or None."""

@@ -51,6 +51,8 @@ class Passage:
         self._levels = features.finalized
         self.verify()
         self.operator.check()
+        for node in self.cluster.nodes.values():
+            self.operator.dry_run(node)
 
     def step(self, node, program, while_stopped=None):
         self.operator.replace(node, program, while_stopped)

@@ -4,6 +4,7 @@ The tests append to the metadata log what only Kafka would store there.
 """
 
 import re
+import shutil
 import struct
 import time
 from pathlib import Path
@@ -242,6 +243,54 @@ def test_a_directory_of_zookeeper_is_named_as_such(server):
     with pytest.raises(PabalError, match=r"ZooKeeper.*pabal link") as refusal:
         start(server)
     assert "version=1" not in str(refusal.value)
+
+
+def as_migrated(server):
+    """A broker that has used ZooKeeper keeps version 0 of this file for good."""
+    file = folder(server) / "meta.properties"
+    file.write_text(file.read_text().replace("version=1", "version=0").replace("node.", "broker."))
+    return file.read_text()
+
+
+def test_a_broker_that_was_migrated_from_zookeeper_starts(server):
+    store(server, frame(21, b"\1"), frame(21, b"\3"))
+    left_by_kafka = as_migrated(server)
+    for _ in range(2):
+        start(server)
+        with pabal.Admin(server.address) as admin:
+            assert admin.list_topics() == ["orders"]
+        server.stop()
+    assert (folder(server) / "meta.properties").read_text() == left_by_kafka
+
+
+@pytest.mark.parametrize("has_begun", [False, True])
+def test_a_broker_whose_migration_is_not_finished_is_refused(servers, has_begun):
+    controller, broker = servers.cluster("controller", "broker")
+    start(controller, broker)
+    store(broker, frame(21, b"\1"))
+    if not has_begun:
+        shutil.rmtree(folder(broker) / "__cluster_metadata-0")
+    left_by_kafka = as_migrated(broker)
+    with pytest.raises(PabalError, match="metadata is in ZooKeeper"):
+        start(broker)
+    assert (folder(broker) / "meta.properties").read_text() == left_by_kafka
+
+
+def test_the_partitions_of_a_topic_may_come_in_any_order(server):
+    topic_id, here = bytes(range(16)), b"\2" + bytes(4)
+
+    def partition(index):
+        replicas = here + here + b"\1\1"  # The replicas, those in sync, and no reassignment.
+        leader_and_epochs = struct.pack(">iii", 0, 10 * index, 0)
+        return frame(3, struct.pack(">i", index) + topic_id + replicas + leader_and_epochs)
+
+    store(server, frame(2, text("migrated") + topic_id), *map(partition, [3, 0, 4, 1, 2]))
+    start(server)
+    with pabal.Cluster.connect(server.address) as cluster, cluster.admin() as admin:
+        states = admin.describe_topic("migrated").partitions
+        assert [state.leader_epoch // 10 for state in states] == [0, 1, 2, 3, 4]
+        with cluster.producer() as producer:
+            assert producer.send("migrated", "tea", partition=2).result().offset == 0
 
 
 def test_settings_of_zookeeper_are_named_as_such(servers):

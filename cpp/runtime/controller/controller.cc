@@ -103,12 +103,7 @@ Controller::Controller(io::Ports ports, const metadata::BrokerConfig& config, Qu
       publisher_(publisher),
       state_(std::make_unique<State>(config, ports_.random.fork("controller"), options_)) {
     quorum_->on_leader_change([this](BrokerId leader, LeaderEpoch) { leader_changed(leader); });
-    publisher_->on_publish([this] {
-        wake_waiters();
-        look_for_bootstrap();
-        if (!state_->bootstrap_path.empty() && !state_->writing_bootstrap && !state_->stopping)
-            io::detach(write_bootstrap());
-    });
+    publisher_->on_publish([this] { wake_waiters(); });
 }
 
 Controller::~Controller() = default;
@@ -356,46 +351,12 @@ io::Task<wire::RemoveRaftVoterResponse> Controller::answer(wire::RemoveRaftVoter
     co_return response;
 }
 
-// Every node has the bootstrap file, whichever node was the first leader.
-void Controller::look_for_bootstrap() {
-    if (std::exchange(state_->looked_for_bootstrap, true)) return;
-    const std::string path =
-        config_.metadata_log_directory() + "/" + std::string(metadata::bootstrap_file);
-    auto exists = ports_.disk.exists(path);
-    if (exists.ok() && !*exists) state_->bootstrap_path = path;
-}
-
-// Kafka reads from this file how a directory was formatted. The log has the same records, so
-// nothing waits for the file.
-io::Task<void> Controller::write_bootstrap() {
-    state_->writing_bootstrap = true;
-    std::vector<Bytes> frames;
-    for (const Record& record : first_features())
-        frames.push_back(metadata::encode(record, metadata::highest_metadata_version));
-    const WallTime now = ports_.clock.wall_now();
-    std::string content;
-    for (const Bytes& batch : metadata::snapshot_batches(frames, LeaderEpoch(0), WallTime{0}, now))
-        content.append(batch.text());
-    const std::string path = std::exchange(state_->bootstrap_path, "");
-    io::Disk* disk = &ports_.disk;
-    IoStatus outcome;
-    IoStatus* result = &outcome;
-    std::function<void()> work = [=] { *result = io::replace_file(*disk, path, content); };
-    co_await ports_.disk.run(work);
-    if (options_.log && !outcome.ok())
-        options_.log->warning("bootstrap snapshot not written",
-                              {{"reason", outcome.error().message}});
-    state_->writing_bootstrap = false;
-    state_->idle.notify_all();
-}
-
 // Ends when no task of this object is running.
 io::Task<void> Controller::drain() {
     ports_.clock.cancel(state_->tick_timer);
     ports_.clock.cancel(state_->token_timer);
     for (auto& [broker, gate] : state_->probing) gate->open();
-    while (state_->writing_bootstrap || !state_->probing.empty())
-        co_await state_->idle.wait(&ports_.clock);
+    while (!state_->probing.empty()) co_await state_->idle.wait(&ports_.clock);
 }
 
 // Leadership was handed over before, unless the local broker is the only one left.

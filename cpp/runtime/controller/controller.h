@@ -199,8 +199,6 @@ private:
     void schedule_token_expiry();
     void wake_waiters();
     io::Task<void> drain();
-    void look_for_bootstrap();
-    io::Task<void> write_bootstrap();
 
     io::Ports ports_;
     const metadata::BrokerConfig& config_;

@@ -43,16 +43,13 @@ struct Controller::State {
     std::vector<Waiter*> waiters;
     bool stopping = false;
     std::optional<Error> refusal;  // Why this node leads but cannot be the active controller.
-    std::string bootstrap_path;    // Of the bootstrap file, while it has to be written.
-    bool looked_for_bootstrap = false;
-    bool writing_bootstrap = false;
     io::TimerId tick_timer = 0;
     io::TimerId token_timer = 0;
     Instant next_balance;  // Of leaderships to preferred replicas.
     Instant balance_held_until;  // After a broker's return.
     Instant next_unclean_election;
     std::map<BrokerId, io::Gate*> probing;  // Opened to end the attempt to connect.
-    io::Condition idle;  // Notified when the file is written or an attempt has ended.
+    io::Condition idle;  // Notified when such an attempt has ended.
 };
 
 }  // namespace pabal::runtime

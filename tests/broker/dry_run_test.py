@@ -1,0 +1,147 @@
+"""`pabal-server --dry-run` says what a start would do, and writes nothing."""
+
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+import pabal
+from pabal.errors import PabalError
+from security.listeners import certificate_in, issue
+from support.dry_run import assert_agree, dry_run
+from support.server_processes import CLUSTER_ID, Servers, start
+
+LOGIN = {"listener.security.protocol.map": "PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT"}
+TLS = {
+    "listener.security.protocol.map": "PLAINTEXT:SSL,CONTROLLER:PLAINTEXT",
+    "ssl.keystore.type": "PEM",
+    "ssl.keystore.location": "node.pem",
+}
+TRUSTING = TLS | {
+    "ssl.client.auth": "required",
+    "ssl.truststore.type": "PEM",
+    "ssl.truststore.location": "trusted.pem",
+}
+FILES = {
+    "plain": ({}, None),
+    "TLS": (TLS, None),
+    "new folders": ({"log.dirs": "a/b,c", "metadata.log.dir": "d"}, None),
+    "invalid value": ({"num.partitions": "many"}, "num.partitions"),
+    "foreign class": ({"authorizer.class.name": "com.example.Ldap"}, "no Java classes"),
+    "foreign provider": (
+        {"config.providers": "k8s", "config.providers.k8s.class": "io.Secrets"}
+        | {"ssl.key.password": "${k8s:ns/secret:key}"},
+        "its provider must be",
+    ),
+    "no key store": (TLS | {"ssl.keystore.location": "missing.pem"}, "missing.pem"),
+    "look-ahead": (TLS | {"ssl.principal.mapping.rules": "RULE:^CN=(?!x)(.*)$/$1/"}, "RE2"),
+    "PLAIN without users": (LOGIN | {"sasl.enabled.mechanisms": "PLAIN"}, "PLAIN"),
+    "OAuth without issuer": (
+        LOGIN
+        | {"sasl.enabled.mechanisms": "OAUTHBEARER", "sasl.oauthbearer.expected.audience": "shop"}
+        | {"sasl.oauthbearer.jwks.endpoint.url": "file:keys.json"},
+        "oauthbearer",
+    ),
+    "file as folder": ({"log.dirs": "node.pem"}, "cannot be used"),
+    "foreign folder": ({"log.dirs": "."}, "no meta.properties"),
+    "folder twice": ({"log.dirs": "a,a"}, "listed twice"),
+    "metrics without port": ({"pabal.metrics.listener": "localhost"}, "HOST:PORT"),
+}
+
+
+@pytest.fixture
+def server(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("node.pem").write_text(issue("node", issue("authority", None)))
+    with Servers(tmp_path) as servers:
+        yield servers.cluster("broker,controller")[0]
+
+
+def state_of(folder):
+    paths = [folder, *folder.rglob("*")]
+    return {path: (path.stat().st_mtime_ns, path.stat().st_size) for path in paths}
+
+
+def warnings_in(done):
+    assert done.returncode == 0, done.stderr
+    return [line for line in done.stderr.splitlines() if "level=warn" in line]
+
+
+@pytest.mark.parametrize("name", FILES)
+def test_the_dry_run_and_the_start_agree(server, tmp_path, name):
+    settings, reason = FILES[name]
+    server.properties |= settings
+    before = state_of(tmp_path)
+    done = dry_run(server.properties, "--cluster-id", CLUSTER_ID)
+    assert state_of(tmp_path) == before
+    if reason is None:
+        start(server)
+        assert_agree(done, None)
+        assert f"advertise PLAINTEXT://{server.address}\n" in done.stdout
+    else:
+        with pytest.raises(PabalError, match=reason):
+            start(server)
+        assert done.returncode != 0
+        assert reason in done.stderr
+
+
+def test_it_runs_beside_a_live_server_and_changes_nothing(server, tmp_path):
+    start(server)
+    with pabal.Cluster.connect(server.address) as cluster:
+        orders = cluster.create_topic("orders")
+        orders.write(["tea"])
+        server.process.pause()
+        before = state_of(tmp_path)
+        done = dry_run(server.properties)
+        assert state_of(tmp_path) == before
+        server.process.resume()
+        assert warnings_in(done) == []
+        assert done.stdout.endswith("This node would start. Nothing was written.\n")
+        assert orders.read().values == ["tea"]
+    refused = dry_run(server.properties | {"node.id": "5", "controller.quorum.voters": ""})
+    assert "belongs to node.id 0" in refused.stderr
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can give up its rights")
+def test_a_folder_that_the_user_may_not_write_is_refused(server, tmp_path):
+    (tmp_path / "0").mkdir(mode=0o555)
+    done = dry_run(server.properties, launcher=["setpriv", "--bounding-set=-dac_override"])
+    assert "permission denied" in done.stderr
+
+
+def test_a_certificate_for_another_host_gets_a_warning(server):
+    server.properties |= TLS
+    assert warnings_in(dry_run(server.properties)) == []
+    server.properties["advertised.listeners"] = "PLAINTEXT://localhost:9092"
+    (warning,) = warnings_in(dry_run(server.properties))
+    assert "does not cover the advertised host" in warning
+    start(server)
+    assert "does not cover the advertised host" in server.process.log_tail()
+
+
+def self_signed(*options):
+    command = ["openssl", "req", "-x509", "-subj", "/CN=old", "-nodes", "-keyout", os.devnull]
+    return subprocess.run([*command, *options], capture_output=True, text=True, check=True).stdout
+
+
+@pytest.mark.parametrize(
+    ("make", "words"),
+    [
+        (lambda: issue("old", None, days=(-9, -1)), "has expired"),
+        (lambda: issue("old", None) + issue("old", None), "the same name"),
+        (lambda: issue("old", issue("root", None)), "not marked as an authority"),
+        (lambda: self_signed("-newkey", "rsa:512"), "too short"),
+        (lambda: self_signed("-newkey", "rsa:2048", "-sha1"), "SHA-1"),
+    ],
+    ids=["expired", "namesakes", "no authority", "short key", "weak hash"],
+)
+def test_an_authority_that_only_java_accepts_gets_a_warning(server, make, words):
+    server.properties |= TRUSTING
+    sound = certificate_in(issue("sound", None))
+    Path("trusted.pem").write_text(sound)
+    assert warnings_in(dry_run(server.properties)) == []
+    Path("trusted.pem").write_text(sound + make())
+    warnings = warnings_in(dry_run(server.properties))
+    assert warnings
+    assert all(words in line and "CN=old" in line for line in warnings)
