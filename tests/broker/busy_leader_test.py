@@ -1,4 +1,4 @@
-"""A follower waits for a leader that is slow to serve a new connection, but no longer than needed."""
+"""A follower waits for a leader that is slow to serve a new connection."""
 
 import select
 import threading
@@ -43,7 +43,9 @@ def waiting(tmp_path):
     settings = {
         "replica.socket.timeout.ms": "3600000",
         "inter.broker.listener.name": "INNER",
-        "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,INNER:PLAINTEXT",
+        "listener.security.protocol.map": ",".join(
+            f"{name}:PLAINTEXT" for name in ("PLAINTEXT", "CONTROLLER", "INNER")
+        ),
     }
     inner = [f"127.0.0.1:{port}" for port in free_ports(2)]
     with Servers(tmp_path) as servers, BusyLeader(inner[0]) as busy:
