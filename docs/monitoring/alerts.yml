@@ -263,4 +263,21 @@ groups:
           severity: warning
         annotations:
           summary: "Group {{ $labels.consumergroup }} is stuck on {{ $labels.topic }}, {{ $value }} offsets behind"
-          description: "pabal group describe names the partitions and their members."
+          description: "pabal group describe names the partitions and their members. If the group no longer reads this topic, delete its offsets there."
+
+      - alert: PabalGroupsLeftOut
+        # The second part finds a broker that lacks the setting while others have it. Only
+        # brokers have pabal_sick_brokers. The ranges bridge a failed scrape.
+        expr: |
+          last_over_time(pabal_consumergroup_offsets_truncated{job="pabal"}[2m]) > 0
+          or (
+            last_over_time(pabal_sick_brokers{job="pabal"}[2m])
+            unless on (job, instance) last_over_time(pabal_consumergroup_offsets_truncated{job="pabal"}[2m])
+            and on (job) last_over_time(pabal_consumergroup_offsets_truncated{job="pabal"}[2m])
+          )
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Broker {{ $labels.instance }} leaves groups out of its metrics"
+          description: "No alert fires if those groups are stuck. Set or raise pabal.metrics.max.group.offsets, or delete unused groups."

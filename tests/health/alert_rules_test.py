@@ -88,3 +88,33 @@ def test_an_idle_group_on_a_transactional_topic_is_not_stuck(tmp_path):
     series = {name: f"{value}x30" for name, value in samples}
     lags = {"behind": 1, "after-record": 0, "after-markers": 0}
     assert_after_20_minutes(tmp_path, series, lags, ["behind"])
+
+
+# The gauge of each broker that has the setting, and whether the alert fires for broker a.
+LEFT_OUT = {
+    "all fit": ({"a": "0x30", "b": "0x30"}, False),
+    "too many": ({"a": "1x30", "b": "0x30"}, True),
+    "failed scrape": ({"a": "1x17 stale 1x9", "b": "0x30"}, True),
+    "limit raised": ({"a": "1x15 0x15", "b": "0x30"}, False),
+    "one broker lacks the setting": ({"b": "0x30"}, True),
+    "no broker has the setting": ({}, False),
+}
+
+
+@pytest.mark.parametrize(("gauges", "fires"), LEFT_OUT.values(), ids=list(LEFT_OUT))
+def test_an_alert_fires_while_groups_are_left_out(tmp_path, gauges, fires):
+    series = [("sick_brokers", broker, "0x30") for broker in "ab"]
+    series += [("consumergroup_offsets_truncated", *gauge) for gauge in gauges.items()]
+    firing = 'sum by (instance) (ALERTS{alertname="PabalGroupsLeftOut",alertstate="firing"})'
+    samples = [{"labels": '{instance="a"}', "value": 1}] if fires else []
+    test = {
+        "interval": "1m",
+        "input_series": [
+            {"series": f'pabal_{name}{{job="pabal",instance="{broker}"}}', "values": values}
+            for name, broker, values in series
+        ],
+        "promql_expr_test": [{"expr": firing, "eval_time": "20m", "exp_samples": samples}],
+    }
+    path = tmp_path / "test.yml"
+    path.write_text(json.dumps({"rule_files": [str(ALERTS)], "tests": [test]}), encoding="utf-8")
+    subprocess.run(["promtool", "test", "rules", path], check=True)
