@@ -1,19 +1,18 @@
-"""Gives the manifest of guides/kubernetes.md to a control plane on loopback. No pod runs.
+"""Runs the commands of guides/kubernetes.md on Kubernetes' own control plane. No pod runs.
 
-`make check-kubernetes` puts the folders of the programs into PABAL_KUBERNETES_PATH.
+`make check-kubernetes` puts the folders of one version's programs into PABAL_KUBERNETES_PATH.
 """
 
-import json
+import itertools
 import os
-import secrets
-import subprocess
-from contextlib import ExitStack
-from datetime import UTC, datetime, timedelta
+import re
 
 import pytest
 
-from chaos.pods import MANIFEST, SET, wait_for
-from support.kafka import free_ports
+from chaos.control_plane import MACHINES, PODS, ControlPlane, Kubelets
+from chaos.pods import MANIFEST, wait_for
+from chaos.rolling import DNS_AGE_SECONDS
+from support.manual import read_page
 
 PROGRAMS = os.environ.get("PABAL_KUBERNETES_PATH")
 pytestmark = [
@@ -21,80 +20,110 @@ pytestmark = [
     pytest.mark.skipif(not PROGRAMS, reason="run by `make check-kubernetes`"),
 ]
 
+GUIDE = read_page("guides/kubernetes")
+(UPDATE,) = re.findall(r"## Update it\n.*?```sh\n(.*?)```", GUIDE, re.DOTALL)
+(ON_DELETE,) = re.findall(r"`(updateStrategy: .*?)`", GUIDE)
+FILE = "docs/examples/container/kubernetes.yaml"
+TEXT = MANIFEST.read_text(encoding="utf-8")
+NEW_TEXT = TEXT.replace("pabal:1", "pabal:2")
+
+
+@pytest.fixture(scope="module")
+def plane(tmp_path_factory):
+    with ControlPlane(PROGRAMS, tmp_path_factory.mktemp("kubernetes")) as plane:
+        plane.start()
+        plane.run("kubectl create namespace events")
+        plane.run("kubectl label namespace events pod-security.kubernetes.io/enforce=restricted")
+        (plane.directory / FILE).parent.mkdir(parents=True)
+        yield plane
+
 
 @pytest.fixture
-def kubectl(tmp_path):
-    """Starts etcd, the API server and the controllers that the manifest needs."""
-    variables = {"PATH": PROGRAMS, "HOME": str(tmp_path), "KUBECONFIG": "config"}
-    store, peer, port = free_ports(3)
-    store_url, peer_url = f"http://127.0.0.1:{store}", f"http://127.0.0.1:{peer}"
-    token = secrets.token_hex()
-    (tmp_path / "tokens").write_text(f"{token},admin,admin,system:masters\n")
-    subprocess.run(["openssl", "genrsa", "-out", tmp_path / "key"], check=True)
-
-    def run(line, *words, check=True):
-        command = ["kubectl", *line.split(), *words]
-        return subprocess.run(
-            command, cwd=tmp_path, env=variables, stdout=subprocess.PIPE, text=True, check=check
-        ).stdout
-
-    def start(line):
-        process = stack.enter_context(subprocess.Popen(line.split(), cwd=tmp_path, env=variables))
-        stack.callback(process.kill)
-
-    with ExitStack() as stack:
-        start(
-            f"etcd --listen-client-urls {store_url} --advertise-client-urls {store_url} "
-            f"--listen-peer-urls {peer_url} --log-level error"
-        )
-        start(
-            f"kube-apiserver --etcd-servers {store_url} --secure-port {port} --cert-dir . "
-            "--bind-address 127.0.0.1 --advertise-address 127.0.0.1 --token-auth-file tokens "
-            "--endpoint-reconciler-type none --service-account-issuer test "
-            "--service-account-key-file key --service-account-signing-key-file key"
-        )
-        run(f"config set-cluster test --server https://127.0.0.1:{port}")
-        run("config set clusters.test.certificate-authority apiserver.crt")
-        run(f"config set-credentials admin --token {token}")
-        run("config set-context test --cluster test --user admin --namespace events")
-        run("config use-context test")
-        wait_for(lambda: run("get --raw /readyz", check=False) == "ok", 1)
-        start(
-            "kube-controller-manager --kubeconfig config --secure-port 0 --leader-elect=false "
-            "--controllers statefulset,serviceaccount,disruption"
-        )
-        yield run
+def kubelets(plane):
+    with Kubelets(plane).running() as kubelets:
+        yield kubelets
+    plane.run("kubectl delete statefulset/pabal pdb/pabal; kubectl delete pods --all --force")
+    for machine in MACHINES:
+        plane.set_cordoned(machine, False)
 
 
-def test_kubernetes_accepts_the_manifest_and_paces_an_update(kubectl):
-    def pods():
-        items = json.loads(kubectl("get pods -o json"))["items"]
-        labels = [pod["metadata"]["labels"] for pod in items]
-        indexes = [int(each["apps.kubernetes.io/pod-index"]) for each in labels]
-        return {index: pod["metadata"] for index, pod in zip(indexes, items, strict=True)}
+def apply(plane, text):
+    (plane.directory / FILE).write_text(text)
+    plane.run(f"kubectl apply --validate=strict --warnings-as-errors -f {FILE}")
 
-    def make_ready(index, since):
-        ready = {"type": "Ready", "status": "True", "lastTransitionTime": since.isoformat()}
-        status = {"status": {"phase": "Running", "conditions": [ready]}}
-        kubectl(f"patch pod pabal-{index} --subresource status -p", json.dumps(status))
 
-    def await_replacement(index):
-        wait_for(lambda: pods().get(index, first[index])["uid"] != first[index]["uid"], 2)
+def update(plane, text):
+    """Returns whether the guide's command has succeeded."""
+    (plane.directory / FILE).write_text(text)
+    return plane.run(UPDATE, check=False).returncode == 0
 
-    kubectl("create namespace events")
-    kubectl("label namespace events pod-security.kubernetes.io/enforce=restricted")
-    kubectl("apply --validate=strict --warnings-as-errors -f", MANIFEST)
-    wait_for(lambda: set(pods()) == {0, 1, 2}, 1)
-    first = pods()
-    for index in first:
-        make_ready(index, datetime.now(UTC) - timedelta(hours=1))
-    kubectl("wait pdb/pabal --for=jsonpath={.status.disruptionsAllowed}=1")
 
-    kubectl("set image statefulset/pabal pabal=registry.example.com/pabal:2")
-    await_replacement(2)
-    ready_at = datetime.now(UTC).replace(microsecond=0)
-    make_ready(2, ready_at)
-    await_replacement(1)
-    replaced_at = datetime.fromisoformat(pods()[1]["creationTimestamp"])
-    assert replaced_at - ready_at >= timedelta(seconds=SET["minReadySeconds"])
-    assert pods()[0]["uid"] == first[0]["uid"]
+def await_healthy(plane, count):
+    condition = f"jsonpath={{.status.currentHealthy}}={count}"
+    plane.run(f"kubectl wait pdb/pabal --for={condition} --timeout=120s")
+
+
+def images(plane):
+    pods = plane.request("GET", PODS)["items"]
+    return [pod["spec"]["containers"][0]["image"].rpartition(":")[2] for pod in pods]
+
+
+def assert_paced(kubelets, stop_count):
+    """Whenever a pod stopped, both others were ready, and their addresses had left DNS caches."""
+    assert len(kubelets.stops) == stop_count
+    for name, ages in kubelets.stops:
+        assert len(ages) == 2 and min(ages) > DNS_AGE_SECONDS, name
+
+
+def test_this_is_the_oldest_or_the_newest_version_that_is_named(plane):
+    (named,) = set(re.findall(r"Kubernetes (1\.\d+) to (1\.\d+)", TEXT + GUIDE))
+    assert plane.request("GET", "/version")["gitVersion"].split(".")[1] in [
+        version.removeprefix("1.") for version in named
+    ]
+
+
+def test_an_update_waits_for_each_pod(plane, kubelets):
+    apply(plane, TEXT)
+    await_healthy(plane, 3)
+    assert update(plane, NEW_TEXT)
+    assert images(plane) == ["2", "2", "2"]
+    assert_paced(kubelets, 3)
+
+
+def test_while_a_pod_is_down_only_that_pod_is_replaced(plane, kubelets):
+    kubelets.failing.add("pabal-0")
+    apply(plane, TEXT)
+    await_healthy(plane, 2)
+    assert not update(plane, NEW_TEXT)
+    assert images(plane) == ["1", "1", "1"]
+
+    apply(plane, NEW_TEXT.replace("  serviceName:", f"  {ON_DELETE}\n  serviceName:"))
+    plane.run("kubectl delete pod pabal-0")
+    kubelets.failing.clear()
+    await_healthy(plane, 3)
+    assert images(plane) == ["2", "1", "1"]
+    assert update(plane, NEW_TEXT)
+    assert images(plane) == ["2", "2", "2"]
+    assert_paced(kubelets, 3)
+
+
+def test_drains_wait_for_each_pod_and_leave_one_on_each_machine(plane, kubelets):
+    apply(plane, TEXT)
+    await_healthy(plane, 3)
+    for machine, other in itertools.pairwise([*MACHINES, MACHINES[0]]):
+        plane.set_cordoned(machine, True)
+        plane.run(f"kubectl drain {machine} --timeout=120s")
+        assert "disruption budget" in plane.run(f"kubectl drain {other} --timeout=2s || :").stderr
+        plane.set_cordoned(other, False)
+        plane.set_cordoned(machine, False)
+        await_healthy(plane, 3)
+    assert not kubelets.shared_machines
+    assert_paced(kubelets, 3)
+
+
+def test_a_trial_runs_on_a_single_machine(plane, kubelets):
+    for machine in MACHINES[1:]:
+        plane.set_cordoned(machine, True)
+    apply(plane, re.sub(r"^      affinity:.*\n(?:       .*\n)+", "", TEXT, flags=re.MULTILINE))
+    wait_for(lambda: kubelets.shared_machines == {MACHINES[0]})
+    await_healthy(plane, 3)

@@ -38,6 +38,7 @@ SET = next(
 )
 POD = SET["template"]["spec"]
 (CONTAINER,) = POD["containers"]
+READINESS_DELAY_SECONDS = CONTAINER["readinessProbe"].get("initialDelaySeconds", 0)
 PATIENCE_SECONDS = 120
 
 _HOST_COUNT = 8
@@ -168,10 +169,6 @@ class StatefulSet:
             pod.delete()
             pod.start()
             threading.Timer(dns_age / speed, pod.publish).start()
-            available_at = 0.0
-            while not available_at or time.monotonic() < available_at:
-                if not available_at or not pod.is_ready():
-                    wait_for(pod.is_ready, period)
-                    available_at = time.monotonic() + SET["minReadySeconds"] / speed
-                assert pod.passes("livenessProbe")
-                time.sleep(period)
+            time.sleep(READINESS_DELAY_SECONDS / speed)  # As the kubelet does.
+            wait_for(pod.is_ready, period)
+            assert pod.passes("livenessProbe")

@@ -6,7 +6,7 @@ import pytest
 
 import pabal
 from chaos.network import NetworkMissing
-from chaos.pods import SET, StatefulSet, on_site, wait_for
+from chaos.pods import READINESS_DELAY_SECONDS, StatefulSet, on_site, wait_for
 from chaos.rolling import DNS_AGE_SECONDS, roll
 
 pytestmark = pytest.mark.slow
@@ -20,7 +20,7 @@ def run(scenario, *arguments):
 
 
 def test_a_roll_by_the_probes_stores_each_record_once():
-    assert SET["minReadySeconds"] > DNS_AGE_SECONDS
+    assert READINESS_DELAY_SECONDS > DNS_AGE_SECONDS
     run(roll, 15)
 
 

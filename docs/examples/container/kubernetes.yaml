@@ -1,4 +1,4 @@
-# Three servers without logins, for Kubernetes 1.28 or newer. Clients in the same namespace connect
+# Three servers without logins, for Kubernetes 1.29 to 1.34. Clients in the same namespace connect
 # to pabal-bootstrap:9092. See docs/guides/kubernetes.md.
 
 # Gives each pod a name. The servers need these names before they can become ready.
@@ -42,7 +42,6 @@ spec:
   serviceName: pabal
   replicas: 3  # One for each voter below.
   podManagementPolicy: Parallel  # No pod is ready until two are running.
-  minReadySeconds: 45  # Longer than DNS caches keep a pod's old address.
   selector:
     matchLabels: {app.kubernetes.io/name: pabal}
   template:
@@ -58,13 +57,12 @@ spec:
         fsGroup: 1000
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-      topologySpreadConstraints:
-        - topologyKey: kubernetes.io/hostname
-          maxSkew: 1
-          whenUnsatisfiable: DoNotSchedule
-          nodeTaintsPolicy: Honor
-          labelSelector:
-            matchLabels: {app.kubernetes.io/name: pabal}
+      affinity:  # A machine with two of the three voters would take the majority down with it.
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {app.kubernetes.io/name: pabal}
       containers:
         - name: pabal
           image: registry.example.com/pabal:1
@@ -114,6 +112,9 @@ spec:
             limits: {memory: 2Gi}
           readinessProbe:
             httpGet: {path: /ready, port: 9644}
+            # Updates and drains wait until DNS caches have dropped the pod's old address.
+            # minReadySeconds would not delay drains, and before 1.34 not even updates.
+            initialDelaySeconds: 45
             periodSeconds: 5
             timeoutSeconds: 5
           livenessProbe:  # Patient, because a restart does not make a slow disk faster.
