@@ -1,7 +1,5 @@
 #include "os/name_lookups.h"
 
-#include <cerrno>
-
 #include "os/cores.h"
 #include "os/threads.h"
 
@@ -42,11 +40,9 @@ std::vector<SocketAddress> NameLookups::last_answer(const io::Address& address) 
 // Posts under the lock, so that no shard is used after `withdraw` has returned.
 void NameLookups::finish(const std::string& name, const Answer& answer) {
     const std::lock_guard lock(mutex_);
-    if (answer.ok()) {
-        last_answers_[name] = *answer;
-    } else if (answer.error().errno_value != EAGAIN) {
-        last_answers_.erase(name);
-    }
+    // No failure erases the last answer. With `hosts: files dns myhostname`, glibc reports an
+    // outage of DNS as an unknown name.
+    if (answer.ok()) last_answers_[name] = *answer;
     for (const auto& question : in_flight_.at(name)) {
         question->shard->post([question, answer] {
             question->answer = answer;

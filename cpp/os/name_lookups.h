@@ -34,7 +34,7 @@ public:
     void ask(const std::shared_ptr<Question>& question, const Resolver& resolver);
     // Must be called for an open question before its shard or condition is destroyed.
     void withdraw(const std::shared_ptr<Question>& question);
-    // Returns the addresses that DNS last gave; none if it has since denied the name.
+    // Returns the addresses that DNS last gave, even if later look-ups have failed.
     std::vector<SocketAddress> last_answer(const io::Address& address);
 
 private:

@@ -6,7 +6,6 @@
 
 #include <atomic>
 #include <future>
-#include <thread>
 
 #include "os/machine.h"
 #include "os/network.h"
@@ -119,7 +118,7 @@ TEST_F(SeveralAddressesTest, hung_look_ups_are_shared_and_hold_up_neither_names_
     end.set_value();
 }
 
-TEST_F(SeveralAddressesTest, the_last_answer_serves_until_dns_denies_the_name) {
+TEST_F(SeveralAddressesTest, the_last_answer_serves_however_a_look_up_fails) {
     const SocketAddress alive = listening();
     ASSERT_EQ(listen(sockets_.back(), 8), 0);
     ASSERT_TRUE(reach({alive}).ok());
@@ -132,8 +131,8 @@ TEST_F(SeveralAddressesTest, the_last_answer_serves_until_dns_denies_the_name) {
     };
     EXPECT_TRUE(reach_name("localhost").ok());
     end.set_value();
-    while (!machine_->lookups->last_answer({"localhost", 0}).empty()) std::this_thread::yield();
-    EXPECT_FALSE(reach_name("localhost").ok());
+    EXPECT_TRUE(reach_name("localhost").ok());
+    EXPECT_EQ(machine_->lookups->last_answer({"localhost", 0}).size(), 1U);
 }
 
 }  // namespace
