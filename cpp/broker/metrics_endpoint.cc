@@ -10,6 +10,7 @@ namespace {
 constexpr std::size_t max_head_bytes = 8192;
 constexpr std::size_t max_connections = 16;
 constexpr Duration request_timeout = Duration::seconds(10);
+constexpr Duration piece_timeout = Duration::seconds(10);
 constexpr std::size_t body_bytes_per_turn = 256 << 10;
 
 }  // namespace
@@ -82,16 +83,16 @@ io::Task<void> MetricsEndpoint::answer(std::shared_ptr<io::Stream> stream) {
         if (!complete) head.clear();
         Response response = co_await response_to(head);
         const bool with_body = !head.starts_with("HEAD ");
-        co_await send(stream.get(), std::move(response), with_body, deadline);
+        co_await send(stream.get(), std::move(response), with_body);
     }
     stream->close();
     std::erase(streams_, stream.get());
     if (--running_ == 0) ended_.notify_all();
 }
 
-// The metrics of many groups take megabytes, which must not hold up the shard.
-io::Task<void> MetricsEndpoint::send(io::Stream* stream, Response response, bool with_body,
-                                     Instant deadline) {
+// The metrics of many groups take megabytes, which must not hold up the shard. Each piece has a
+// deadline of its own, so a slow client gets the whole response and a stalled one is disconnected.
+io::Task<void> MetricsEndpoint::send(io::Stream* stream, Response response, bool with_body) {
     Rope rope(Bytes::copy_of(fmt::format(
         "HTTP/1.1 {}\r\nContent-Type: {}\r\nContent-Length: {}\r\nConnection: close\r\n\r\n",
         response.status, response.type, response.body.size())));
@@ -100,6 +101,7 @@ io::Task<void> MetricsEndpoint::send(io::Stream* stream, Response response, bool
         const std::string_view piece = rest.substr(0, body_bytes_per_turn);
         rest.remove_prefix(piece.size());
         rope.append(Bytes::copy_of(piece));
+        const Instant deadline = clock_->now() + piece_timeout;
         auto written = co_await stream->write(std::move(rope), deadline);
         // If the client has disconnected, nothing is lost.
         if (!written.ok() || rest.empty()) break;

@@ -39,7 +39,7 @@ private:
     io::Task<void> accept();
     io::Task<void> answer(std::shared_ptr<io::Stream> stream);
     io::Task<Response> response_to(std::string head);
-    io::Task<void> send(io::Stream* stream, Response response, bool with_body, Instant deadline);
+    io::Task<void> send(io::Stream* stream, Response response, bool with_body);
 
     io::Clock* clock_;
     const Logger* log_;

@@ -164,7 +164,7 @@ Task<IoStatus> write_all(std::shared_ptr<Socket> socket, std::shared_ptr<TlsSess
         io::Turn turn(socket->shard());
         co_await turn;
     }
-    for (;;) {
+    for (bool is_late = false;;) {
         const SendStep step = socket->send(cursor);
         if (step == SendStep::done) co_return IoStatus();
         if (step == SendStep::failed) {
@@ -175,14 +175,17 @@ Task<IoStatus> write_all(std::shared_ptr<Socket> socket, std::shared_ptr<TlsSess
             co_return IoError{cursor.error.errno_value, what() + ": " + cursor.error.message};
         }
         if (step == SendStep::wait) {
-            auto wait = socket->wait(Direction::write, deadline);
-            const Readiness readiness = co_await wait;
-            if (readiness == Readiness::closed) co_return closed_here(what());
-            if (readiness == Readiness::deadline_passed) {
+            if (is_late) {
                 co_return IoError{ETIMEDOUT, what() + ": only " + std::to_string(cursor.sent) +
                                                  " of " + std::to_string(cursor.rope.size()) +
                                                  " bytes were sent in time"};
             }
+            auto wait = socket->wait(Direction::write, deadline);
+            const Readiness readiness = co_await wait;
+            if (readiness == Readiness::closed) co_return closed_here(what());
+            // Linux reports room only when a third of the send buffer is free, which can be over a
+            // megabyte. So the rest may fit at the deadline, and gets one more attempt.
+            is_late = readiness == Readiness::deadline_passed;
         } else if (step == SendStep::cold) {
             std::function<void()> warm = [&cursor] { Socket::warm(cursor); };
             co_await machine->disk_pool(io::DiskQueue::general).run(&socket->shard(), warm);
