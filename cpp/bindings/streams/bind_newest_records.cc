@@ -8,6 +8,7 @@
 #include <cstring>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -51,6 +52,8 @@ void for_each_pair(const RecordList& records, const RecordList& changes, Visit v
 
 class NewestRecords {
 public:
+    using ColumnList = std::vector<std::string>;
+
     // `describe` gets a record and the shape of its key, and returns the fields of an `Identifier`.
     NewestRecords(std::vector<std::string> header_names, py::object describe)
         : identifiers_(std::move(header_names)), describe_(std::move(describe)) {}
@@ -65,14 +68,14 @@ public:
         for_each_pair(records, changes, [&](const auto& record, const auto& change) {
             const client::RecordParts& parts = record.parts;
             const std::string_view key = text_of_part(parts.key, parts.key_size);
-            const auto& [identify, recipe] = identifier_of(record, reader_.read(key));
+            const auto& [identify, recipe, is_change] = identifier_of(record, reader_.read(key));
             const py::object identity =
                 identify.is_none() ? identify
                                    : call_python(identify, std::array{record.object().ptr()});
             if (!identity.is_none()) {
-                arrive(identities.copy(identity.cast<std::string_view>()), change);
+                arrive(identities.copy(identity.cast<std::string_view>()), change, is_change);
             } else if (parts.key_size >= 0) {
-                arrive(recipe ? identities.copy(reader_.value(*recipe)) : key, change);
+                arrive(recipe ? identities.copy(reader_.value(*recipe)) : key, change, is_change);
             } else {
                 keyless.append(record);
             }
@@ -91,17 +94,9 @@ public:
         OffsetSet offsets;
         std::size_t tie_count = 0;
         keys_.for_each([&](const streams::Slot* slot) {
-            const std::string_view versions = slot->value();
-            Version newest = version_at(versions, 0);
-            bool is_tied = false;
-            for (std::size_t at = sizeof(Version); at < versions.size(); at += sizeof(Version)) {
-                const Version other = version_at(versions, at);
-                if (other.timestamp < newest.timestamp) continue;
-                is_tied = other.timestamp == newest.timestamp;
-                if (!is_tied || other.partition > newest.partition) newest = other;
-            }
+            const auto [newest, is_tied] = newest_of(slot->value());
             tie_count += is_tied ? 1 : 0;
-            if (newest.value_size >= 0)
+            if (newest.column_list != deleted)
                 offsets.by_partition[newest.partition].push_back(newest.offset);
         });
         for (auto& entry : offsets.by_partition) {
@@ -122,9 +117,26 @@ public:
         return found;
     }
 
+    // Returns the distinct lists of column names that the current rows of change records have.
+    std::vector<ColumnList> column_lists() const {
+        if (column_lists_.empty()) return {};
+        std::set<std::int32_t> current;
+        keys_.for_each([&](const streams::Slot* slot) {
+            current.insert(newest_of(slot->value()).first.column_list);
+        });
+        std::vector<ColumnList> found;
+        for (const auto& [names, number] : column_lists_) {
+            if (current.contains(number)) found.push_back(names);
+        }
+        return found;
+    }
+
     bool has_deletes() const { return has_deletes_; }
 
 private:
+    static constexpr std::int32_t deleted = -1;
+    static constexpr std::int32_t unknown_columns = -2;
+
     // The records that hold the values of a row whose last update leaves columns out.
     struct History {
         std::vector<std::int64_t> offsets;
@@ -136,6 +148,7 @@ private:
     struct Identifier {
         py::object function;
         std::optional<KeyRecipe> recipe;
+        bool is_change;  // The record has a row of a table, whose columns are noted.
     };
 
     // The last record of a key in one partition. The value of a slot is an array of these.
@@ -143,7 +156,7 @@ private:
         std::int64_t timestamp;
         std::int64_t offset;
         std::int32_t partition;
-        std::int32_t value_size;
+        std::int32_t column_list;  // A number of `column_lists_`, `deleted` or `unknown_columns`.
     };
 
     struct Arrival {
@@ -159,11 +172,24 @@ private:
         return version;
     }
 
+    // Returns the newest version of a key, and whether another one has the same timestamp.
+    static std::pair<Version, bool> newest_of(std::string_view versions) {
+        Version newest = version_at(versions, 0);
+        bool is_tied = false;
+        for (std::size_t at = sizeof(Version); at < versions.size(); at += sizeof(Version)) {
+            const Version other = version_at(versions, at);
+            if (other.timestamp < newest.timestamp) continue;
+            is_tied = other.timestamp == newest.timestamp;
+            if (!is_tied || other.partition > newest.partition) newest = other;
+        }
+        return {newest, is_tied};
+    }
+
     const Identifier& identifier_of(const SlicedRecord& record, std::string_view shape) {
         const auto describe = [&] {
             const py::tuple fields =
                 call_python(describe_, std::array{record.object().ptr(), py::bytes(shape).ptr()});
-            Identifier identifier{fields[0], std::nullopt};
+            Identifier identifier{fields[0], std::nullopt, fields[2].cast<bool>()};
             if (!fields[1].is_none()) identifier.recipe = key_recipe_from(fields[1]);
             return identifier;
         };
@@ -174,15 +200,34 @@ private:
         return identifiers_.of(*record.slice->batch, parts, describe, variant);
     }
 
-    void arrive(std::string_view key, const SlicedRecord& record) {
-        const Version version{record.parts.timestamp, record.parts.offset,
-                              record.slice->batch->partition.value(), record.parts.value_size};
+    void arrive(std::string_view key, const SlicedRecord& record, bool is_change) {
+        const client::RecordParts& parts = record.parts;
         if (const std::string_view headers = headers_of(record); headers != last_headers_) {
             last_headers_ = headers;
             last_unchanged_ = streams::unchanged_header(headers);
         }
+        Version version{parts.timestamp, parts.offset, record.slice->batch->partition.value(),
+                        unknown_columns};
+        if (parts.value_size < 0) {
+            version.column_list = deleted;
+            has_deletes_ = true;
+        } else if (is_change) {
+            version.column_list = column_list_of(text_of_part(parts.value, parts.value_size));
+        }
         arrivals_.push_back({key, streams::SlotTable::hash(key), version, last_unchanged_});
-        has_deletes_ |= version.value_size < 0;
+    }
+
+    // A column that the update leaves out as unchanged is one of the row's columns too.
+    std::int32_t column_list_of(std::string_view row) {
+        names_.clear();
+        name_arena_.clear();
+        const auto add_name = [&](std::string_view name, auto) { names_.emplace_back(name); };
+        const auto add_item = [&](auto, columns::JsonValue item) { add_name(item.content, item); };
+        if (!row.starts_with('{') || !for_each_part(row, &name_arena_, add_name))
+            return unknown_columns;
+        if (!last_unchanged_.empty()) for_each_part(last_unchanged_, &name_arena_, add_item);
+        const auto next = static_cast<std::int32_t>(column_lists_.size());
+        return column_lists_.try_emplace(names_, next).first->second;
     }
 
     void note(const Arrival& arrival) {
@@ -205,12 +250,13 @@ private:
     void note_history(const Arrival& arrival, std::string_view previous) {
         const std::pair<int, std::string> row(arrival.version.partition, arrival.key);
         const std::string_view unchanged = arrival.unchanged;
-        if (unchanged.empty() || arrival.version.value_size < 0) {
+        if (unchanged.empty() || arrival.version.column_list == deleted) {
             histories_.erase(row);
             return;
         }
         History& history = histories_[row];
-        if (history.offsets.empty() && !previous.empty() && version_at(previous, 0).value_size >= 0)
+        if (history.offsets.empty() && !previous.empty() &&
+            version_at(previous, 0).column_list != deleted)
             history.offsets.push_back(version_at(previous, 0).offset);
         if (history.unchanged == unchanged) history.offsets.pop_back();  // It has nothing to add.
         history.offsets.push_back(arrival.version.offset);
@@ -227,6 +273,10 @@ private:
     std::string_view last_unchanged_;
     std::string versions_;
     std::map<std::pair<int, std::string>, History> histories_;  // By partition and key.
+    std::map<ColumnList, std::int32_t> column_lists_;           // Each with its number.
+    // Of the current row.
+    ColumnList names_;
+    columns::Arena name_arena_;
     bool has_deletes_ = false;
 };
 
@@ -236,6 +286,7 @@ void bind_newest_records(py::module_& module) {
     py::class_<NewestRecords>(module, "NewestRecords")
         .def(py::init<std::vector<std::string>, py::object>())
         .def("add", &NewestRecords::add)
+        .def("column_lists", &NewestRecords::column_lists)
         .def("histories", &NewestRecords::histories)
         .def_property_readonly("has_deletes", &NewestRecords::has_deletes)
         .def("result", &NewestRecords::result);

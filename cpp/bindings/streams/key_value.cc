@@ -45,23 +45,36 @@ std::string_view binary_mark(std::string_view key) {
 
 std::string_view KeyReader::read(std::string_view key) {
     key_ = key;
-    fields_.clear();
+    shape_.clear();
     arena_.clear();
-    if (key.starts_with('{') || key.starts_with('[')) {
-        shape_ = key.front();
-        const auto add = [&](std::string_view name, columns::JsonValue field) {
-            shape_.append(name).push_back(end_of_key_field);
-            fields_.push_back(field);
-        };
-        if (for_each_part(key, &arena_, add)) {
-            if (key.front() == '[' && fields_.size() < 2)
-                fields_.assign(1, {columns::JsonValue::list, key});
-            return shape_;
-        }
-        fields_.clear();
+    if ((key.starts_with('{') || key.starts_with('[')) && read_fields(key)) {
+        if (key.front() == '[' && fields_.size() < 2)
+            fields_.assign(1, {columns::JsonValue::list, key});
+        open_envelope();
+        return shape_;
     }
-    fields_.push_back({columns::JsonValue::text, key});
+    fields_.assign(1, {columns::JsonValue::text, key});
     return binary_mark(key);
+}
+
+// Adds the names of the fields to the shape. Returns false if the JSON is invalid.
+bool KeyReader::read_fields(std::string_view container) {
+    fields_.clear();
+    shape_ += container.front();
+    return for_each_part(container, &arena_, [&](std::string_view name, columns::JsonValue field) {
+        shape_.append(name).push_back(end_of_key_field);
+        fields_.push_back(field);
+    });
+}
+
+void KeyReader::open_envelope() {
+    const bool has_schema_first = shape_ == "{schema\xFFpayload\xFF";
+    if (!has_schema_first && shape_ != "{payload\xFFschema\xFF") return;
+    const columns::JsonValue schema = has_schema_first ? fields_.front() : fields_.back();
+    const columns::JsonValue payload = has_schema_first ? fields_.back() : fields_.front();
+    if (schema.kind != columns::JsonValue::object) return;
+    shape_ += schema.content;
+    if (payload.kind == columns::JsonValue::object) read_fields(payload.content);
 }
 
 std::string_view KeyReader::value(const KeyRecipe& recipe) {

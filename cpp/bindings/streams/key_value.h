@@ -32,11 +32,15 @@ struct KeyRecipe {
 class KeyReader {
 public:
     // Returns the shape of the key: the names or the number of its fields, or its `binary_mark`.
+    // In JsonConverter's envelope, the fields are those of the payload, and the schema is part of
+    // the shape.
     std::string_view read(std::string_view key);
     // Returns the key itself if the recipe is for other fields.
     std::string_view value(const KeyRecipe& recipe);
 
 private:
+    bool read_fields(std::string_view container);
+    void open_envelope();
     void append_value(columns::JsonValue value, char meaning);
     void append_members(const columns::JsonValue& container);
     bool append_time(std::string_view text);

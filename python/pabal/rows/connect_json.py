@@ -36,15 +36,19 @@ _COUNTED = {
 ISO_PREFIX = "io.debezium.time.Iso"
 _ISO = {ISO_PREFIX + kind: kind.lower() for kind in ("Date", "Time", "Timestamp")}
 # What Debezium sends for PostgreSQL's infinity and -infinity, by the unit; None for ISO 8601.
-_ENDS = 9223372036825200000, -9223372036832400000
+# The pairs differ between its versions.
+_ENDS = 9223372036825200000, -9223372036832400000  # Those of PostgreSQL's JDBC driver.
+_LONG_ENDS = 2**63 - 1, -(2**63)
 _INFINITIES: dict[int | None, list[tuple[object, object]]] = {
-    1: [_ENDS, (2**63 - 1, -(2**63))],
-    10**3: [_ENDS],
+    1: [_ENDS, _LONG_ENDS],
+    10**3: [_ENDS, _LONG_ENDS],
     10**6: [_ENDS, (9223372036825200, -9223372036832400)],
-    DAY: [(2**31 - 1, -(2**31)), (-2147472692, -2147472691)],
+    DAY: [(2**31 - 1, -(2**31)), (-2147472692, -2147472691), (2146033979, -2147472691)],
     None: [
         ("-5877611-06-21Z", "-5877611-06-22Z"),
+        ("+5877611-06-21Z", "-5877611-06-22Z"),
         ("+294247-01-10T04:00:25.2Z", "-290308-12-21T19:59:27.6Z"),
+        ("+292278994-08-16T23:00:00Z", "-292275055-05-16T23:00:00Z"),
     ],
 }
 DEBEZIUM_FIELDS = frozenset({"after", "source", "op"})  # These identify its envelope.

@@ -133,11 +133,11 @@ class KeyValues:
         return prefix, list(zip(map(shape.index, order), agreed, strict=True))
 
 
-def parsed_key(key: Any, *, keeps_quotes: bool = True) -> Any:
+def parsed_key(key: Any, *, keeps_quotes: bool = True, reads_iso: bool = False) -> Any:
     """Return the JSON in a text, without JsonConverter's schema. Quotes may belong to the text."""
     if isinstance(key, str) and key.startswith(("{", "[") if keeps_quotes else ("{", "[", '"')):
         with suppress(ValueError, LookupError, TypeError):
-            return unwrapped(from_json(key))[0]
+            return unwrapped(from_json(key), reads_iso)[0]
     return key
 
 

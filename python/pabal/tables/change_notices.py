@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable
+from collections import Counter
+from collections.abc import Container, Iterable, Sequence
 from contextlib import suppress
 
 from pabal._base.notices import log_once
@@ -10,6 +11,8 @@ from pabal.records import Record
 from pabal.rows.changes import COLUMNS, OPERATION, UNCHANGED, Headers, names_in
 from pabal.rows.decoding import DELETED, is_envelope
 from pabal.rows.registry_formats import framed
+
+_MOST_NAMES = 20
 
 
 def log_envelopes(topic: str, columns: Iterable[str]) -> None:
@@ -42,6 +45,36 @@ def log_limits(record: Record, *, lacks_deletes: bool) -> None:
         log_once(
             f"latest=True found no delete in {record.topic}: if ExtractNewRecordState drops "
             "deletes, the result still has the deleted rows"
+        )
+
+
+def log_altered_keys(topic: str, differences: Sequence[str]) -> None:
+    """Say that ``latest=True`` cannot match the keys from before and after an alteration."""
+    if differences:
+        log_once(
+            f"the keys of {topic} have {'; '.join(differences)}. If the table was altered, "
+            "latest=True may still have rows that were updated or deleted under their new key: "
+            "take a snapshot into a new topic"
+        )
+
+
+def log_altered_columns(
+    topic: str, column_lists: Sequence[Sequence[str]], used: Container[str] | None
+) -> None:
+    """Name the used columns that only some of the current rows have. None stands for all."""
+    counts = Counter(name for columns in column_lists for name in dict.fromkeys(columns))
+    names = [
+        repr(name)
+        for name, count in counts.items()
+        if count < len(column_lists) and (used is None or name in used)
+    ]
+    if len(names) > _MOST_NAMES:
+        names[_MOST_NAMES:] = [f"and {len(names) - _MOST_NAMES} more"]
+    if names:
+        log_once(
+            f"only some current rows of {topic} have {', '.join(names)}. If the table was altered, "
+            "the rows that have not changed since then still have its old columns: take a new "
+            "snapshot"
         )
 
 

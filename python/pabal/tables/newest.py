@@ -8,12 +8,15 @@ from __future__ import annotations
 
 from collections.abc import Callable, Generator
 from contextlib import closing, suppress
+from dataclasses import replace
+from functools import partial
 
 from pabal import _core
 from pabal._base.notices import warn
 from pabal.records import Record
 from pabal.registry_client import impatient_client
-from pabal.rows.decoding import is_from_source, unwrapped
+from pabal.rows.column_types import type_named
+from pabal.rows.decoding import is_from_connect, is_from_source, unwrapped
 from pabal.rows.json_values import from_json
 from pabal.rows.keys import KeyValues, Recipe, parsed_key, row_identity
 from pabal.rows.layout import DESCRIBING, FRAME, Layout
@@ -22,7 +25,9 @@ from pabal.rows.registry_formats import SCHEMA_IDS
 from pabal.rows.unwrapping import Unwrapper, debezium_operation
 from pabal.search.declarations import layout_if_valid
 from pabal.serializers import SerializationError
+from pabal.tables.change_notices import log_altered_keys
 from pabal.tables.decoding import RowDecoder, text_or_bytes
+from pabal.tables.key_schemas import KeyHistory, KeySchema
 
 Read = Callable[[], Generator[_core.RecordList, None, None]]
 _Identify = Callable[[Record], bytes | None]
@@ -60,6 +65,7 @@ def newest_records(read: Read, decoder: RowDecoder) -> _core.NewestRecords:
             decoder.misfits.report()
             if values.is_ambiguous:
                 warn(_AMBIGUOUS)
+            log_altered_keys(decoder.topic, keys.differences())
             return newest
 
 
@@ -86,20 +92,37 @@ def _identity(record: Record) -> bytes | None:
 
 
 class _Keys:
-    """Tells the core how to compare each kind of record, by those that it has met so far."""
+    """Tells the core how to compare each kind of record, judging by the records read so far."""
 
     def __init__(self, decoder: RowDecoder, values: KeyValues) -> None:
         self._decoder = decoder
         self._values = values
         self._is_plain: dict[object, bool] = {}  # For each format, whether the core can read it.
         self._texts: set[object] = set()  # The formats of texts that only look like JSON.
+        self._history = KeyHistory()
+        self._prefixes: dict[str, str] = {}  # For each name of a key's schema.
         self._is_outdated = False
         self._has_plain_rows = False
         self._has_compared_bytes = False
         self._decoded: dict[object, bytes | None] = {}
 
-    def identifier(self, record: Record, shape: bytes) -> tuple[_Identify | None, Recipe | None]:
-        """Return how to identify such records: by a function, a recipe, or else the key's bytes."""
+    def identifier(
+        self, record: Record, shape: bytes
+    ) -> tuple[_Identify | None, Recipe | None, bool]:
+        """Return how to identify such records, and whether they are change records.
+
+        They are identified by the function, by the recipe, or else by the bytes of the key.
+        """
+        is_change = self._is_change(record)
+        return *self._comparison(record, shape, is_change=is_change), is_change
+
+    def differences(self) -> list[str]:
+        """Return how the keys of change records differ, unless their source repairs old rows."""
+        return self._history.differences() if self._has_plain_rows else []
+
+    def _comparison(
+        self, record: Record, shape: bytes, *, is_change: bool
+    ) -> tuple[_Identify | None, Recipe | None]:
         layout = layout_if_valid(record)
         if layout.row_key or record.key is None:
             return _identity if layout.row_key else None, None
@@ -111,13 +134,26 @@ class _Keys:
             self._texts.add(form)
         if form in self._texts:
             return None, None
-        self._values.learn(key, Layout() if record.value is None else layout)
+        schema = KeySchema.of(record.key)
+        if is_change:
+            self._history.add(key, schema)
+        self._values.learn(key, _typed(Layout() if record.value is None else layout, schema))
         if record.value is not None and not self._has_plain_rows:
             self._has_plain_rows = not (layout.is_table or self._is_from_source(record))
         if not self._compares_values():
             self._has_compared_bytes = True
             return None, None
-        return (None, self._values.recipe(key)) if is_plain else (self._value_of, None)
+        prefix = self._prefix_of(schema)
+        if not is_plain:
+            return partial(self._value_of, prefix.encode()), None
+        names, fields = self._values.recipe(key)
+        return None, (prefix + names, fields)
+
+    def _prefix_of(self, schema: KeySchema) -> str:
+        """Keep the keys of several tables apart. Keys without a schema belong to the first."""
+        if not schema.name:
+            return ""
+        return self._prefixes.setdefault(schema.name, ascii(schema.name) if self._prefixes else "")
 
     def revise(self) -> bool:
         """End a pass, and return whether it has to be repeated with what is known now."""
@@ -126,9 +162,10 @@ class _Keys:
         return self._values.revise() or was_wrong
 
     def _compares_values(self) -> bool:
-        """Sources and programs delete an old spelling themselves, which must not hit the new.
+        """Return whether keys are compared by their values, and not by their bytes.
 
-        Keys of a single schema need no decoding.
+        When pabal's sources and programs respell a key, they delete the old spelling, and that
+        tombstone must not delete the new row. Keys of a single schema need no decoding.
         """
         is_one_schema = len(self._is_plain) == 1 and not any(self._is_plain.values())
         return self._has_plain_rows and not is_one_schema
@@ -136,7 +173,7 @@ class _Keys:
     def _is_spelled_out(self, key: object, data: bytes) -> bool:
         if isinstance(key, dict | list):
             with suppress(ValueError):
-                return repr(key) == repr(from_json(data))  # NaN equals nothing.
+                return repr(key) == repr(_fields_for_core(data))  # NaN equals nothing.
         return not self._decoder.has_deserializer("key") and key == text_or_bytes(data)
 
     @staticmethod
@@ -146,13 +183,19 @@ class _Keys:
             return bool(from_json(record.value or b"")[name] == text_or_bytes(record.key or b""))
         return False
 
-    def _value_of(self, record: Record) -> bytes | None:
+    def _value_of(self, prefix: bytes, record: Record) -> bytes | None:
         if (encoded := (record.key, _schema_id(record))) not in self._decoded:
             self._decoded[encoded] = None
             if not isinstance(key := self._key_of(record), bytes | None):
                 with suppress(ValueError, TypeError):  # A deserializer may return anything.
-                    self._decoded[encoded] = self._values.of(key)
+                    self._decoded[encoded] = prefix + self._values.of(key)
         return self._decoded[encoded]
+
+    def _is_change(self, record: Record) -> bool:
+        document = None
+        with suppress(ValueError):
+            document = from_json(record.value or b"")
+        return self._decoder.unwraps or is_from_connect(document, record.headers)
 
     def _is_from_source(self, record: Record) -> bool:
         document = None
@@ -162,8 +205,24 @@ class _Keys:
 
     def _key_of(self, record: Record) -> object:
         with suppress(ValueError):  # The record fails when it is read.
-            return parsed_key(as_data(self._decoder.decode(record, "key")))
+            key = as_data(self._decoder.decode(record, "key"))
+            with suppress(ValueError, LookupError, TypeError):
+                key, _ = unwrapped(key, reads_iso=True)  # A deserializer has parsed the envelope.
+            return parsed_key(key, reads_iso=True)
         return None
+
+
+def _fields_for_core(key: bytes) -> object:
+    """Return the JSON from which ``KeyReader`` in key_value.cc takes the fields of a key."""
+    match document := from_json(key):
+        case {"schema": dict(), "payload": dict(payload), **others} if not others:
+            return payload
+    return document
+
+
+def _typed(layout: Layout, schema: KeySchema) -> Layout:
+    types = {name: type_named(kind) for name, kind in schema.types.items()}
+    return replace(layout, key=layout.key or types)
 
 
 def _schema_id(record: Record) -> bytes | None:

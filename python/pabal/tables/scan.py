@@ -27,7 +27,7 @@ from pabal.search.merging import Merge, Room
 from pabal.search.reader import Reader, Window
 from pabal.search.terms import Term
 from pabal.tables.bookmarks import Bookmark, checked_offsets
-from pabal.tables.change_notices import log_hidden_deletes, log_limits
+from pabal.tables.change_notices import log_altered_columns, log_hidden_deletes, log_limits
 from pabal.tables.decoding import RowDecoder
 from pabal.tables.newest import newest_records
 from pabal.tables.options import Condition, ReadOptions, check_options
@@ -238,6 +238,7 @@ class Scan:
             log_hidden_deletes(self.topic, self.fields)
         if self.columns != set() or self.where is not None:
             self._restore_values(newest.histories(offsets), decoder)
+            log_altered_columns(self.topic, newest.column_lists(), self._used_columns())
         if tie_count:
             self._warn(
                 f"for {counted(tie_count, 'key')}, the last records in two partitions have the "
@@ -252,10 +253,14 @@ class Scan:
             log_once(f"some updates in {self.topic} omit large values: unwrap=True restores them")
             return
         self._unchanged = UnchangedValues(histories, partial(self._pass, Sieve()), decoder.registry)
-        used = None if self.columns is None or callable(self.where) else self.columns | self.fields
-        if used and used & {"payload", "after"}:
-            used = None  # These fields of an envelope contain all columns.
-        self._warn(*self._unchanged.notes(used))
+        self._warn(*self._unchanged.notes(self._used_columns()))
+
+    def _used_columns(self) -> set[str] | None:
+        """Return the columns of a table that the result or the filter has; None for all."""
+        if self.columns is None or callable(self.where):
+            return None
+        used = self.columns | self.fields
+        return None if used & {"payload", "after"} else used  # These contain all columns.
 
     def _pass(
         self,
