@@ -208,6 +208,8 @@ io::Task<bool> JournalWriter::commit(std::size_t count) {
         if (written.ok()) synced = journal->sync();
     };
     co_await storage_->ports->disk.run(work);
+    // The sync could not open the file. A sync that has lost writes fails with EIO instead.
+    if (!synced.ok() && io::may_pass(synced.error())) written = synced;
     if (!written.ok() && io::is_disk_failure(written.error())) {
         if (running()) storage_->directories.fail(directory_, written.error().message);
         co_return false;
