@@ -57,7 +57,8 @@ SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
     sanitize-build check-all check-compilers check-wheels check-aarch64 check-databases check-seeds \
     check-faults check-exhaustive check-macos check-shop check-reports check-bare bench bench-short \
     bench-summary check-buckets lab sdist dist image check-image micromamba clean test-released \
-    image-libraries check-engines check-passage check-kubernetes check-newest promtool
+    image-libraries check-engines check-passage check-kubernetes check-newest promtool \
+    check-oldest check-pytest check-races check-threads
 
 demo: $(VENV)/.demo $(PRODUCT)
 	$(BIN)/pabal demo
@@ -132,7 +133,8 @@ sanitize-build: build/.system-clang
 
 check-all: demo lint wheel test-all sanitize check-seeds check-wheels check-databases check-aarch64 \
     check-exhaustive check-macos check-compilers check-faults check-shop check-reports check-bare \
-    check-buckets check-image check-engines check-passage check-kubernetes check-newest test-released
+    check-buckets check-image check-engines check-passage check-kubernetes check-newest test-released \
+    check-oldest check-pytest check-races check-threads
 
 check-exhaustive: databases $(VENV)/.test build/.tests
 	$(CTEST) build/release -L exhaustive
@@ -145,6 +147,11 @@ check-faults: $(VENV)/.test $(VENV)/.installed
 # A shop that moves between two linked clusters under random faults.
 check-shop: $(VENV)/.test $(VENV)/.installed
 	PYTHONPATH=tests $(BIN)/python -m links.shop --minutes $(MINUTES)
+
+# Real servers under delays that widen their races, for a round of about a minute after another.
+check-races: export PABAL_SEED := $(or $(PABAL_SEED),$(strip $(shell od -An -N4 -tu4 /dev/urandom)))
+check-races: $(VENV)/.test $(VENV)/.installed
+	PABAL_RACE_ROUNDS=$(MINUTES) $(PYTEST) -n 0 -x tests/chaos/races_test.py
 
 # Random reports over each kind of database, against their SQL.
 check-reports: databases $(VENV)/.test $(VENV)/.installed
@@ -165,6 +172,31 @@ check-compilers: build/.system-clang
 	    $(call CHECK_WITH,$$compiler,PABAL_SANITIZE) -LE exhaustive && \
 	    $(call CHECK_WITH,$$compiler,PABAL_THREAD_SANITIZE) -L short || exit 1; \
 	done
+
+# Calls from several threads, with the extension under each of two sanitizers. Python is not built
+# with them, so their libraries are preloaded. Without optimization, the builds take half as long.
+SANITIZER_LIBRARIES = $(shell clang++-19 -print-resource-dir)/lib/linux
+check-threads: export ASAN_OPTIONS = detect_leaks=0 $(SYMBOLIZER)
+# The detector of deadlocks aborts when a thread holds more than 64 locks.
+check-threads: export TSAN_OPTIONS = halt_on_error=1 detect_deadlocks=0 \
+    suppressions=$(CURDIR)/tests/thread_sanitizer.txt $(SYMBOLIZER)
+check-threads: check-threads-asan check-threads-tsan
+
+check-threads-%: build/threads-%/package
+	PYTHONPATH=$< LD_PRELOAD=$(SANITIZER_LIBRARIES)/libclang_rt.$*-$(shell uname -m).so \
+	    $(BIN)/python tests/cluster/random_calls.py --minutes $(MINUTES) $(if $(PABAL_SEED),--seed $(PABAL_SEED))
+
+build/threads-asan/package: SANITIZER = address
+build/threads-tsan/package: SANITIZER = thread
+build/threads-asan/package build/threads-tsan/package: build/.system-clang $(VENV)/.test $(SOURCES)
+	CXX=clang++-19 LDFLAGS="-shared-libsan -Wl,-rpath,$(SANITIZER_LIBRARIES)" \
+	    cmake -S . -B $(@D) -G Ninja -DCMAKE_BUILD_TYPE=Debug \
+	    -DCMAKE_CXX_FLAGS_DEBUG="-g1 -fsanitize=$(SANITIZER)" \
+	    -DPABAL_PYTHON=ON -DPABAL_SIMULATOR=OFF -DPABAL_TESTS=OFF -DPABAL_WARNINGS=OFF \
+	    -DPython3_EXECUTABLE=$(abspath $(BIN))/python -Dpybind11_DIR=$$($(BIN)/python -m pybind11 --cmakedir)
+	cmake --build $(@D) -j $(JOBS)
+	rm -rf $@ && mkdir $@ && cp -r python/pabal $@
+	cmake --install $(@D) --component python --prefix $(abspath $@)
 
 # `make test` with the newest Python, compiler and libraries that conda-forge has together. Its
 # Python may need an older OpenSSL, so the code that calls OpenSSL is also compiled against version 4.
@@ -205,15 +237,39 @@ check-buckets: $(SERVERS)/seaweedfs-4 $(VENV)/.test $(VENV)/.installed
 check-engines: $(SPARK) $(VENV)/.test-short $(PRODUCT)
 	PABAL_SPARK_HOME=$(CURDIR)/$(SPARK)/pyspark $(PYTEST_WITH_EXHAUSTIVE) -n 0 tests/ecosystem/engines_test.py
 
-# Clusters of each release of Kafka that pabal replaces, one node at a time and back.
+# Clusters of each release of Kafka that pabal replaces, one node at a time and back. Then the
+# tests that start servers, with a dry run before each start that must predict its outcome.
 check-passage: $(VENV)/.test $(VENV)/.installed
 	PABAL_PASSAGE=1 $(PYTEST_WITH_EXHAUSTIVE) -n 0 tests/passage
+	$(PYTEST) -p support.dry_run tests/broker tests/security tests/upgrade tests/command
 
-# The manifest, on a control plane without machines.
-KUBERNETES = $(addprefix $(SERVERS)/,kubernetes-server-1.34 kubernetes-client-1.34 etcd-3)
-check-kubernetes: $(KUBERNETES) $(VENV)/.test $(VENV)/.installed
-	PABAL_KUBERNETES_PATH=$$(printf '%s/bin:' $(abspath $(KUBERNETES))) \
-	    $(PYTEST_WITH_EXHAUSTIVE) -n 0 tests/chaos/kubernetes_test.py
+# The manifest, on the control planes of the oldest and the newest version that it names.
+KUBERNETES_VERSIONS = 1.29 1.34
+KUBERNETES_PROGRAMS = $(foreach version,$(KUBERNETES_VERSIONS),kubernetes-server-$(version) \
+    kubernetes-client-$(version))
+check-kubernetes: $(addprefix $(SERVERS)/,$(KUBERNETES_PROGRAMS) etcd-3) $(VENV)/.test $(VENV)/.installed
+	for version in $(KUBERNETES_VERSIONS); do \
+	    PABAL_KUBERNETES_PATH=$$(printf '$(SERVERS)/%s/bin:' kubernetes-server-$$version \
+	        kubernetes-client-$$version etcd-3) \
+	    $(PYTEST_WITH_EXHAUSTIVE) -n 0 tests/chaos/kubernetes_test.py || exit 1; \
+	done
+
+# The lowest versions that the extras of pyproject.toml allow, with the pabal that is installed.
+check-oldest: databases $(VENV)/.test $(VENV)/.installed
+	$(BIN)/python .ci/oldest.py -- $(PYTEST)
+	PYTHONPATH=build/oldest/packages $(BIN)/pabal demo
+
+# The plugin with each major version of pytest, beside other plugins. Pytest 8.2 changed test classes.
+PYTEST_VERSIONS = 6.2.5 7.0.0 8.1.2 8.4.2 9.2.0
+check-pytest: $(addprefix build/pytest-,$(PYTEST_VERSIONS)) $(VENV)/.test $(VENV)/.installed
+	for version in $(PYTEST_VERSIONS); do \
+	    PABAL_PYTEST=$(CURDIR)/build/pytest-$$version \
+	    $(PYTEST_WITH_EXHAUSTIVE) -n 0 tests/fixtures/versions_test.py || exit 1; \
+	done
+
+build/pytest-%: | $(VENV)/.test
+	$(BIN)/pip install --quiet --no-compile --no-warn-conflicts --target $@ pytest==$* \
+	    allure-pytest hypothesis pytest-django pytest-timeout pytest-xdist || { rm -rf $@; exit 1; }
 
 # One test starts its own program again, which a process under qemu cannot do.
 check-aarch64: export GTEST_FILTER = -RocksStoreTest.a_killed_process_leaves_a_prefix_of_each_kind
