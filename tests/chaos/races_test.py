@@ -154,7 +154,8 @@ def delete_records(world, choices):
         topic.write(choices)
     topic.check()
     # The link would stop if records were deleted before it has copied them.
-    copied = world.mirror_admin.list_offsets(topic.name)[topic.partition]
+    with world.all_servers:
+        copied = world.mirror_admin.list_offsets(topic.name)[topic.partition]
     topic.start = max(topic.start, copied - choices.randrange(20))
     world.admin.delete_records({topic.partition: topic.start})
 
