@@ -243,3 +243,9 @@ def test_a_search_keeps_a_binary_value_that_begins_like_a_schema_id(cluster, unw
         options = {"where": "key.id == 1", "registry": registry.url}
         found = Search(cluster.bootstrap_servers, topic, unwrap=unwrap, **options)
         assert [record.offset for record in found] == [0]
+
+
+def test_infinite_dates_in_a_snapshot_of_debezium_3_6(filled):
+    ends = {"Date": (-622191234, -625821272), "IsoDate": ("+292278994-08-16Z", "+292269055-12-02Z")}
+    topic = filled(*(with_schema(logical(name), end) for name in ends for end in ends[name]))
+    assert [row["v"] for row in topic.read(unwrap=True)] == ["infinity", "-infinity"] * len(ends)
