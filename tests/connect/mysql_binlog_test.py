@@ -10,6 +10,8 @@ import struct
 from pathlib import Path
 from uuid import UUID
 
+import zstandard
+
 from pabal.connect.sources.mysql import binlog, transactions
 from pabal.connect.sources.mysql.gtids import MysqlPosition
 from pabal.connect.sources.mysql.table_map import Dialect, TableMap, table_name
@@ -48,6 +50,17 @@ def test_transactions_and_rows() -> None:
 def test_a_transaction_without_its_commit_is_dropped() -> None:
     events = transactions.committed(binlog.parse(EVENTS[:-1] + EVENTS))
     assert sum(isinstance(event, binlog.Rows) for event in events) == 2 + 3
+
+
+def test_a_compressed_transaction_has_the_same_events() -> None:
+    def resized(event: bytes) -> bytes:
+        return event[:9] + struct.pack("<I", len(event)) + event[13:]
+
+    # The last four events are those of a transaction. Within a payload, they have no checksums.
+    payload = zstandard.compress(b"".join(resized(event[:-4]) for event in EVENTS[-4:]))
+    header = struct.pack("<IBIII2x", 0, 40, 1, 0, 0)
+    compressed = resized(header + b"\0" + payload + bytes(4))
+    assert list(binlog.parse([*EVENTS[:-4], compressed])) == list(binlog.parse(EVENTS))
 
 
 def test_an_incident_is_a_gap() -> None:

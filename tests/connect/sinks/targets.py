@@ -83,6 +83,8 @@ class Task:
         ]
         if type(self.sink).write is Sink.write:
             columns = [[getattr(one, name) for one in records] for name in ARROW_SCHEMA.names]
+            # The oldest pyarrow cannot make such a dictionary from a list.
+            columns[0] = pa.array(columns[0], pa.large_string()).dictionary_encode()
             self.sink.write_arrow(pa.table(columns, schema=ARROW_SCHEMA))
         else:
             self.sink.write(records)

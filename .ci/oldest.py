@@ -1,0 +1,126 @@
+"""Runs the tests of each extra on the lowest versions that pyproject.toml allows.
+
+These versions are installed into a folder that comes first on the import path. pabal itself and
+the tools of the tests are those of this environment, so nothing is compiled.
+"""
+
+from __future__ import annotations
+
+import argparse
+import os
+import runpy
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+ROOT = Path(__file__).parents[1]
+requirements = runpy.run_path(str(ROOT / "cmake" / "extras.py"))["requirements"]
+
+# `make check-pytest` covers the first. Only pabal's developers install the others.
+OTHER_EXTRAS = ("pytest", "cross", "dist", "docs", "lint", "test", "test-short", "wheel")
+TABLES = [
+    f"tables/{name}_test.py"
+    for name in (
+        *("columns", "conversions", "csv_blocks", "exporting", "files", "formats", "new_records"),
+        *("polars_filter", "queries", "records", "round_trip", "selection", "writing"),
+    )
+]
+LAKES = ["connect/sinks/lakes_test.py", "connect/sinks/lake_values_test.py"]
+# For each extra that users install: the tests that use its libraries, below tests/.
+TESTS = {
+    "avro": [
+        "schemas",
+        "rows/avro_plan_test.py",
+        "tables/formats_test.py",
+        "connect/converters_test.py",
+    ],
+    "delta": LAKES,
+    "demo": ["explore/explore_test.py"],  # The Makefile also runs `pabal demo`.
+    "duckdb": ["connect/sinks/tables_test.py"],
+    "files": [*LAKES, "connect/sinks/files_test.py", "backups/bucket_test.py"],
+    "frames": [
+        *TABLES,
+        "rows",
+        "client/arrow_columns_test.py",
+        "client/arrow_streams_test.py",
+        "client/record_tables_test.py",
+        "partitioning/key_encoding_test.py",
+        "schemas/frame_serializers_test.py",
+        "streams/arrow_test.py",
+        "streams/frames_test.py",
+        "repo/manual_test.py::test_the_examples_run[guides/tables]",
+    ],
+    "http": ["connect/sinks/http_test.py"],
+    "iceberg": LAKES,
+    "jsonschema": ["schemas", "registry/json_schema_test.py"],
+    "mysql": [
+        "connect/mysql_binlog_test.py",
+        "connect/mysql_source_test.py",
+        "connect/sinks/tables_test.py",
+    ],
+    "notebook": [
+        "command/lab_test.py",
+        "repo/notebooks_test.py::test_each_cell_runs_twice[01-first-cluster]",
+        "repo/notebooks_test.py::test_a_long_notebook_runs[02-partitioning]",
+    ],
+    "opentelemetry": ["running/tracing_test.py"],
+    "plot": [
+        "cluster/timeline_test.py",
+        "explore/explore_test.py",
+        "explore/fonts_test.py",
+        "explore/topic_picture_test.py",
+    ],
+    "postgres": ["connect/postgres_source_test.py", "connect/sinks/tables_test.py"],
+    "protobuf": ["schemas", "tables/formats_test.py"],
+    "registry": ["registry/json_schema_test.py", "registry/protobuf_test.py"],
+    # Not an extra: the requirements of the build. Only compiling would test pybind11.
+    "requires": ["repo/oldest_test.py"],
+    "widgets": ["console/notebook_test.py", "explore/advice_test.py", "explore/sketch_test.py"],
+}
+# These tests take Confluent's .proto files from a newer confluent-kafka than the demo needs.
+LEFT_OUT = [
+    "registry/protobuf_test.py::test_required_fields_and_the_package_have_to_stay",
+    "registry/protobuf_test.py::test_a_descriptor_is_printed_as_an_equal_file[proto3]",
+    "registry/protobuf_test.py::test_a_descriptor_that_printing_would_change_is_kept",
+]
+
+
+def lowest_versions() -> list[str]:
+    """Returns a requirement for exactly the lowest version of each library."""
+    text = (ROOT / "pyproject.toml").read_text(encoding="utf-8")
+    pins = {line.replace(">=", "==") for extra in TESTS for line in requirements(text, extra)}
+    # The tests of traces use the SDK, which works only with the API of the same version.
+    pins |= {pin.replace("-api", "-sdk") for pin in pins if pin.startswith("opentelemetry-api")}
+    return sorted(pins)
+
+
+def install(pins: list[str], folder: Path) -> None:
+    """Fills the folder, unless it has these versions already."""
+    listing, text = folder / "requirements.txt", "\n".join(pins)
+    if listing.exists() and listing.read_text(encoding="utf-8") == text:
+        return
+    shutil.rmtree(folder, ignore_errors=True)
+    options = ["--quiet", "--no-compile", "--no-warn-conflicts", "--target", str(folder)]
+    subprocess.run([sys.executable, "-m", "pip", "install", *options, *pins], check=True)
+    listing.write_text(text, encoding="utf-8")
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--extra", action="append", choices=TESTS, help="run only its tests")
+    parser.add_argument("pytest", nargs="+", help="the command that runs pytest")
+    options = parser.parse_args()
+    folder, pins = ROOT / "build" / "oldest" / "packages", lowest_versions()
+    print("Testing with", *pins, flush=True)
+    install(pins, folder)
+    tests = sorted({f"tests/{test}" for extra in options.extra or TESTS for test in TESTS[extra]})
+    # Old libraries use deprecated functions of their own, newer dependencies.
+    command = [*options.pytest, "-W", "ignore::DeprecationWarning", *tests]
+    command += [f"--deselect=tests/{test}" for test in LEFT_OUT]
+    variables = {**os.environ, "PYTHONPATH": str(folder)}
+    return subprocess.run(command, cwd=ROOT, env=variables, check=False).returncode
+
+
+if __name__ == "__main__":
+    sys.exit(main())
