@@ -13,7 +13,6 @@ import logging
 import random
 import signal
 import sys
-import threading
 import warnings
 
 from public_calls import Scene, members_of
@@ -23,22 +22,24 @@ ENDINGS = ("close", "stop", "__enter__")
 
 
 def is_interrupted(call) -> bool:
-    """Return whether the call was still waiting when Ctrl-C came."""
-    ctrl_c = threading.Timer(0.05, signal.pthread_kill, [threading.get_ident(), signal.SIGINT])
+    """Return whether the call was still waiting when Ctrl-C came.
+
+    The signal is repeated, because Python drops an exception that it raises within a finalizer.
+    """
     try:
-        ctrl_c.start()
+        signal.setitimer(signal.ITIMER_REAL, 0.05, 3)
         with contextlib.suppress(Exception):
             call()
-        ctrl_c.cancel()
-        ctrl_c.join()
+        signal.setitimer(signal.ITIMER_REAL, 0)
     except KeyboardInterrupt:
+        signal.setitimer(signal.ITIMER_REAL, 0)
         return True
     return False
 
 
 def paused_scene(dice, role):
     scene = Scene(dice, timeout=3600, brokers=3, config={"offsets.topic.num.partitions": 1})
-    target = scene.makers[role]()
+    target = scene.make(role)
     if role in ("member", "queue"):  # Members have to leave their groups.
         assert target.poll(timeout=HANG_SECONDS)
     for broker in scene.cluster.brokers:
@@ -68,6 +69,7 @@ def interrupt_members(role: str) -> None:
 
 if __name__ == "__main__":
     signal.signal(signal.SIGINT, signal.default_int_handler)
+    signal.signal(signal.SIGALRM, lambda *_: signal.raise_signal(signal.SIGINT))
     warnings.simplefilter("ignore")
     logging.disable()
     for role in sys.argv[1:]:

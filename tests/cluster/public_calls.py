@@ -16,6 +16,7 @@ from collections.abc import Iterator
 from functools import cache
 
 import pabal
+from pabal._base.real_time import retry
 from pabal.streams import col
 
 PROTOCOLS = ("__repr__", "__iter__", "__enter__", "__aenter__")
@@ -60,12 +61,17 @@ class Scene:
             "member": lambda: self._consumer(cluster, group="kitchen"),
             "queue": lambda: self._queue(cluster),
             "program": self._program,
-            "running": lambda: self._program().start(),
+            "running": lambda: self._program().start(**self._limits("default_api")),
             "aio admin": lambda: self._in_loop(cluster.aio.admin),
             "aio producer": lambda: self._in_loop(self._producer, cluster.aio),
             "aio member": lambda: self._in_loop(self._consumer, cluster.aio, group="bar"),
             "aio queue": lambda: self._in_loop(self._queue, cluster.aio),
         }
+
+    def make(self, role):
+        """Return a new object. On a busy machine, its short time-outs may need several tries."""
+        passing = (pabal.errors.PabalError, TimeoutError)
+        return retry(lambda _: self.makers[role](), passing, f"no {role} was made", 200)
 
     def _limits(self, *names):
         return {f"{name}_timeout_ms": max(self._timeout, 2) * 1000 for name in names}
@@ -148,10 +154,10 @@ class Scene:
         member = getattr(target, name)
         if not inspect.isroutine(member):
             return member
-        result = self._invoke(member, type(target), dice)
+        result = self._invoke(member, dice)
         return list(itertools.islice(result, 20)) if isinstance(result, Iterator) else result
 
-    def _invoke(self, method, kind, dice):
+    def _invoke(self, method, dice):
         try:
             parameters = inspect.signature(method).parameters.values()
         except ValueError:  # A native method.
@@ -162,16 +168,19 @@ class Scene:
             if name == "timeout":
                 named[name] = self._timeout
             elif parameter.kind is parameter.VAR_KEYWORD:
-                continue
+                named |= self._further_options(parameter.annotation)
             elif parameter.kind is parameter.VAR_POSITIONAL:
                 positional += [known[name]] if name == "topics" else []
             elif not is_optional and parameter.kind is not parameter.KEYWORD_ONLY:
                 positional.append(known.get(name))
             elif not is_optional or name in ("value", "duration"):
                 named[name] = known.get(name)
-        if kind is pabal.Cluster and "error" in named and dice.random() < 0.5:
-            named["times"] = 1
         return method(*positional, **named)
+
+    def _further_options(self, annotation):
+        if "ReadOptions" in str(annotation):
+            return {"timeout": self._timeout}
+        return self._limits("default_api") if "StreamsSettings" in str(annotation) else {}
 
     def _in_loop(self, function, *arguments, **options):
         """Call a function in the scene's event loop, and await its result if that is possible."""

@@ -57,7 +57,7 @@ class Round:
             config={"pabal.shards": dice.choice([1, 2]), "offsets.topic.num.partitions": 2},
         )
         self._roles = [*cast, dice.choice(list(self._scene.makers))]
-        self._objects = [self._scene.makers[role]() for role in self._roles]
+        self._objects = [self._scene.make(role) for role in self._roles]
         self._results = []  # Such as futures, jobs, faults and further clients.
         self._call_count = itertools.count()
         self._has_enough_calls = threading.Event()
