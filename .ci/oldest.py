@@ -78,8 +78,10 @@ TESTS = {
     "requires": ["repo/oldest_test.py"],
     "widgets": ["console/notebook_test.py", "explore/advice_test.py", "explore/sketch_test.py"],
 }
-# These tests take Confluent's .proto files from a newer confluent-kafka than the demo needs.
 LEFT_OUT = [
+    # These also send a series as an Arrow stream, which only pandas 3 offers.
+    "client/arrow_columns_test.py::test_keys_and_values[pandas ",
+    # These take Confluent's .proto files from a newer confluent-kafka than the demo needs.
     "registry/protobuf_test.py::test_required_fields_and_the_package_have_to_stay",
     "registry/protobuf_test.py::test_a_descriptor_is_printed_as_an_equal_file[proto3]",
     "registry/protobuf_test.py::test_a_descriptor_that_printing_would_change_is_kept",
