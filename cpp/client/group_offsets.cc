@@ -68,6 +68,8 @@ io::Task<Result<Response>> GroupMembership::call_coordinator(std::set<std::strin
         auto response = co_await brokers_.call<Response>(broker, std::move(*request), time_left);
         if (!response.ok()) {
             last = response.error();
+            renewal_may_arrive_ = use != Use::ordinary && is_unreachable(last.code) &&
+                                  last.code != ErrorCode::broker_not_available;
             coordinator_.reset();
             if (!coordinator_is_unavailable(last.code)) break;
             continue;
@@ -144,10 +146,11 @@ io::Task<Status> GroupMembership::send_renewal(std::vector<NamedPartition> parti
 io::Task<Status> GroupMembership::commit_again(std::vector<CommittedPosition> stored,
                                                std::uint64_t loss_count, Instant deadline) {
     const bool is_member = subscribed_;
+    renewal_may_arrive_ = false;
     if (!is_member || !refuses_marked_renewals_) {
         std::vector<CommittedPosition> copy = stored;
         auto marked = co_await send_commit(std::move(copy), loss_count, deadline, Use::renewal);
-        if (!is_member && is_unreachable(error_code_of(marked))) {
+        if (!is_member && renewal_may_arrive_) {
             events().warn("a renewal of the offsets of group " + group_id_ +
                           " got no answer; unless the brokers run pabal 0.5 or newer, it can undo "
                           "a later commit if it still arrives");
@@ -156,7 +159,7 @@ io::Task<Status> GroupMembership::commit_again(std::vector<CommittedPosition> st
     }
     auto plain = co_await send_commit(std::move(stored), loss_count, deadline, Use::plain_renewal);
     if (plain.ok()) refuses_marked_renewals_ = true;
-    if (subscribed_ && is_unreachable(error_code_of(plain))) {
+    if (subscribed_ && renewal_may_arrive_) {
         events().warn("a renewal of the offsets of group " + group_id_ +
                       " got no answer; the consumer joins again as a new member, so that the "
                       "renewal cannot undo a later commit, and records may be repeated");

@@ -118,6 +118,7 @@ io::Task<void> Membership::replace_member_id() {
     co_await send_leave();
     lost();
     choose_member_id();
+    has_new_id_ = true;
     next_heartbeat_ = Instant::never();  // `watch_poller` joins, unless the poller has stopped.
 }
 
@@ -150,6 +151,7 @@ io::Task<void> Membership::heartbeat_by(Exchange exchange) {
 
 void Membership::take(Reply reply, Instant began) {
     failures_ = 0;
+    has_new_id_ = false;
     const bool changed = reply.target || reply.epoch != epoch_;
     if (reply.member_id) member_id_ = *reply.member_id;
     if (epoch_ == 0) note_join();
@@ -185,6 +187,10 @@ void Membership::take_failure(const Result<Reply>& reply, BrokerId broker) {
                (code == ErrorCode::group_id_not_found && epoch_ > 0)) {  // The group has expired.
         removed(code);
         next_heartbeat_ = clock_.now();
+    } else if (code == ErrorCode::unreleased_instance_id && has_new_id_) {
+        // The old id could not leave, so it has the instance id until its session expires.
+        ++failures_;
+        next_heartbeat_ = clock_.now() + backoff();
     } else {
         fail(reply.ok() ? refusal(code, reply->message) : refusal(code, reply.error().message));
     }

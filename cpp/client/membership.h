@@ -161,6 +161,7 @@ private:
     bool running_ = false;
     bool woken_ = false;
     bool needs_new_id_ = false;        // `rejoin_as_new_member` was called, and `run` has to act.
+    bool has_new_id_ = false;          // It has acted, and the member has not joined since.
     bool has_sent_heartbeat_ = false;  // Since it last left. The response may have been lost.
     bool was_assigned_ = false;        // Has had partitions since it joined.
     int early_heartbeats_ = 0;

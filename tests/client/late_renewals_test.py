@@ -166,6 +166,19 @@ def test_a_member_changes_its_id_where_renewals_are_plain_commits(servers, clust
             assert shop.stored().offset == 7
 
 
+def test_a_member_keeps_its_partitions_if_the_coordinator_answers_with_a_time_out(shop, cluster):
+    lost = []
+    cluster.fail("OffsetCommit", error="UnknownMemberId", group=shop.name, times=1)
+    with shop.reader("classic", on_lost=lost.extend) as consumer:
+        for _ in range(2):  # The first renewal finds out that plain commits are needed.
+            clock_advances.add(125)
+            assert consumer.poll() == []
+            with poller_of(consumer).renewals.suspended(PATIENCE):
+                cluster.fail("OffsetCommit", error="RequestTimedOut", group=shop.name, times=1)
+        shop.commit(consumer, "commit")
+        assert (consumer.poll(), lost) == ([], [])
+
+
 @pytest.mark.parametrize("kind", [*MEMBERS, "assign"])
 def test_every_broker_accepts_the_renewals(servers, kind, caplog):
     commits = []
