@@ -417,8 +417,8 @@ IoResult<bool> Segment::complete_indexes(bool is_active) {
     if (!file_exists_) return false;
     auto has_changed = write_complete_indexes(is_active);
     if (has_changed.ok()) return has_changed;
-    // Kafka would rebuild the indexes of a damaged segment, and cut off its intact batches.
-    if (io::is_damage(has_changed.error())) return false;
+    // Kafka rebuilds missing indexes, but it would cut the intact batches off a damaged segment.
+    if (!io::may_pass(has_changed.error())) return false;
     PABAL_TRY(remove_indexes());
     return true;
 }

@@ -65,6 +65,7 @@ struct Claimed {
     std::unique_ptr<io::DirectoryLock> lock;
     std::string failure;  // If not empty, the disk failed for this reason.
     bool ignores_case = false;
+    bool is_migrated = false;  // Its meta.properties still has ZooKeeper's version.
 };
 
 // Returns whether another process holds the lock, which is a different problem than a failed disk.
@@ -119,7 +120,8 @@ Result<Claimed> claim(io::Disk& disk, const std::string& path, const NodeOptions
         auto text = io::read_file(disk, file, 64 << 10);
         if (!text.ok()) return refuse(text.error());
         auto parsed = MetaProperties::parse(*text);
-        if (MetaProperties::is_of_zookeeper(*text) && !(parsed.ok() && stored.is_in_kraft())) {
+        claimed.is_migrated = MetaProperties::is_of_zookeeper(*text);
+        if (claimed.is_migrated && !(parsed.ok() && stored.is_in_kraft())) {
             return refused(ErrorCode::invalid_config, path,
                            "belongs to a cluster whose metadata is in ZooKeeper: migrate it to "
                            "KRaft with Kafka 3.9, and let Kafka run this broker after the last "
@@ -370,12 +372,15 @@ Result<LogDirectories> claim_log_directories(io::Disk& disk, const metadata::Bro
             continue;
         }
         bool unnamed = claimed.properties && claimed.properties->directory_id.value().is_zero();
-        if (!claimed.properties || unnamed) {
+        // Version 1 shows that the migration is over, even if the metadata log is lost one day.
+        if (!claimed.properties || unnamed || claimed.is_migrated) {
             MetaProperties properties;
             properties.cluster_id = result.cluster_id;
             properties.node_id = config.node_id();
             properties.directory_id = DirectoryId(Uuid::random(random));
-            if (claimed.path == metadata_path && !unnamed) {
+            if (claimed.properties && !unnamed)
+                properties.directory_id = claimed.properties->directory_id;
+            if (claimed.path == metadata_path && !claimed.properties) {
                 PABAL_TRY(check_who_votes(config, options, claimed.path));
                 auto formatted = write_first_voters(disk, claimed.path, config, &first,
                                                     &properties.directory_id, now);

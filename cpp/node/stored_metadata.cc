@@ -1,8 +1,10 @@
 #include "node/stored_metadata.h"
 
+#include <cerrno>
 #include <map>
 #include <optional>
 
+#include "io/disk_error.h"
 #include "log/batch_scanner.h"
 #include "log/file_name.h"
 #include "metadata/record.h"
@@ -29,7 +31,12 @@ StoredMetadata::StoredMetadata(io::Disk& disk, const metadata::BrokerConfig& con
       is_from_kafka_(runtime::QuorumFiles(&disk, folder_).is_from_kafka()) {
     const auto has_state = disk.exists(runtime::QuorumFiles(&disk, folder_).state_path());
     is_from_pabal_ = has_state.ok() && *has_state && !is_from_kafka_;
-    static_cast<void>(read(disk));
+    const IoStatus outcome = read(disk);
+    // The folder may be new, and a running server may delete a file at any time.
+    if (outcome.ok() || outcome.error().errno_value == ENOENT || !status_.ok()) return;
+    const bool is_healed = io::is_damage(outcome.error()) && !is_from_kafka_;
+    if (scope == Scope::whole && !is_healed)
+        status_ = Error{ErrorCode::kafka_storage_error, outcome.error().message};
 }
 
 // A broker that still uses ZooKeeper keeps a metadata log too, once the migration has begun.

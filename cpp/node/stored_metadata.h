@@ -23,8 +23,8 @@ public:
 
     const std::string& folder() const { return folder_; }
     const metadata::ClusterImage& image() const { return loader_.image(); }
-    // Fails for a record of a later Kafka. In the whole scope, it also fails for any other record
-    // that Kafka has left and pabal cannot replay.
+    // Fails for a record of a later Kafka. In the whole scope, it also fails for a file that cannot
+    // be read, and for anything else that Kafka has left and pabal cannot replay.
     const Status& status() const { return status_; }
     // Whether Kafka was the last to run on the folder.
     bool is_from_kafka() const { return is_from_kafka_; }

@@ -110,6 +110,15 @@ def test_a_folder_that_the_user_may_not_write_is_refused(server, tmp_path):
     assert "permission denied" in done.stderr
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can give up its rights")
+def test_metadata_that_the_user_may_not_read_is_refused(server, tmp_path):
+    start(server)
+    server.stop()
+    next(tmp_path.glob("0/__cluster_metadata-0/*.log")).chmod(0)
+    launcher = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"]
+    assert "would not start" in dry_run(server.properties, launcher=launcher).stderr
+
+
 def test_a_certificate_for_another_host_gets_a_warning(server):
     server.properties |= TLS
     assert warnings_in(dry_run(server.properties)) == []

@@ -254,13 +254,15 @@ def as_migrated(server):
 
 def test_a_broker_that_was_migrated_from_zookeeper_starts(server):
     store(server, frame(21, b"\1"), frame(21, b"\3"))
-    left_by_kafka = as_migrated(server)
+    file = folder(server) / "meta.properties"
+    as_formatted = file.read_text()
+    as_migrated(server)
     for _ in range(2):
         start(server)
         with pabal.Admin(server.address) as admin:
             assert admin.list_topics() == ["orders"]
         server.stop()
-    assert (folder(server) / "meta.properties").read_text() == left_by_kafka
+    assert file.read_text() == as_formatted  # So it also starts after a loss of its metadata log.
 
 
 @pytest.mark.parametrize("has_begun", [False, True])
