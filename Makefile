@@ -355,7 +355,7 @@ build/pyspark-%: | $(VENV)/.created
 $(VENV)/.created: build/.system
 	@echo "Creating the Python environment $(VENV)"
 	@$(PYTHON) -m venv $(VENV)
-	@$(BIN)/pip install --quiet --upgrade pip "scikit-build-core>=0.10" "pybind11>=2.13"
+	@$(BIN)/pip install --quiet --upgrade pip "scikit-build-core>=0.11" "pybind11>=2.13"
 	@touch $@
 
 # The optional dependencies of pyproject.toml that each of these needs.
