@@ -724,6 +724,25 @@ def test_a_thread_that_each_run_leaves_hides_no_bug(run):
     result.stdout.fnmatch_lines(["  each run leaves the thread metrics running"])
 
 
+def test_the_program_sees_its_threads_as_it_has_made_them(run):
+    source = """
+        import threading
+
+        @pytest.mark.pabal_faults(rounds=1)
+        def test_it(pabal_cluster, monkeypatch):
+            start = threading.Thread.start
+            monkeypatch.setattr(threading.Thread, "start", lambda thread: start(thread))
+            (thread := threading.Thread()).start()
+            assert not thread.daemon
+            publish(pabal_cluster, "orders", idempotent=True)
+
+        def test_next():
+            (thread := threading.Thread()).start()
+            assert not thread.daemon
+        """
+    run(source, only=gentle_and("lose_response")).assert_outcomes(passed=2)
+
+
 def test_only_subtests_change_the_specification_of_a_hook(run):
     run("""
         @pytest.mark.pabal_faults(rounds=1)
