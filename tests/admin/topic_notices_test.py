@@ -63,6 +63,7 @@ def test_a_short_retention_names_the_interval_and_a_jump_that_deletes(name, capl
         for retention in ("5m", "7d"):
             cluster.create_topic(f"{name}-{retention}", retention=retention)
         cluster.create_topic(f"{name}-ever", config={"retention.ms": -1})
+        cluster.create_topic(f"{name}-keys", compact=True).config["retention.ms"] = 1000
         assert caplog.messages == []
         topic = cluster.create_topic(name, retention="2s")
         topic.write(["tea"])

@@ -16,6 +16,7 @@ __all__ = ["log_no_spare_replica", "log_short_retention", "log_unused_retention"
 
 _DESCRIBE = Api("DescribeConfigs", "describing settings", "1.1", "DESCRIBE_CONFIGS")
 _MINIMUM = "min.insync.replicas"
+_POLICY = "cleanup.policy"
 _INTERVAL = "log.retention.check.interval.ms"
 _DEFAULT_INTERVAL_MS = 300_000
 _LONG_RETENTION_MS = 3_600_000  # From here on, the brokers are not asked for their interval.
@@ -52,10 +53,12 @@ def log_no_spare_replica(
 def log_short_retention(client: Client, name: str, settings: Mapping[str, str | None]) -> None:
     """Log a warning if the brokers look for expired records less often than a topic's expire."""
     retention = (settings.get("retention.ms") or "").strip()
-    deletes = "delete" in (settings.get("cleanup.policy", "delete") or "")
-    if not (deletes and retention.isdecimal() and int(retention) < _LONG_RETENTION_MS):
+    if not (retention.isdecimal() and int(retention) < _LONG_RETENTION_MS):
         return
-    if int(retention) < (interval := _check_interval_ms(client)):
+    policy = settings.get(_POLICY) or _described(client, _POLICY, topic=name)
+    if policy is not None and "delete" not in policy:
+        return
+    if int(retention) < (interval := int(_described(client, _INTERVAL) or _DEFAULT_INTERVAL_MS)):
         log_once(
             f"topic {name} has a retention of {duration_text(int(retention) / 1000)}, but brokers "
             f"delete expired records only every {duration_text(interval / 1000)}; to see them go "
@@ -64,14 +67,16 @@ def log_short_retention(client: Client, name: str, settings: Mapping[str, str | 
         )
 
 
-def _check_interval_ms(client: Client) -> int:
-    """Returns the interval of one broker, or the default if this user may not see it."""
+def _described(client: Client, setting: str, topic: str | None = None) -> str | None:
+    """Returns a setting of the topic, or else of one broker; None if this user may not see it."""
     client = client.without_retries(min(_ANSWER_SECONDS, client.left))
     with suppress(errors.KafkaError, LookupError):
         _, _, brokers, _ = client.metadata([])
         broker = brokers[0][0]
-        resource = {"resourceType": CONFIG_RESOURCES["broker"], "resourceName": str(broker)}
-        request = {"resources": [resource | {"configurationKeys": [_INTERVAL]}]}
+        kind, name = ("topic", topic) if topic else ("broker", str(broker))
+        resource = {"resourceType": CONFIG_RESOURCES[kind], "resourceName": name}
+        request = {"resources": [resource | {"configurationKeys": [setting]}]}
         response = ask(client, _DESCRIBE, [broker], lambda _: request, known={broker: broker}).one()
-        return int(response["results"][0]["configs"][0]["value"])
-    return _DEFAULT_INTERVAL_MS
+        value: str | None = response["results"][0]["configs"][0]["value"]
+        return value
+    return None
