@@ -297,7 +297,12 @@ class Broker(BrokerHandle):
         """
         with self._reporting_loss(), self._changing:
             self._before_outage()
-            self._live().pause()
+            run = self._live()
+            try:
+                run.pause()
+            except KeyboardInterrupt:
+                run.resume()  # Some of its threads may have stopped already.
+                raise
             self._is_paused = True
             self._note("paused")
 
