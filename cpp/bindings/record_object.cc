@@ -135,7 +135,21 @@ PyObject* record_new(PyTypeObject* type, PyObject* arguments, PyObject* keywords
 }
 
 PyObject* record_repr(PyObject* self) {
-    return call_python("pabal.records", "_text", "(O)", self);
+    PyObject* text = call_python("pabal.records", "_text", "(O)", self);
+    if (text != nullptr || !PyErr_ExceptionMatches(PyExc_ImportError)) return text;
+    PyErr_Clear();  // Nothing can be imported while the interpreter shuts down.
+    PyObject* key = record_key(self, nullptr);
+    PyObject* value = record_value(self, nullptr);
+    if (key != nullptr && value != nullptr) {
+        text =
+            PyUnicode_FromFormat("<pabal.Record %s-%d offset=%lld key=%R value=%R>",
+                                 as_record(self)->batch->topic->c_str(),
+                                 static_cast<int>(as_record(self)->batch->partition.value()),
+                                 static_cast<long long>(as_record(self)->parts.offset), key, value);
+    }
+    Py_XDECREF(key);
+    Py_XDECREF(value);
+    return text;
 }
 
 void record_free(PyObject* self) {
