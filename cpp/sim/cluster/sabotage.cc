@@ -45,7 +45,7 @@ const std::vector<Sabotage>& sabotages() {
         {"lost-end-is-believed", "lets a replica lead that has lost its folder or its end",
          "damage", 138},
         {"segments-are-not-listed", "takes a missing file for a deleted one", "damage", 27},
-        {"reads-are-not-checked", "serves damaged batches", "damage", 84},
+        {"reads-are-not-checked", "serves damaged batches", "damage", 80},
         {"own-clock-is-trusted", "lets data expire by its own wrong clock", "clocks"},
         {"commit-is-forgotten-at-load", "loads only some of the committed offsets of groups",
          "groups"},
