@@ -108,7 +108,7 @@ def test_an_address_for_all_interfaces_is_never_advertised(machine):
         HOSTS,
         "127.0.0.1 localhost node1\n",
         f"127.0.1.1 other.example.com\n127.0.1.1 {FULL_NAME} node1\n",
-        f"::1 six.example.com node1\n127.0.1.1 {FULL_NAME} node1\n",
+        f"2001:db8::1 six.example.com node1\n127.0.1.1 {FULL_NAME} node1\n",
     ],
     ids=["usual", "alias of localhost", "address with two names", "IPv6 first"],
 )
