@@ -88,7 +88,9 @@ def test_kafka_dump_log_accepts_pabals_indexes(kafka: KafkaReference, ours: Path
     assert said.count("offset: ") > 100
     assert said.count("timestamp: ") > 100
     said = dump(kafka, indexes, "--index-sanity-check")
-    assert said.count("passed sanity check") == len(indexes)
+    empty = [index for index in indexes if index.stat().st_size == 0]  # Of small segments.
+    assert said.count(".index is empty") == len(empty)
+    assert said.count("passed sanity check") == len(indexes) - len(empty)
 
 
 def test_kafka_dump_log_reads_pabals_snapshots_and_transaction_indexes(
