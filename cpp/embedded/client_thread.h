@@ -47,7 +47,9 @@ public:
 
 private:
     io::Task<void> stop() {
-        if constexpr (requires { client->stop(); }) co_await client->stop();
+        if constexpr (requires { client->stop(); }) {
+            co_await client->stop();
+        }
         co_await calls.ended();
         stop_ended_.set_value();
     }
