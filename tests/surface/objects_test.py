@@ -25,6 +25,7 @@ NAMES = {
 TYPES = {"topic": "TopicName", "group": "GroupName", "broker": "BrokerId"}
 OTHER_MEANINGS = (
     r"(Cluster|\w*ClusterFactory.__call__) brokers|Applications.crash only",  # Counts.
+    r"Topic.plot replicas|Lane.state_text replica",  # A switch, and a part of the picture.
     r"(Worker|Connectors) group",  # Of workers.
     r"Streams.apply inputs|examine topic",  # Rows.
     r"(\w*(Sink|Source)\.\w+|SerializationError|Examination|new_offsets) topic",  # pabal calls it.
