@@ -25,12 +25,16 @@ from pathlib import Path
 
 from public_calls import Scene, members_of
 
+import pabal
+
 HANG_SECONDS = 240
 THREAD_COUNT = 5
 CALLS_PER_ROUND = 200
 LONGEST_ROUND_SECONDS = 1.0
 # Few methods end an object or a broker, but most races need one of them.
 DISRUPTIONS = ("close", "stop", "kill", "start", "restart", "pause", "resume", "__enter__")
+# Only a signal ends this call, and signals reach the main thread. `start` and `wait` are its parts.
+ENDLESS = {(pabal.Streams, "run")}
 # Each round takes one of these, so that its threads meet on a few objects. Two seeds play them all.
 CASTS = (
     ("broker", "broker", "broker", "cluster"),
@@ -104,7 +108,7 @@ class Round:
             return
         is_result = self._results and dice.random() < 0.2
         target = dice.choice(self._results) if is_result else self._objects[index]
-        names = members_of(type(target))
+        names = [name for name in members_of(type(target)) if (type(target), name) not in ENDLESS]
         if dice.random() < 0.1:
             names = [name for name in names if name in DISRUPTIONS] or names
         result = self._scene.call(target, dice.choice(names), dice)
