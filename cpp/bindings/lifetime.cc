@@ -46,7 +46,7 @@ Lifetime::Lifetime(Kind kind) : kind_(kind) {
 
 Lifetime::~Lifetime() {
     if (is_inherited()) {
-        static_cast<void>(native_.release());
+        [[maybe_unused]] const auto* left_to_parent = native_.release();
     } else if (native_) {
         if (kind_.drop_timeout > Duration()) await_stop(kind_.drop_timeout, is_ctrl_c_pending);
         kill();
