@@ -175,7 +175,7 @@ def test_each_program_finds_what_the_other_has_left(kafka, seed, turn_count):
                         turn.expire(logs)
                     for log in logs:
                         turn.write(log)
-                assert orders.read() == orders.expected
+                eventually(lambda: orders.read() == orders.expected)  # Markers come later.
                 for _ in range(rng.randint(1, 3)):
                     orders.write(aborts=rng.random() < 0.5)
             if is_pabal:

@@ -157,7 +157,8 @@ def test_a_migrated_cluster_goes_there_and_back(tmp_path, has_snapshot):
             while node := operator.next_node(program):
                 operator.replace(node, program)
                 orders.write()
-                assert orders.read() == orders.expected
+                # A commit is answered before its markers are replicated, which readers wait for.
+                cluster.until(lambda: orders.read() == orders.expected, "records are missing")
                 assert facts_of(cluster.admin) == facts
         for log in tmp_path.glob("*/*-pabal.log"):
             assert re.findall(".*(?:level=error|damaged).*", log.read_text()) == []
