@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Collection, Mapping
+from contextlib import suppress
 
 from pabal import errors
 from pabal.descriptions import ConfigEntry
@@ -16,6 +17,7 @@ from pabal.internal_topics.clients import Clients
 from pabal.queues import dead_letters
 from pabal.queues.setting_names import COPIES, DEAD_LETTER_TOPIC, DEFAULTS, DELAY, START, is_pabals
 
+_GROWING = "exponential"  # From a second to a minute, unless the group has other limits.
 _NOTHING = "nothing"  # Unlike an empty list, it says that a queue has set the group up.
 _NO_DELAY = "retries failed jobs at once, without a delay"
 _NO_LETTERS = "has no dead letters, so it drops the jobs that keep failing"
@@ -34,10 +36,12 @@ def listing(values: Mapping[str, str]) -> str:
     return ",".join(f"{name}={value}" for name, value in sorted(values.items())) or _NOTHING
 
 
-def unchosen(listed: str) -> dict[str, str]:
-    """Return the settings that a group with this `listing` has without any argument's choice."""
-    values = dict(entry.split("=", 1) for entry in listed.split(",") if "=" in entry)
-    values[START] = "earliest"
+def of_group(group: str, *, has_dead_letters: bool) -> dict[str, str]:
+    """Return the settings that a queue without arguments gives a new group on pabal's brokers."""
+    values = {START: "earliest", DELAY: _GROWING}
+    if has_dead_letters:
+        with suppress(ValueError):  # The group's name is not valid in the name of a topic.
+            values[DEAD_LETTER_TOPIC] = dead_letters.topic_of(group)
     copies = {COPIES: "true"} if DEAD_LETTER_TOPIC in values else {}
     return {**values, **copies, DEFAULTS: listing(values)}
 
@@ -98,7 +102,7 @@ def _possible(
 ) -> dict[str, str]:
     values = {}
     if DELAY in wanted and DELAY in entries:
-        values[DELAY] = "exponential"  # From a second to a minute, unless the group has limits.
+        values[DELAY] = _GROWING
     elif DELAY in wanted:
         _log.warning(
             "the new group %s %s: only pabal's brokers have delays; retry_delay=0 accepts that",
