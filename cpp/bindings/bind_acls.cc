@@ -27,7 +27,8 @@ std::vector<metadata::Acl> acls_of(const py::list& all) {
     return acls;
 }
 
-// An action is given as the rule that would allow it.
+// Decides for each action in `wanted` whether the `rules` allow it. An action has the same fields
+// as an ACL, so Python passes it as the ACL that would allow it.
 py::list decide_access(const py::list& rules, const std::string& super_users,
                        bool allows_without_acls, const py::list& wanted) {
     const std::vector<metadata::Acl> as_rules = acls_of(wanted);

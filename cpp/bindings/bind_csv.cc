@@ -16,8 +16,8 @@ namespace py = pybind11;
 namespace pabal::bindings {
 namespace {
 
-// A column's index, the JSON before its value, the form that the core writes, and a function that
-// returns the JSON of any other cell.
+// One field of the output: the index of its column, the JSON text that precedes its value, the form
+// of the cells that C++ converts itself, and a Python function that converts all other cells.
 using CsvField = std::tuple<std::size_t, std::string, columns::CellForm, py::function>;
 
 py::list csv_as_json(const columns::CsvBlock& block, const std::vector<CsvField>& fields,

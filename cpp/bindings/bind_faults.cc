@@ -30,7 +30,7 @@ double seconds_of(Duration time) {
     return static_cast<double>(time.to_nanoseconds()) / 1e9;
 }
 
-// Returns the seconds from 1970 to the zero of the logs' clock.
+// Returns the Unix time, in seconds, at which the clock of the fault file's logs reads zero.
 double clock_origin(const FaultFile& file) {
     const std::chrono::duration<double> now = std::chrono::system_clock::now().time_since_epoch();
     return now.count() - seconds_of(file.log_end().time - Instant());

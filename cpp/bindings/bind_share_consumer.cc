@@ -44,7 +44,7 @@ public:
         : ShareConsumer(share_options(bootstrap, options)) {}
 
     // Returns triples of a record, its delivery count and its receipt. While it waits, it calls
-    // `goes_on` now and then, and returns nothing if the answer is false.
+    // `goes_on` at short intervals, and returns an empty list once that returns false.
     py::list poll(double timeout, std::size_t most, const py::function& goes_on) {
         const Instant deadline = embedded::Producer::now() + duration(timeout);
         client::AcquiredRecords::Poll poll(&own_records(), most, deadline);
@@ -61,7 +61,8 @@ public:
             if (left <= between_signals || !call_with(goes_on).cast<bool>()) return py::list();
         }
     }
-    // Returns the number of the wish, and how many decisions had been refused before it.
+    // Acknowledges a record. Returns the sequence number of this decision, by which the caller can
+    // wait for the broker's response, and how many earlier decisions the brokers have refused.
     std::pair<std::uint64_t, std::uint64_t> decide(const client::Receipt& receipt, std::int8_t type,
                                                    std::optional<std::int32_t> delay_ms) {
         const std::uint64_t refused = refused_count();
@@ -93,7 +94,8 @@ private:
               return std::make_unique<embedded::ShareConsumer>(std::move(options));
           }) {}
 
-    // The records need no thread, so a poll or a job can still end after another thread's `stop`.
+    // Returns the acquired records. They do not depend on the consumer's thread, so a poll or a job
+    // can still finish after another thread has called `stop`.
     client::AcquiredRecords& own_records() const {
         consumer_.check_process();
         return *consumer_->records();

@@ -1,4 +1,5 @@
-// For functions that Python calls directly, because pybind11's dispatch would cost too much.
+// Support for functions that are registered with CPython itself instead of through pybind11. Python
+// calls them once for each record, where pybind11's dispatch would take too much of the time.
 #pragma once
 
 #include <pybind11/pybind11.h>
@@ -8,7 +9,7 @@
 
 namespace pabal::bindings {
 
-// Casts a function with other parameters than PyCFunction for use in a PyMethodDef.
+// Casts a function to PyCFunction, which PyMethodDef requires whatever the real parameters are.
 template <class Function>
 PyCFunction erased(Function function) {
     return reinterpret_cast<PyCFunction>(reinterpret_cast<void (*)()>(function));

@@ -25,11 +25,11 @@
 
 namespace pabal::bindings {
 
-// The part of `Owned` that does not depend on the object's type. Used with the interpreter lock.
+// The part of `Owned` that does not depend on the object's type. Callers hold the interpreter lock.
 class Lifetime {
 public:
     struct Kind {
-        const char* noun;       // For messages.
+        const char* noun;       // What error messages call the object, such as "producer".
         Duration drop_timeout;  // How long a clean stop may delay the destructor.
     };
 
@@ -39,7 +39,7 @@ public:
     Lifetime(const Lifetime&) = delete;
     Lifetime& operator=(const Lifetime&) = delete;
 
-    // Returns whether this process is the child of a fork, and the object that of its parent.
+    // Returns whether the object was created in a parent process, before a fork.
     bool is_inherited() const { return forks_at_start_ != fork_count; }
     bool is_stopped() const { return is_stopped_; }
     bool is_usable() const { return !is_inherited() && !is_stopped(); }
@@ -55,7 +55,8 @@ public:
     }
 
     // Stops the object cleanly, and kills it after `timeout` or Ctrl-C. Returns false if the time
-    // ran out. Any number of threads may stop and kill it, and each returns when it has ended.
+    // ran out. Several threads may call `stop` and `kill` at once. Each call returns only when the
+    // object has ended.
     bool stop(Duration timeout);
     void kill();
 
@@ -67,12 +68,14 @@ protected:
     void start(const std::function<Made()>& make);
 
     std::unique_ptr<embedded::Stoppable> native_;
-    // Held while the object is made, called or killed, and only without the interpreter lock.
+    // Held while the native object is created, called or killed. A thread releases the interpreter
+    // lock before it takes this one, so that waiting for it does not block other Python threads.
     std::mutex mutex_;
 
 private:
     [[noreturn]] void refuse() const;
-    // Returns false if the time ran out, or `is_interrupted` said so.
+    // Begins a clean stop and waits for it. Returns false if the time ran out, or if
+    // `is_interrupted` returned true.
     bool await_stop(Duration timeout, const std::function<bool()>& is_interrupted);
     void kill_without_interpreter();
     static void kill_survivors();
@@ -99,19 +102,21 @@ public:
         });
     }
 
-    // For the functions that also work after a stop.
+    // Gives access to the const functions, which still work after a stop.
     const Native& operator*() const { return static_cast<const Native&>(*native_); }
     const Native* operator->() const { return &**this; }
 
-    // For one function that does not block. The reference must not be used after the interpreter
-    // lock was released, or Python code has run.
+    // Returns the object for one call that does not block, or raises if it is not usable. Do not
+    // keep the reference: once the interpreter lock is released or Python code runs, another thread
+    // may stop the object.
     Native& live() {
         check();
         return static_cast<Native&>(*native_);
     }
 
-    // Runs a function that waits for the object's thread, but for no broker, without the
-    // interpreter lock. A stop begins either after it, or makes it raise.
+    // Runs `action` without the interpreter lock. The action may wait for the object's thread, but
+    // not for a broker, because a concurrent stop waits until the action has returned. Raises if
+    // the stop began first.
     template <class Action>
     void call(Action action) {
         check();

@@ -13,7 +13,8 @@ void warn_of(client::Outages* outages) {
     if (warning && !is_interpreter_ending()) outages->events().warn("retrying: " + *warning);
     if (is_left_behind()) return;
     for (const auto& [is_warning, message] : outages->events().take(now)) {
-        // Routine events have a logger of their own, which programs with many clients turn down.
+        // Routine events go to a separate logger, so that a program with many clients can silence
+        // them and still see the warnings.
         const char* name = is_warning ? "pabal" : "pabal.client";
         const py::object log = call_with(imported("logging", "getLogger"), name);
         // A broker's message need not be valid UTF-8.

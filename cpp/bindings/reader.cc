@@ -47,7 +47,8 @@ public:
         const Instant deadline =
             embedded::Producer::now() + duration(seconds_argument(timeout.ptr(), "timeout"));
         int overflow = 0;
-        const long most =  // Python converts or refuses any other limit.
+        // Only a plain int takes the fast path. Python converts or refuses any other limit.
+        const long most =
             PyLong_CheckExact(limit.ptr()) ? PyLong_AsLongAndOverflow(limit.ptr(), &overflow) : 0;
         if (most > 0 && source_->ask_for_more(holder_, caller)) {
             const py::list list = begin_list();
@@ -108,7 +109,8 @@ PyObject* reader_call(ReaderObject* self, [[maybe_unused]] PyObject* const* argu
 }
 
 int reader_traverse(ReaderObject* self, visitproc visit, void* arg) {
-    Py_VISIT(self->reader.holders());  // They know threads, which may refer to the consumer.
+    // The holders refer to threads, which may refer to the consumer and so form a cycle.
+    Py_VISIT(self->reader.holders());
     return 0;
 }
 

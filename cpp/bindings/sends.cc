@@ -19,14 +19,16 @@ namespace {
 
 // Never freed, because threads may send while the interpreter ends.
 PyObject* sends_variable = nullptr;
-// The variable's last value and its native part, because a cast costs a fifth of a send.
+// Caches the last value of the variable and the native object behind it. Casting the value with
+// pybind11 each time would take a fifth of the time of a send.
 PyObject* last_sends_object = nullptr;
 Sends* last_sends = nullptr;
 
-// The end of a callback wakes no thread, so a wait for it polls.
+// No thread is notified when a callback returns, so a wait for callbacks polls at this interval.
 constexpr Duration callback_pause = Duration::milliseconds(1);
 
-// Returns true if it is known which errors of these records reach the program's callbacks.
+// Returns true once these records are delivered or have failed, and no callback that is still to
+// run could be the one that reports a failure to the program.
 bool is_settled(const embedded::BulkDelivery::Run& run) {
     const client::Delivery& delivery = *run.delivery;
     if (!delivery.done.load(std::memory_order_acquire)) return false;

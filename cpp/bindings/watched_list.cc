@@ -15,8 +15,8 @@ namespace {
 
 struct WatchedList {
     PyListObject list;
-    PyObject* thread;          // That of the latest loop; null before the first.
-    Py_ssize_t reached_count;  // The items that the furthest loop has got.
+    PyObject* thread;          // The thread that began the latest loop; null before the first.
+    Py_ssize_t reached_count;  // How many items the furthest loop has taken.
     Py_ssize_t open_loop_count;
 };
 
@@ -67,7 +67,7 @@ PyObject* watched_loop_next(WatchedLoop* self) {
         list->reached_count = std::max(list->reached_count, self->index);
         return Py_NewRef(item);
     }
-    list->reached_count = PY_SSIZE_T_MAX;  // Whatever is appended later.
+    list->reached_count = PY_SSIZE_T_MAX;  // Items that are appended later count as reached too.
     --list->open_loop_count;
     Py_CLEAR(self->list);
     return nullptr;

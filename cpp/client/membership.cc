@@ -89,8 +89,8 @@ io::Task<void> Membership::run() {
     running_ = false;
 }
 
-// Leaves the group when the poller has stopped, so that other members get the partitions. Joins
-// again when it polls.
+// Leaves the group when the poller has stopped polling, so that other members get the partitions.
+// Joins again after the next poll.
 io::Task<void> Membership::watch_poller() {
     poll_deadline_ = poll_deadline();
     const bool has_stopped = clock_.now() >= poll_deadline_;
@@ -111,8 +111,9 @@ void Membership::rejoin_as_new_member() {
     wake();
 }
 
-// If the member cannot leave, the coordinator keeps the partitions for the old id until its session
-// expires. So the new id never has a partition that the old one can still commit.
+// If the request to leave fails, the coordinator keeps the partitions assigned to the old id until
+// its session expires. So the new id never gets a partition in which a late commit of the old id
+// would still be accepted.
 io::Task<void> Membership::replace_member_id() {
     needs_new_id_ = false;
     co_await send_leave();
@@ -188,7 +189,8 @@ void Membership::take_failure(const Result<Reply>& reply, BrokerId broker) {
         removed(code);
         next_heartbeat_ = clock_.now();
     } else if (code == ErrorCode::unreleased_instance_id && has_new_id_) {
-        // The old id could not leave, so it has the instance id until its session expires.
+        // The old member id failed to leave, so it holds the group.instance.id until its session
+        // expires. The member waits for that instead of reporting a conflict with itself.
         ++failures_;
         next_heartbeat_ = clock_.now() + backoff();
     } else {

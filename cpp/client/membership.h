@@ -102,17 +102,18 @@ protected:
     virtual io::Task<void> advance() = 0;
     // Gives up all partitions at once.
     virtual void drop_partitions() = 0;
-    // Passes a refusal of the group to the poller. Returns true if the member tries again.
+    // Passes the coordinator's error to the poller. Returns true if the member should try again.
     virtual bool report(Error error) = 0;
 
     // Does the work of `heartbeat` in a group whose coordinator assigns the partitions.
     io::Task<void> heartbeat_by(Exchange exchange);
-    // Makes the broker respond to a heartbeat that it holds back.
+    // Makes the broker respond to a heartbeat that it holds back, by sending another request on the
+    // same connection.
     io::Task<void> release_heartbeat();
     // Ends the membership after the group has removed this member. Other members may already read
     // its partitions.
     void lost();
-    // Does the same after the coordinator has answered with this code.
+    // Logs that the coordinator has removed this member with this error code, and calls `lost`.
     void removed(ErrorCode code);
     // Loses all partitions at once, leaves the group, and joins it with another member id. The
     // coordinator then refuses all earlier requests of this member that are still on their way.
@@ -144,7 +145,8 @@ protected:
     bool interrupted_ = false;  // Another request was sent after the heartbeat that is in flight.
     bool urgent_ = false;
     Duration interval_ = first_interval;
-    Instant next_heartbeat_;  // never() after the member has left because the poller stopped.
+    // never() while the member stays out of the group until the next poll.
+    Instant next_heartbeat_;
     int failures_ = 0;
     std::optional<BrokerId> coordinator_;
     std::optional<Target> target_;
@@ -160,12 +162,16 @@ private:
 
     bool running_ = false;
     bool woken_ = false;
-    bool needs_new_id_ = false;        // `rejoin_as_new_member` was called, and `run` has to act.
-    bool has_new_id_ = false;          // It has acted, and the member has not joined since.
-    bool has_sent_heartbeat_ = false;  // Since it last left. The response may have been lost.
-    bool was_assigned_ = false;        // Has had partitions since it joined.
+    // Set by `rejoin_as_new_member`, until `run` replaces the member id.
+    bool needs_new_id_ = false;
+    // The member id was replaced, and no heartbeat with the new id has succeeded yet.
+    bool has_new_id_ = false;
+    // A heartbeat was sent since the member last left. The coordinator may then know the member,
+    // even if its response was lost.
+    bool has_sent_heartbeat_ = false;
+    bool was_assigned_ = false;  // The member has had partitions since it joined.
     int early_heartbeats_ = 0;
-    Instant poll_deadline_;  // After this time, the poller has stopped.
+    Instant poll_deadline_;  // Without a poll by this time, the member leaves the group.
     std::unique_ptr<io::Gate> gate_;
 };
 

@@ -1,6 +1,8 @@
-// The records that a consumer has handed out, and whose work is not finished. They belong to a
-// holder, such as one loop over the consumer. Only the first offset of each holder in a partition
-// is kept, because no commit may pass it. Part of `FetchedRecords`, and guarded by its lock.
+// The records that a consumer has returned to the application, and that the application has not
+// finished processing. An automatic commit must not pass such a record, or a crash would lose it.
+// Each record belongs to a holder, such as one loop over the consumer. Only the lowest offset of
+// each holder in each partition is kept, since that alone limits the commit. Part of
+// `FetchedRecords`, and guarded by its lock.
 #pragma once
 
 #include <algorithm>
@@ -30,12 +32,14 @@ public:
     void finish(Holder holder) {
         std::erase_if(held_, [&](const Held& held) { return held.holder == holder; });
     }
+    // Marks the records below `offset` as finished, whichever holder has them.
     void finish_before(const Assigned* partition, std::int64_t offset) {
         for (Held& held : held_) {
             if (held.partition == partition) held.offset = std::max(held.offset, offset);
         }
     }
-    // Called when the records from this offset on were put back, so that no holder has them.
+    // Called when the records from this offset on were returned to the consumer's buffer. A holder
+    // that began at this offset then has no unfinished record left in the partition.
     void put_back(const Assigned* partition, std::int64_t offset) {
         std::erase_if(held_, [&](const Held& held) {
             return held.partition == partition && held.offset == offset;

@@ -1,5 +1,5 @@
-// The thread on which a client runs, and the calls that other threads have started there. It ends
-// as `Stoppable` describes, but the thread itself stays until the destructor.
+// The thread on which a client runs, and the calls that other threads have started there. The
+// client stops in the two steps that `Stoppable` describes. Only the destructor joins the thread.
 #pragma once
 
 #include <future>

@@ -1,6 +1,7 @@
-// A broker, client or stream program that runs on threads of its own, and the two steps in which it
-// ends. Neither step destroys the object, whose const functions go on working on any thread. Its
-// owner calls the other functions one at a time, and none after the stop has begun, except `kill`.
+// A broker, client or stream program that runs on threads of its own. It ends in two steps:
+// `begin_stop` starts a clean stop, and `kill` ends whatever still runs. Neither step destroys the
+// object, so any thread may still call its const functions afterwards. The owner calls the other
+// functions one at a time. Once the stop has begun, it calls only `kill`.
 #pragma once
 
 #include <chrono>
@@ -13,8 +14,8 @@
 
 namespace pabal::embedded {
 
-// Waits for the end of a clean stop, at most for `limit`, and returns whether it has come. Any
-// thread may call it, also during or after `kill`.
+// Waits at most `limit` for a clean stop, and returns whether the stop has finished. Any thread may
+// call it, also during or after `kill`.
 using StopWait = std::function<bool(Duration limit)>;
 
 inline StopWait stop_wait_of(std::shared_future<void> stopped) {
@@ -26,7 +27,7 @@ inline StopWait stop_wait_of(std::shared_future<void> stopped) {
 
 class PABAL_EXPORTED Stoppable {
 public:
-    // Implementations call `kill`.
+    // The destructor of each implementation calls `kill`.
     virtual ~Stoppable() = default;
     Stoppable(const Stoppable&) = delete;
     Stoppable& operator=(const Stoppable&) = delete;

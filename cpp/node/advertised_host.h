@@ -1,6 +1,7 @@
-// Chooses the host that a node advertises for a listener whose settings name none. Kafka uses the
-// machine's canonical name, which has a domain, and pabal uses its host name. Clients and
-// certificates rely on either, so a node that pabal has taken over keeps Kafka's choice.
+// Chooses the host that a node advertises for a listener whose settings name no host. Kafka then
+// advertises the machine's canonical name, such as kafka1.example.com, while pabal advertises the
+// plain host name, such as kafka1. Clients and certificates depend on the advertised name, so a
+// node that pabal has taken over from Kafka goes on advertising the canonical name.
 #pragma once
 
 #include <optional>
@@ -17,11 +18,13 @@ class StoredMetadata;
 
 struct HostNames {
     std::string own;                       // As `hostname` prints it.
-    std::optional<std::string> canonical;  // Only if the node names itself as Kafka does.
+    std::optional<std::string> canonical;  // Set only if the node advertises the canonical name.
     std::optional<std::string> of_kafka;   // What Kafka advertised, if it was the last to run.
 };
 
-// Notes a takeover in the metadata log directory, and looks up the name if needed. Blocks.
+// Returns the names that `advertised_host` chooses from. If pabal takes the node over from Kafka, a
+// marker file in the metadata log directory makes later starts use the canonical name too. Blocks
+// on the disk and on DNS.
 IoResult<HostNames> settle_host_names(io::Disk& disk, const metadata::BrokerConfig& config,
                                       const NodeOptions& options, const StoredMetadata& stored);
 

@@ -1,5 +1,6 @@
-// Looks in a node's directories for what Kafka has left there and pabal does not understand. Only
-// reads, so that Kafka finds a refused directory as it was. Blocks; for the disk pool.
+// Checks a node's directories for data that Kafka has written and pabal does not support. The check
+// writes nothing, so Kafka can start again on a directory that pabal has refused. It blocks, so
+// call it on the disk pool.
 #pragma once
 
 #include "base/result.h"
@@ -9,9 +10,10 @@
 
 namespace pabal::node {
 
-// Refuses a replica of a tiered topic, metadata of a later Kafka, a stored security plug-in, and a
-// controller that is still migrating from ZooKeeper. Damage is no reason: the metadata quorum heals
-// or reports it.
+// Returns an error if the node has a replica of a topic with tiered storage, metadata of a newer
+// Kafka, or a dynamic setting that names a security plug-in, or if it is a controller that is still
+// migrating from ZooKeeper. Damaged files cause no error here, because the metadata quorum repairs
+// or reports them.
 Status refuse_foreign_data(io::Disk& disk, const metadata::BrokerConfig& config,
                            const StoredMetadata& stored);
 

@@ -16,7 +16,8 @@ namespace {
 constexpr std::int64_t skipped_metadata_offsets = 1'000'000'000;
 constexpr std::int32_t skipped_quorum_epochs = 100'000;
 
-// Includes the records that may not have been committed, since they may have been.
+// Replays the whole log. Records above the high watermark that this node knows are included,
+// because the quorum may have committed them.
 IoResult<metadata::ClusterImage> read_whole_image(runtime::Quorum& quorum) {
     PABAL_TRY(quorum.open());
     metadata::ImageLoader loader;

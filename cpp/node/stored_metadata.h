@@ -1,6 +1,7 @@
-// The metadata on a node's disk, as it is before the quorum opens it. It includes records that may
-// not be committed, and it ends at the first file that cannot be read: the quorum heals or reports
-// damage. Only reads, so another server may be running on the folder.
+// The cluster's metadata as a node has it on disk, read before the metadata quorum starts. The
+// checks at start-up use it. It may include records that are not committed yet. Reading stops at
+// the first file that cannot be read, because the quorum repairs or reports damage later. Nothing
+// is written, so it is safe to read the folder of a running server.
 #pragma once
 
 #include <cstdint>
@@ -18,19 +19,21 @@ public:
     // Most records are about partitions, and replaying them would slow every start down.
     enum class Scope : std::uint8_t { without_partitions, whole };
 
-    // Blocks.
+    // Reads the latest snapshot and the log after it. Blocks on the disk.
     StoredMetadata(io::Disk& disk, const metadata::BrokerConfig& config, Scope scope);
 
     const std::string& folder() const { return folder_; }
     const metadata::ClusterImage& image() const { return loader_.image(); }
-    // Fails for a record of a later Kafka. In the whole scope, it also fails for a file that cannot
-    // be read, and for anything else that Kafka has left and pabal cannot replay.
+    // An error if a record comes from a newer Kafka than pabal supports. With `Scope::whole`, also
+    // an error if a file cannot be read, or if Kafka has written any other record that pabal cannot
+    // replay.
     const Status& status() const { return status_; }
     // Whether Kafka was the last to run on the folder.
     bool is_from_kafka() const { return is_from_kafka_; }
     // Whether a migration from ZooKeeper has begun, and is not finished.
     bool is_migrating() const { return is_migrating_; }
-    // Whether the folder shows that ZooKeeper has none of the cluster's metadata.
+    // Whether the cluster is known to run in KRaft mode, with none of its metadata left in
+    // ZooKeeper.
     bool is_in_kraft() const;
 
 private:

@@ -1,7 +1,9 @@
-// The mark of an OffsetCommit that only repeats stored offsets, so that they do not expire. A
-// network may deliver such a request after a later commit, which it must not undo. Kafka's protocol
-// has no conditional commit, so pabal's consumers put a prefix before the member id. A coordinator
-// that does not know the prefix refuses the request of a member with unknown_member_id.
+// The prefix that marks an OffsetCommit as a renewal. A renewal commits the stored offsets again,
+// so that they do not expire. The network may deliver it after a later commit, which it would then
+// undo, and Kafka's protocol has no conditional commit. So pabal's consumers put this prefix before
+// their member id, and pabal's coordinator skips each offset of such a request that differs from
+// the stored one. Kafka does not know the prefix, and answers a member's marked request with
+// unknown_member_id.
 #pragma once
 
 #include <string_view>

@@ -97,8 +97,10 @@ private:
         return verdict == Verdict::yes || verdict == Verdict::encoded;
     }
 
-    // Judging a record costs about half of what dropping it saves. So the first records of each
-    // round show whether that pays for the others.
+    // Returns true if the filter should let this record pass unchecked, which is allowed when the
+    // caller filters again. Checking a record costs about half as much as dropping it saves, so
+    // checking pays only if at least half of the records are dropped. The first records of each
+    // round are always checked, to measure that share.
     bool skips_judging() {
         constexpr int round_records = 4096, trial_records = 64;
         if (++seen_in_round_ == round_records) seen_in_round_ = dropped_in_round_ = 0;
@@ -111,7 +113,8 @@ private:
             std::cmp_greater_equal(parts.value_size, declared.id_bytes)) {
             const auto data = text_of_part(parts.value, parts.value_size).substr(declared.id_bytes);
             json_.clear();
-            // Python decodes an invalid value again, and reports it.
+            // An invalid value stays encoded. Python then tries to decode it, and reports the
+            // error.
             if (declared.avro->append(data, &json_).empty()) value = json_;
         }
         headers_.clear();

@@ -1,5 +1,6 @@
-// Finds the keys that older records of a topic have and newer ones lack, without a Python object
-// for the other keys. python/pabal/streams/live/stale_rows.py stores the pages in between.
+// Finds the keys that occur in the older records of a topic but not in the newer ones. Only these
+// keys become Python objects. In a first pass, the keys are packed into pages of bytes, which
+// python/pabal/streams/live/stale_rows.py stores by bucket. A second pass compares each bucket.
 #include <pybind11/stl.h>
 
 #include <algorithm>
@@ -46,8 +47,9 @@ public:
         return all;
     }
 
-    // Returns the keys of one bucket whose last older record in a partition has a value, and which
-    // no newer record has, in groups: a partition, the named headers of the records, and keys.
+    // Returns the stale keys of one bucket. A key is stale if its last older record in a partition
+    // is not a tombstone, and no newer record has that key. The result is a list of groups, each
+    // with a partition, the named headers of its records, and the keys.
     py::list stale(const py::iterable& older, const py::iterable& newer) const {
         columns::Arena arena;
         std::unordered_set<std::string_view> written;
@@ -75,7 +77,7 @@ public:
 private:
     static constexpr std::int32_t tombstone = -1;
 
-    // In a page, its key follows.
+    // One record in a page. The bytes of its key follow directly.
     struct Entry {
         std::int32_t partition = 0;
         std::int32_t headers = tombstone;  // Otherwise an index into `headers_`.

@@ -1,5 +1,6 @@
-// Finds the newest record of each key. Within a partition, that is the last one. A key is in
-// several partitions after some were added; then the timestamps of its last records decide.
+// Finds the newest record of each key. Within a partition, that is the record with the highest
+// offset. After partitions were added to a topic, a key can be in several partitions. Its last
+// record in each of them is then compared by timestamp.
 #include <pybind11/stl.h>
 
 #include <algorithm>
@@ -80,7 +81,7 @@ public:
                 keyless.append(record);
             }
         });
-        // Many keys do not fit into the processor's cache.
+        // A large table of keys does not fit into the processor's cache, so buckets are prefetched.
         for (std::size_t at = 0; at < arrivals_.size(); ++at) {
             if (at + 16 < arrivals_.size()) keys_.prefetch_bucket(arrivals_[at + 16].hashed);
             note(arrivals_[at]);
@@ -88,8 +89,9 @@ public:
         return keyless;
     }
 
-    // Returns the offsets, and the number of keys for which timestamps could not decide. The higher
-    // partition wins then, since added partitions are higher.
+    // Returns the offsets of the newest records, and the number of keys whose last records in
+    // several partitions have the same timestamp. In such a tie, the higher partition wins, because
+    // partitions that were added later have higher numbers.
     std::pair<OffsetSet, std::size_t> result() const {
         OffsetSet offsets;
         std::size_t tie_count = 0;
@@ -137,14 +139,15 @@ private:
     static constexpr std::int32_t deleted = -1;
     static constexpr std::int32_t unknown_columns = -2;
 
-    // The records that hold the values of a row whose last update leaves columns out.
+    // The records that together hold the values of a row, if its last update omits unchanged
+    // columns.
     struct History {
         std::vector<std::int64_t> offsets;
-        std::string unchanged;  // The header of the last.
+        std::string unchanged;  // The header that lists the omitted columns, of the last record.
     };
 
-    // A row is identified by the first that exists: the bytes that the function returns for its
-    // record, the value of its key, or the bytes of its key.
+    // How to identify the row of a record. If there is a function, its result is the identity.
+    // Otherwise it is the key as the recipe normalizes it, or without a recipe the key's bytes.
     struct Identifier {
         py::object function;
         std::optional<KeyRecipe> recipe;
@@ -163,7 +166,7 @@ private:
         std::string_view key;
         std::uint64_t hashed;
         Version version;
-        std::string_view unchanged;  // The header.
+        std::string_view unchanged;  // The header that lists the omitted columns.
     };
 
     static Version version_at(std::string_view versions, std::size_t at) {
@@ -258,7 +261,8 @@ private:
         if (history.offsets.empty() && !previous.empty() &&
             version_at(previous, 0).column_list != deleted)
             history.offsets.push_back(version_at(previous, 0).offset);
-        if (history.unchanged == unchanged) history.offsets.pop_back();  // It has nothing to add.
+        // If the previous update omitted the same columns, this one replaces all its values.
+        if (history.unchanged == unchanged) history.offsets.pop_back();
         history.offsets.push_back(arrival.version.offset);
         history.unchanged = unchanged;
     }
@@ -268,7 +272,7 @@ private:
     py::object describe_;
     streams::SlotTable keys_;
     std::vector<Arrival> arrivals_;
-    // Most records have exactly the headers of the one before.
+    // Cached, because most records have exactly the headers of the record before them.
     std::string_view last_headers_;
     std::string_view last_unchanged_;
     std::string versions_;

@@ -20,7 +20,7 @@ using streams::Layout;
 using streams::Plan;
 using streams::Shape;
 
-// pybind11 cannot hold a constant. The class `_core.Plan` changes nothing.
+// pybind11 cannot hold a pointer to const. The cast is safe, because `_core.Plan` only reads.
 std::shared_ptr<Plan> plan_object(const std::shared_ptr<const Plan>& plan) {
     return std::const_pointer_cast<Plan>(plan);
 }

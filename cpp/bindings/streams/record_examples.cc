@@ -19,7 +19,8 @@ namespace {
 
 class RecordExamples {
 public:
-    // `count_for` returns for the first record of a kind how many of them are wanted.
+    // `count_for` is called with the first record of each kind, and returns how many examples of
+    // that kind to keep.
     RecordExamples(std::vector<std::string> header_names, py::object count_for)
         : wanted_counts_(std::move(header_names)), count_for_(std::move(count_for)) {}
 

@@ -243,7 +243,7 @@ private:
         }
     }
 
-    // A dict may stand for an object, and so may any object that has its attributes.
+    // Reads one member of a value. The value may be a dict, or any object with that attribute.
     static py::object member_of(const ValueForm& form, const ValueForm& member, py::handle value) {
         if (!PyDict_Check(value.ptr())) {
             PyObject* found = PyObject_GetAttr(value.ptr(), member.attribute.ptr());

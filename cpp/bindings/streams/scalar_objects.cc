@@ -60,7 +60,8 @@ py::object timedelta_object(std::int64_t microseconds) {
                                    static_cast<int>(microseconds % microseconds_per_second)));
 }
 
-// The classes of pandas are finer than those of Python, from which they derive.
+// The Timestamp and Timedelta of pandas derive from Python's classes, but also have nanoseconds. A
+// column holds microseconds, so such a value is refused instead of being rounded.
 void refuse_nanoseconds(py::handle value, const char* attribute) {
     if (py::getattr(value, attribute, py::int_(0)).equal(py::int_(0))) return;
     raise_as(PyExc_ValueError, "expected whole microseconds, got " + std::string(py::repr(value)));
@@ -290,7 +291,8 @@ std::int64_t ScalarObjects::parsed_time(PyObject* text) const {
     return *time;
 }
 
-// A float is refused: 0.1 is not a tenth, and only the user knows how to round it.
+// Refuses a float: most decimal fractions, such as 0.1, have no exact binary value, and only the
+// user knows how to round them.
 bool ScalarObjects::append_decimal(PyObject* value, columns::Arena* arena,
                                    columns::Column* column) const {
     auto number = py::reinterpret_borrow<py::object>(value);

@@ -11,11 +11,13 @@
 namespace pabal::runtime {
 namespace {
 
-// A disk that takes longer has stopped, which also blocks work that is not measured.
+// A trial that takes longer than this means that the disk hangs. That also blocks work that is not
+// measured here, so such a trial does start a suspension.
 constexpr Duration longest_slow_trial = Duration::seconds(15);
 
-// Records wait for a chain of syncs and fetches, whose length differs between brokers that are
-// equally slow. Returns the wait for one step, which the controller can compare.
+// Estimates the wait for a single sync or fetch, which the controller can compare between brokers.
+// The whole wait of a record cannot be compared: it covers a chain of several such steps, and the
+// length of that chain differs between brokers that are equally slow.
 Duration wait_per_step(Duration of_records, Duration of_trial) {
     constexpr std::int64_t most_steps = 8;
     return std::max(Duration::nanoseconds(of_records.to_nanoseconds() / most_steps), of_trial);
@@ -92,10 +94,11 @@ void CommitWaits::check_directory(const std::string& path, bool is_on_probation)
     for (Survey& survey : surveys_) of_records = std::max(of_records, survey.directories[path]);
     const Duration of_trial = trial_wait(part);
     const bool delays_records = of_records + of_records > interval_;
-    // Most topics commit without a sync, so a slow trial alone is no reason to hand over.
+    // Most topics commit without a sync, so a slow trial alone is no reason to move leaderships.
     part->without_trials.checked(of_records, delays_records, intervals_);
     part->is_only_trial = !part->without_trials.is_stalled() && of_trial < longest_slow_trial;
-    // To return, it has to be fast enough for records, which wait for several syncs.
+    // A suspended broker has only its trials to go by. Records wait for several syncs in a row, so
+    // a trial must take only a fraction of the interval before the broker may return.
     const Duration tolerated =
         is_on_probation ? Duration::nanoseconds(interval_.to_nanoseconds() / 4) : patience_;
     note(part, wait_per_step(of_records, of_trial), delays_records || of_trial >= tolerated);
@@ -107,7 +110,8 @@ void CommitWaits::check_broker(const metadata::BrokerImage& broker, bool is_susp
     part->name = "broker " + std::to_string(broker.id.value());
     part->broker = broker.id;
     if (std::exchange(part->was_fenced, broker.fenced) && !broker.fenced) {
-        part->stall = {};  // Its absence is not held against a broker that has returned.
+        // The broker was just unfenced. Its waits from the time when it was down no longer count.
+        part->stall = {};
         part->awaited_since.reset();
         part->trial_wait = Duration();
     }
@@ -116,7 +120,8 @@ void CommitWaits::check_broker(const metadata::BrokerImage& broker, bool is_susp
     Duration of_records;
     for (Survey& survey : surveys_) of_records = std::max(of_records, survey.followers[broker.id]);
     const Duration of_trial = trial_wait(part);
-    // A fetch may wait at the leader, and a large response takes its time.
+    // A healthy follower also pauses between fetches: the leader may hold a fetch for up to
+    // replica.fetch.wait.max.ms, and a large response takes time to arrive.
     const Duration tolerated =
         patience_ + Duration::milliseconds(config_->integer("replica.fetch.wait.max.ms"));
     note(part, wait_per_step(of_records, of_trial),
@@ -125,7 +130,8 @@ void CommitWaits::check_broker(const metadata::BrokerImage& broker, bool is_susp
         io::detach(run_trial(part, try_broker(part, {endpoint->host, endpoint->port})));
 }
 
-// A follower with a backlog takes its partitions in turns, so a fetch of any of them counts.
+// A follower that is catching up fetches its partitions in turns, so one partition may wait long
+// although the follower is healthy. A fetch of any partition therefore counts as progress.
 CommitWaits::Survey CommitWaits::survey(Partitions* shard) {
     struct Progress {
         Instant last_fetch;
@@ -179,12 +185,14 @@ io::Task<bool> CommitWaits::try_shard(std::size_t shard) {
     co_return true;
 }
 
-// An error is an answer too: the partitions deal with disks that are full or broken.
+// A disk that returns an error is not stalled, so the trial counts as successful. Disks that are
+// full or broken are handled where the partitions write to them.
 io::Task<bool> CommitWaits::try_directory(std::string path) {
     io::Disk* disk = &partitions_->ports().disk;
     const std::string file = path + std::string(disk_check_file);
     const std::function<void()> work = [&] { (void)write_sync_and_read(*disk, file); };
-    // The other queues can be long although the disk is well.
+    // The other queues of the disk pool can be long on a healthy disk, which would look like a
+    // stall.
     co_await disk->run_in(io::DiskQueue::metadata_log, work);
     co_return true;
 }
@@ -196,7 +204,8 @@ io::Task<bool> CommitWaits::try_broker(Part* part, io::Address address) {
     const wire::DescribeClusterRequest request;
     auto response = co_await peers_->call<wire::DescribeClusterResponse>(
         std::move(address), Purpose::trial, request, deadline, part->broker);
-    // A firewall may refuse connections too, but it lets the open one hang first.
+    // A broker counts as dead only if it answered promptly until a trial failed at once. A firewall
+    // may also refuse connections, but then the trial on the open connection hangs first.
     const bool failed_at_once = !response.ok() && partitions_->clock().now() - began < interval_;
     part->is_dead = failed_at_once && (was_well || part->is_dead);
     const auto is_self = [this](const auto& each) { return each.broker_id == config_->node_id(); };

@@ -1,7 +1,13 @@
-// Measures how long this broker's commits wait for each *part* that they need: its shards, its log
-// directories and the other brokers. It looks at the records that wait, and it tries each part
-// regularly, so that the end of a stall shows although the broker leads nothing any more. Nothing
-// is added to the path of a record. Owned by BrokerHealth; lives on the first shard.
+// Measures how long this broker's commits wait for each *part* that they depend on: its shards, its
+// log directories and the other brokers. The controller compares these waits to find a broker that
+// runs but cannot commit (decision 0070).
+//
+// There are two measurements. A *survey* looks at how long records have been waiting. A *trial* is
+// a small probe of a part, such as syncing a file. Trials show that a stall has ended even after
+// the broker has lost all its leaderships, when no record waits. Both run on a timer, so they add
+// no work to the path of a record.
+//
+// Owned by BrokerHealth; lives on the first shard.
 #pragma once
 
 #include <map>
@@ -28,35 +34,41 @@ class CommitWaits {
 public:
     struct Part {
         std::string name;             // Such as "shard 1", "log directory /data" or "broker 2".
-        BrokerId broker = no_broker;  // If it is another broker.
+        BrokerId broker = no_broker;  // Set if the part is another broker.
         replication::Stall stall;
-        bool is_dead = false;      // The broker has closed its connection and refuses new ones.
-        bool says_fenced = false;  // The broker's metadata has this one as fenced.
-        // The directory is stalled only by its slow trials, which begins no suspension.
+        bool is_dead = false;  // The other broker has closed its connection and refuses new ones.
+        bool says_fenced = false;  // The other broker's metadata shows this broker as fenced.
+        // True if the directory has not stalled any records, and no trial has hung. A stall that
+        // only slow trials show does not start a suspension, because most topics commit without a
+        // sync.
         bool is_only_trial = false;
 
         bool is_being_tried = false;
-        std::optional<Instant> awaited_since;  // The first trial that has not succeeded.
-        Duration trial_wait;                   // Of that trial so far, or else of the last one.
+        // When the first trial since the last successful one began. Empty if the last trial
+        // succeeded.
+        std::optional<Instant> awaited_since;
+        // The time since `awaited_since`, or else the wait for the last successful trial.
+        Duration trial_wait;
     };
 
-    // All arguments outlive this object. The first two are those of the first shard.
+    // All arguments outlive this object. `partitions` and `peers` belong to the first shard.
     CommitWaits(Partitions* partitions, Peers* peers, const metadata::BrokerConfig* config);
 
     Duration patience() const { return patience_; }
     Duration interval() const { return interval_; }
-    // To be called once in each interval; `delay` is by how much this call comes later. Of the
-    // fenced brokers, only the `suspended` ones are tried. `metadata_wait` is for how long the
-    // metadata log has lacked records that the controller's responses name.
+    // Updates the stall of each part, and starts the next trials. Call it once in each interval.
+    // `delay` is how late this call is, which shows that the first shard was blocked. Fenced
+    // brokers get no trials unless they are in `suspended`. `metadata_wait` is how long this node's
+    // metadata log has been behind the offset that the controller's responses report.
     void check(const metadata::ClusterImage& image, const std::set<BrokerId>& suspended,
                Duration delay, Duration metadata_wait);
-    // Those of the last check: the metadata log, shards, then directories, then brokers.
+    // Returns the parts of the last check: the metadata log, shards, directories, then brokers.
     const std::vector<const Part*>& parts() const { return checked_; }
-    // Ends when no trial is running. Peers was stopped before.
+    // Waits until no trial is running. Stop Peers first, so that the trials of brokers end.
     io::Task<void> ended();
 
 private:
-    // What the records of one shard wait for.
+    // How long the records of one shard have waited for each directory and each follower.
     struct Survey {
         std::map<std::string, Duration> directories;
         std::map<BrokerId, Duration> followers;
@@ -84,14 +96,16 @@ private:
     const metadata::BrokerConfig* config_;
     Duration patience_;
     Duration interval_;
-    std::int64_t intervals_ = 1;  // Between the last two checks.
-    Instant suspect_until_;       // A part of this broker itself was stalled shortly before.
+    std::int64_t intervals_ = 1;  // The number of intervals between the last two checks.
+    // Twice the patience after the last stall of one of this broker's own parts. Until then, a
+    // suspended broker holds the trials of its disks to a stricter limit.
+    Instant suspect_until_;
     // Parts are never removed, because their trials point to them.
     Part metadata_log_{.name = "metadata log"};
     std::vector<Part> shards_;
     std::map<std::string, Directory> directories_;
     std::map<BrokerId, OtherBroker> brokers_;
-    std::vector<Survey> surveys_;  // The latest of each shard.
+    std::vector<Survey> surveys_;  // The latest survey of each shard.
     std::vector<const Part*> checked_;
     std::size_t trial_count_ = 0;
     io::Condition trial_ended_;

@@ -42,18 +42,19 @@ struct DirectoryMoves::Move {
     std::shared_ptr<Partition> partition;
     LogDirectory* target = nullptr;
     std::string folder;
-    LogDirectory* source = nullptr;      // Null until it is this move's turn.
-    std::unique_ptr<log::LogCopy> copy;  // Null until then, too.
+    LogDirectory* source = nullptr;      // Null while the move waits in the queue.
+    std::unique_ptr<log::LogCopy> copy;  // Null until copying begins.
     std::string failure;
     bool has_files = false;  // The folder may have files of the log.
     bool cancelled = false;
-    bool announced = false;  // The controller was told the target, and that is not taken back yet.
+    // The target was reported to the controller, and the report is not withdrawn yet.
+    bool announced = false;
 };
 
 DirectoryMoves::DirectoryMoves(PartitionContext* context, Cleaner* cleaner, Owner owner)
     : context_(context), storage_(context->storage), cleaner_(cleaner), owner_(std::move(owner)) {}
 
-// --- what is asked for
+// --- requests
 
 io::Task<ErrorCode> DirectoryMoves::request(std::shared_ptr<Partition> partition,
                                             std::size_t directory) {
@@ -158,7 +159,8 @@ io::Task<void> DirectoryMoves::work() {
 io::Task<void> DirectoryMoves::carry_out(std::shared_ptr<Move> move) {
     Partition* partition = move->partition.get();
     move->source = partition->directory();
-    // Until then the metadata may still name the target, and a crash would trust the old copy.
+    // After an earlier move, the metadata may still name the target. It has to name the source
+    // before copying begins, or a start after a crash would take the partial copy for the replica.
     if (goes_on(move.get())) co_await assign(partition, move->source);
     if (goes_on(move.get())) co_await begin_copy(move.get());
     bool moved = false;
@@ -171,7 +173,8 @@ io::Task<void> DirectoryMoves::carry_out(std::shared_ptr<Move> move) {
         moved = co_await switch_over(move.get());
         partition->resume_flushes();
     }
-    // The partition may move back, and must not meet its old records in the journal then.
+    // Waits until the source's journal has durably forgotten the partition. If the partition moves
+    // back later, a start after a crash must not replay its old records from there.
     JournalWriter* old_journal = owner_.journal(move->source->index);
     if (moved && !partition->deleted() && old_journal) co_await old_journal->written();
     move->copy = nullptr;
@@ -218,9 +221,10 @@ io::Task<void> DirectoryMoves::catch_up(Move* move) {
     }
 }
 
-// Lets the log continue in the copy, unless that has fallen behind. Flushes are paused, so after
-// one more sync the copy has all records that were promised to be durable. Followers and
-// coordinators append meanwhile; their records are copied on the shard, without a sync.
+// Switches the log over to the copy, and returns false if the copy has fallen behind again. Flushes
+// are paused, so after one more sync the copy has all records that were acknowledged as durable.
+// Followers and coordinators go on appending meanwhile; their records are copied on the shard,
+// without a sync.
 // Invariant: acked-never-lost.
 io::Task<bool> DirectoryMoves::switch_over(Move* move) {
     Partition* partition = move->partition.get();
@@ -237,7 +241,7 @@ io::Task<bool> DirectoryMoves::switch_over(Move* move) {
         co_await run_step(move, io::DiskQueue::general, false);
         co_return false;
     }
-    // A further, empty step reports what could not be read.
+    // Read errors of a step are reported when the next one is prepared, so an empty step follows.
     if (!check(move, move->target, move->copy->run()) || !prepare_step(move, 0)) co_return false;
     if (!copy.reaches_end()) co_return false;
 
@@ -258,7 +262,7 @@ io::Task<bool> DirectoryMoves::switch_over(Move* move) {
     co_return true;
 }
 
-// Gives the copy the partition's name, once the old folder has lost it for good.
+// Renames the copy to the partition's name, once the renaming of the old folder is durable.
 io::Task<void> DirectoryMoves::complete(Move* move, std::string old_folder) {
     Partition* partition = move->partition.get();
     io::Disk* disk = &storage_->ports->disk;
@@ -283,7 +287,8 @@ io::Task<void> DirectoryMoves::complete(Move* move, std::string old_folder) {
                                  {"to", move->target->path}});
         }
     }
-    // The copy may or may not be the replica at the next start, so it is not written to.
+    // After a failed sync or rename, it is unknown whether the next start takes the copy for the
+    // replica. The log is closed, so that no further records go into the copy.
     if ((!arrived.ok() || !left.ok()) && partition->log()) {
         const auto lost = partition->shut();
         if (!left.ok()) owner_.assign(partition->id(), lost_directory());
@@ -315,8 +320,9 @@ io::Task<void> DirectoryMoves::keep_aside(Move* move, LogDirectory* directory, s
                          {{"folder", renamed.ok() ? stray : folder}});
 }
 
-// Removes the copy. While the metadata names its directory it stays: after a crash it shows that
-// the replica lies elsewhere, even if that directory cannot be read.
+// Removes the copy, but only once the metadata no longer names the target directory. Until then, a
+// start after a crash needs the copy as evidence that the replica is in another directory, even if
+// that other directory cannot be read.
 io::Task<void> DirectoryMoves::discard(std::shared_ptr<Move> move) {
     const BackgroundWork::Running task(&storage_->background);
     const Partition* partition = move->partition.get();
@@ -342,9 +348,10 @@ io::Task<void> DirectoryMoves::discard(std::shared_ptr<Move> move) {
     co_await remove_directories(storage_, std::move(paths), Duration());
 }
 
-// Makes the copy harmless for Kafka, which may open the directory after a clean shutdown. Kafka
-// would append to a batch that is copied in part. If the metadata names the target, it would even
-// take the copy for the replica, so the folder gets a name that only pabal knows as a copy's.
+// Makes an unfinished copy harmless for Kafka, which may open the directory after a clean shutdown.
+// Kafka would append after a batch that is only partly copied. If the metadata names the target,
+// Kafka would even take the copy for the replica. In that case the folder gets a suffix that only
+// pabal recognizes as that of a copy.
 io::Task<void> DirectoryMoves::leave_unfinished(std::shared_ptr<Move> move) {
     if (!move->has_files || !move->target->online()) co_return;
     const Partition* partition = move->partition.get();
@@ -360,7 +367,7 @@ io::Task<void> DirectoryMoves::leave_unfinished(std::shared_ptr<Move> move) {
             status = sync_partition_names(*disk, move->target->path, hides ? hidden : move->folder);
     };
     co_await disk->run(job);
-    // A process that is killed cannot do this, and need not.
+    // ECANCELED means that the broker was killed. Only a clean shutdown has to prepare for Kafka.
     if (!status.ok() && status.error().errno_value != ECANCELED) {
         storage_->log->warning("cannot clear the copy of a replica; remove it before Kafka starts",
                                {{"copy", move->folder}, {"why", status.error().message}});
@@ -433,14 +440,16 @@ bool DirectoryMoves::may_name_target(const Move& move) const {
            (move.announced || !is_assigned(partition, *partition.directory()));
 }
 
-// Ends when the metadata names `directory`. A cancelled move waits too: otherwise its report could
-// take effect later, when the metadata is relied upon.
+// Reports `directory` to the controller, and waits until the metadata names it. A cancelled move
+// waits too. Otherwise its report could take effect later, while another move relies on the
+// metadata.
 io::Task<void> DirectoryMoves::assign(Partition* partition, LogDirectory* directory) {
     const auto waits = [&] {
         return !partition->deleted() && !storage_->background.stopping() &&
                !is_assigned(*partition, *directory);
     };
-    // A replica that withdraws or comes back replaces the report, so it is repeated.
+    // The report is repeated, because a replica that goes offline or returns replaces it with a
+    // report of its own.
     while (waits()) {
         owner_.assign(partition->id(), directory->id);
         const Instant again = storage_->ports->clock.now() + Duration::seconds(1);

@@ -17,7 +17,8 @@ io::Task<IoStatus> sync_patiently(Storage* storage, io::DiskQueue queue,
     const std::function<void()> job = [&] { status = sync(); };
     for (bool is_first = true;; is_first = false) {
         co_await storage->ports->disk.run_in(queue, job);
-        // The sync itself always fails with EIO, so a sync that has lost writes is never repeated.
+        // A failure of the sync call itself is always reported as EIO, which is not retried. A
+        // second sync could succeed although the kernel has dropped the writes.
         if (status.ok() || !io::may_pass(status.error()) || storage->background.stopping())
             co_return status;
         if (is_first) {

@@ -1,6 +1,6 @@
-// Syncs that outlast a shortage of file descriptors. A sync has to open its file or directory
-// first. If that fails, nothing is lost and the disk is sound, so the sync is tried again instead
-// of taking the log directory offline (decision 0012).
+// Retries a sync while the process is out of file descriptors. A sync has to open its file or
+// directory first. If only that fails, no data is lost and the disk is healthy, so there is no
+// reason to take the log directory offline (decision 0012).
 #pragma once
 
 #include <functional>

@@ -75,7 +75,8 @@ io::Task<void> Scrubber::run(std::size_t shard_count) {
             for (const Offset base : partition->log()->segment_bases())
                 segments.emplace_back(partition, base);
         }
-        // A broker that restarts before a pass has ended must not always miss the same segments.
+        // Each pass starts at a random segment. Otherwise a broker that often restarts before a
+        // pass has ended would never check the last segments.
         const std::size_t first = random.below(segments.size() + 1);
         for (std::size_t i = 0; i < segments.size() && !storage_->background.stopping(); ++i) {
             const auto& segment = segments[(first + i) % segments.size()];

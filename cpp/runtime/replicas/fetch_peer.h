@@ -1,5 +1,6 @@
-// The broker from which a Fetcher copies, and the rules that depend on who it is: the leader of a
-// follower's partitions, or a leader in the source cluster of a link. Owned by its fetcher.
+// The broker from which a Fetcher copies records. It is either the leader of partitions that this
+// broker follows, or a leader in the source cluster of a link. This interface holds the rules that
+// differ between the two cases. Owned by its fetcher.
 #pragma once
 
 #include <map>
@@ -24,12 +25,14 @@ class FetchPeer {
 public:
     struct Options {
         BrokerId broker;
-        std::string link;  // Empty within this cluster.
+        std::string link;  // The link's name; empty if the peer is in this cluster.
         std::string client_id;
         BrokerId replica_id = no_broker;  // This broker, unless it fetches as a consumer.
         Duration wait;                    // How long a fetch waits for records.
-        Duration longest_wait;     // The same at most, while the peer is slow to read its records.
-        Duration connect_timeout;  // For the TCP connection alone.
+        // The limit to which `wait` grows while the peer is slow to read its records, for example
+        // from tiered storage.
+        Duration longest_wait;
+        Duration connect_timeout;  // Limits the TCP connect, but not the handshakes after it.
     };
 
     explicit FetchPeer(Options chosen) : options(std::move(chosen)) {}
@@ -41,15 +44,18 @@ public:
     virtual io::Task<Status> verify(rpc::Connection* connection, Instant deadline) const = 0;
     // Returns the peer's leader epoch if the partition is to be fetched from it now.
     virtual std::optional<LeaderEpoch> epoch_for(const Partition& partition) const = 0;
-    // Returns the quota that the partition's bytes count for, or null.
+    // Returns the quota against which the partition's bytes count, or null if it is not throttled.
     virtual ReplicationQuota* quota(const Partition& partition) const = 0;
-    // Returns the step to take instead of `step`.
+    // Returns `step`, or a safer step if the partition may not take this one. For example, a
+    // follower backs off instead of truncating records that it must keep.
     virtual replication::FollowerStep restrain(Partition&, replication::FollowerStep step) = 0;
     virtual ReplicateOutcome append(Partition& partition, const Bytes& batches,
                                     const replication::LeaderAnswer& answer) = 0;
-    // The peer has answered a fetch in a new leader epoch without naming the partition.
+    // Called when a response in a fetch session leaves the partition out (KIP-227), after a fetch
+    // in a new leader epoch. The peer has thereby confirmed that the local log is a prefix of its
+    // own.
     virtual void unchanged(Partition&) {}
-    // The partition could not be fetched.
+    // Called when the partition could not be fetched.
     virtual void failed(Partition&, std::string_view /*why*/) {}
 
     const Options options;
