@@ -77,6 +77,12 @@ def parse_arguments() -> argparse.Namespace:
     )
     add("--resume", action="store_true", help="add to the saved rows of summary or matrix")
     add("--baseline", type=Path, metavar="PROGRAM", help="another pabal-server to compare with")
+    add(
+        "--baseline-python",
+        type=Path,
+        metavar="PROGRAM",
+        help="a Python with another release of pabal, whose frames summary compares",
+    )
     add("--no-kafka", action="store_true", help="do not run Apache Kafka")
     add(
         "--output",
@@ -125,8 +131,9 @@ def parse_arguments() -> argparse.Namespace:
         parser.error("--resume continues either summary or matrix: name one of them")
     if (path := arguments.page) and (path.suffix != ".md" or not path.parent.is_dir()):
         parser.error(f"--page must be a .md file in a folder that exists, got {path}")
-    if arguments.baseline and not arguments.baseline.is_file():
-        parser.error(f"--baseline {arguments.baseline} is not a file")
+    for name in ("baseline", "baseline_python"):
+        if (path := getattr(arguments, name)) and not path.is_file():
+            parser.error(f"--{name.replace('_', '-')} {path} is not a file")
     return arguments
 
 
@@ -144,6 +151,7 @@ def main() -> None:
         records=arguments.records,
         cells=arguments.cell,
         baseline=arguments.baseline,
+        baseline_python=arguments.baseline_python,
         kafka=measures_sections and not arguments.no_kafka and Kafka in makers(),
         jobs=arguments.jobs,
         keys=arguments.keys,

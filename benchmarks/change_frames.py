@@ -1,6 +1,5 @@
 """Debezium's records as a typed frame, beside confluent-kafka with `json.loads`.
 
-With PABAL_OLDER_PYTHON, the Python of another installation, it also compares frames of plain JSON.
 Each step runs warm in a process of its own, whose processor time does not include the broker.
 """
 
@@ -8,7 +7,6 @@ from __future__ import annotations
 
 import base64
 import json
-import os
 import subprocess
 import sys
 import time
@@ -24,7 +22,6 @@ import pabal
 from benchmarks.options import Options
 from benchmarks.report import Report
 from benchmarks.servers import Pabal
-from benchmarks.tables import orders
 
 RECORDS, SHORT_RECORDS = 300_000, 50_000
 SOURCE = {
@@ -103,12 +100,9 @@ def read_with_confluent(address: str, count: int) -> pl.DataFrame:
 
 def measure(step: str, address: str, count: int) -> None:
     """Prints the processor seconds of a step's second run."""
-    plain, wrapped = (pabal.Topic(name, address) for name in ("plain", "changes"))
     steps: dict[str, Callable[[], object]] = {
-        "unwrap": partial(wrapped.to_polars, unwrap=True, metadata=False),
+        "unwrap": partial(pabal.Topic("changes", address).to_polars, unwrap=True, metadata=False),
         "confluent": partial(read_with_confluent, address, count),
-        "plain JSON": plain.to_polars,
-        "plain JSON with `latest=True`": partial(plain.to_polars, latest=True),
     }
     steps[step]()
     began = time.process_time()
@@ -120,31 +114,24 @@ def run(options: Options) -> None:
     """Prints the table."""
     count = options.records or (SHORT_RECORDS if options.short else RECORDS)
     report = Report(f"{count:,} records of Debezium as a frame")
-    older = os.environ.get("PABAL_OLDER_PYTHON", "")
     with closing(Pabal()) as server:
         address = f"127.0.0.1:{server.port}"
 
-        def seconds(step: str, python: str = sys.executable) -> float:
-            command = [python, "-m", "benchmarks.change_frames", step, address, str(count)]
+        def seconds(step: str) -> float:
+            command = [sys.executable, "-m", "benchmarks.change_frames", step, address, str(count)]
             return float(subprocess.check_output(command))
 
         with pabal.Admin(address) as admin, pabal.Producer(address) as producer:
-            for name in ("plain", "changes"):
-                admin.create_topic(name, 1)
+            admin.create_topic("changes", 1)
             for key, value in changes(count):
                 producer.send("changes", value, key=key)
         first = pabal.Topic("changes", address).to_polars(unwrap=True, metadata=False, limit=100)
         assert first.rows() == read_with_confluent(address, len(first)).rows()
-        if older:
-            pabal.Topic("plain", address).write(orders(10 * count), key="id")
         for _ in range(options.runs):
             own, other = seconds("unwrap"), seconds("confluent")
             report.add("records per processor s", "pabal", count / own)
             report.add("the same with confluent-kafka", "pabal", count / other)
             report.add("times as many", "pabal", other / own, "≥ 3")
-            for step in ("plain JSON", "plain JSON with `latest=True`") if older else ():
-                ratio = seconds(step) / seconds(step, older)
-                report.add(f"{step}, cost / that of the older version", "pabal", ratio, "≤ 1")
     report.print()
 
 

@@ -23,6 +23,7 @@ class Options:
     records: int | None = None
     cells: Sequence[str] = ()
     baseline: Path | None = None
+    baseline_python: Path | None = None
     kafka: bool = True
     resumed: dict[str, Any] | None = None  # The saved results, with --resume.
     jobs: Sequence[str] = JOBS

@@ -54,6 +54,12 @@ class Results:
             while self._consumer.position(partition) < end:
                 self.poll(0.01)
 
+    def skip(self) -> None:
+        """Continues after the records that the topic has now, and forgets those that were read."""
+        for partition, end in self._consumer.end_offsets(*self._partitions).items():
+            self._consumer.seek(partition, end)
+        self._batches, self.count = [], 0
+
     def check(self, wanted: polars.DataFrame) -> None:
         """Asserts that the topic has these results and no others."""
         self.read_to_end()
@@ -88,7 +94,7 @@ class Bench:
         self._numbers = itertools.count()
         self.servers = f"127.0.0.1:{stack.enter_context(closing(Pabal(BROKER))).port}"
         self.admin = stack.enter_context(pabal.Admin(self.servers))
-        self._producer = stack.enter_context(pabal.Producer(self.servers, batch_size=256 << 10))
+        self.producer = stack.enter_context(pabal.Producer(self.servers, batch_size=256 << 10))
         self.create_topic("customers")
         self.send("customers", records.customers())
 
@@ -106,7 +112,7 @@ class Bench:
     def send(self, topic: str, rows: polars.DataFrame, partition: int | None = None) -> None:
         """Writes rows as records."""
         for part in rows.iter_slices(500_000):
-            self._producer.send_arrow(topic, records.encoded(part), partition=partition).result()
+            self.producer.send_arrow(topic, records.encoded(part), partition=partition).result()
 
     def orders(self, count: int, job: str) -> str:
         """Returns the topic with this many orders for a job."""

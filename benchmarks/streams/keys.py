@@ -14,7 +14,7 @@ from benchmarks.servers import peak_megabytes
 from benchmarks.streams.bench import EXACTLY_ONCE, Bench
 from benchmarks.streams.figures import Figure
 from benchmarks.streams.payments import Payments
-from benchmarks.streams.systems import KAFKA, PABAL, Application
+from benchmarks.streams.systems import KAFKA, PABAL, Application, memory_settings
 from benchmarks.streams.throughput import RATE
 
 MEMORY_BYTES = 512 << 20
@@ -26,8 +26,7 @@ SETTINGS: dict[str, dict[str, object]] = {
     PABAL: {},
     KAFKA: {
         **EXACTLY_ONCE,
-        "statestore_cache_max_bytes": MEMORY_BYTES // 4,
-        "rocksdb_bytes": MEMORY_BYTES - MEMORY_BYTES // 4,
+        **memory_settings(KAFKA, MEMORY_BYTES),
         # One record closes all windows of its partition, in one transaction.
         "producer_transaction_timeout_ms": 900_000,
         "max_poll_interval_ms": 900_000,

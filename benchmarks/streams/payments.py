@@ -11,12 +11,17 @@ from benchmarks.streams.records import MINUTE_MS, START_MS
 
 HOUR_MS = 60 * MINUTE_MS
 RECORDS_PER_MS = 100
-_FIRST_MS = START_MS // HOUR_MS * HOUR_MS  # All payments lie in the window of this hour.
+FIRST_MS = START_MS // HOUR_MS * HOUR_MS  # All payments lie in the window of this hour.
 _CLOSING_KEY = "nobody"
 
 _id, _key = col("id"), col("key").cast(polars.String)
-_AMOUNT = (_key.hash(1) % 1000 + 1).cast(polars.Int64)
-_PRICE = (_id.hash(2) % 1_000_000).cast(polars.Int64)
+AMOUNT = (_key.hash(1) % 1000 + 1).cast(polars.Int64)
+PRICE = (_id.hash(2) % 1_000_000).cast(polars.Int64)
+
+
+def key_of(number: polars.Expr) -> polars.Expr:
+    """Return the key with this number."""
+    return number.hash().cast(polars.String).str.zfill(20)
 
 
 @dataclass(frozen=True)
@@ -39,12 +44,12 @@ class Payments:
 
     def rows(self) -> polars.DataFrame:
         """Return the payments in the order of time."""
-        return self._rounds(polars.int_range(self.key_count)).with_columns(amount=_AMOUNT)
+        return self._rounds(polars.int_range(self.key_count)).with_columns(amount=AMOUNT)
 
     def closing_rows(self) -> polars.DataFrame:
         """Return later payments for all partitions, which close the windows and sessions."""
         key = polars.format(_CLOSING_KEY + "-{}", polars.int_range(40))
-        return polars.select(id=-1, amount=0, key=key, timestamp=_FIRST_MS + 3 * HOUR_MS)
+        return polars.select(id=-1, amount=0, key=key, timestamp=FIRST_MS + 3 * HOUR_MS)
 
     def prices(self, job: str) -> polars.DataFrame:
         """Return the same keys in another order: an older table, or a price for each payment."""
@@ -54,15 +59,15 @@ class Payments:
             rows = rows.with_columns(col("timestamp") - HOUR_MS)
         else:
             rows = self._rounds(order)
-        return rows.select("key", "timestamp", price=_PRICE)
+        return rows.select("key", "timestamp", price=PRICE)
 
     def expected(self, job: str) -> polars.DataFrame:
         """Return the key and the fields of each result."""
         if job == "join":
-            return self.rows().select("key", "id", price=_PRICE)
+            return self.rows().select("key", "id", price=PRICE)
         if job == "lookup":
             in_table = self.rows().with_columns(_id % self.key_count, payment=_id)
-            return in_table.select("key", id="payment", price=_PRICE)
+            return in_table.select("key", id="payment", price=PRICE)
         firsts = Payments(self.key_count).rows()
         if job == "unique":
             return firsts.select("key", "id", "amount")
@@ -74,12 +79,12 @@ class Payments:
         if job != "sum" or self.round_count == 1:
             return is_payment
         value = col("value").cast(polars.String).str.json_decode(polars.Struct({"total": int}))
-        return is_payment & (value.struct.field("total") >= _AMOUNT * self.round_count)
+        return is_payment & (value.struct.field("total") >= AMOUNT * self.round_count)
 
     def _rounds(self, order: polars.Expr) -> polars.DataFrame:
         number = polars.int_range(self.key_count * self.round_count)
         round, place = number // self.key_count, number % self.key_count
         return polars.select(
             id=round * self.key_count + order.gather(place),
-            timestamp=_FIRST_MS + round * 3 * self.round_ms + place // RECORDS_PER_MS,
-        ).with_columns(key=(_id % self.key_count).hash().cast(polars.String).str.zfill(20))
+            timestamp=FIRST_MS + round * 3 * self.round_ms + place // RECORDS_PER_MS,
+        ).with_columns(key=key_of(_id % self.key_count))

@@ -91,6 +91,14 @@ class Application:
         assert self._process.stdout.readline() == "ready\n", f"{self.system} has failed"
 
 
+def memory_settings(system: str, memory_bytes: int) -> dict[str, object]:
+    """Returns the settings that bound a system's memory. Java's heap is not within that bound."""
+    if system == PABAL:
+        return {"memory": memory_bytes}
+    cache_bytes = memory_bytes // 4
+    return {"statestore_cache_max_bytes": cache_bytes, "rocksdb_bytes": memory_bytes - cache_bytes}
+
+
 def command(system: str) -> list[str]:
     """Returns the command of a system's process, and installs the system if it is missing."""
     if system == KAFKA:

@@ -13,8 +13,8 @@ import pabal
 from benchmarks import change_capture, clients, lake
 from benchmarks.load import loading, touch_free_memory
 from benchmarks.matrix import BASE, LOAD_CORES
-from benchmarks.servers import Pabal
-from benchmarks.streams import systems
+from benchmarks.servers import Pabal, compiler_seconds, cpu_seconds, resident_bytes
+from benchmarks.streams import large_state, systems
 from benchmarks.streams.bench import AT_LEAST_ONCE, Bench
 from benchmarks.summary.turns import PABAL, Run, Sides, Stage, charged
 from benchmarks.targets import RawServer, Target, started
@@ -83,6 +83,33 @@ def streams(job: str, stage: Stage, count: int) -> Sides:
 
     names = [PABAL, *bench.others(systems.KAFKA)]
     return {name: partial(measure, stage.shared(_application, name)) for name in names}
+
+
+def streams_with_large_state(job: str, stage: Stage, count: int) -> Sides:
+    """A job whose state exceeds its memory. Each run continues with the state of the last one."""
+    bench = stage.shared(_bench)
+    applications = [
+        stage.shared(_application, name) for name in (PABAL, *bench.others(systems.KAFKA))
+    ]
+    jobs = stage.row.enter_context(large_state.filled(bench, applications, job, count))
+
+    def side(running: large_state.Job) -> Callable[[], Run]:
+        pid = running.application.pid
+        last = cpu_seconds(pid), compiler_seconds(pid)
+
+        def measure() -> Run:
+            # Both sides save and compact their state later, so the time between runs counts too.
+            nonlocal last
+            running.process(count)
+            before, last = last, (cpu_seconds(pid), compiler_seconds(pid))
+            cpu, compiler = last[0] - before[0], last[1] - before[1]
+            sizes = {"state_mb": running.filled_bytes / 1e6, "memory_mb": resident_bytes(pid) / 1e6}
+            cost = (cpu - compiler) / count * 1e6
+            return Run(cost=cost, cpu_seconds=cpu, compiler_seconds=compiler, details=sizes)
+
+        return measure
+
+    return {running.application.system: side(running) for running in jobs}
 
 
 def postgres_changes(stage: Stage, count: int) -> Sides:

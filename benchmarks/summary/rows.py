@@ -20,7 +20,7 @@ from benchmarks.options import Options
 from benchmarks.page import machine
 from benchmarks.quiet.traffic import RECORDS
 from benchmarks.report import progress
-from benchmarks.summary import page, programs
+from benchmarks.summary import frames, page, programs
 from benchmarks.summary.brokers import (
     PACED_RATE,
     Client,
@@ -40,6 +40,7 @@ from ecosystem.kafka_connect import DEBEZIUM_VERSION
 from support.kafka import VERSION
 
 BACKLOG_COUNT = 2_000_000
+BASELINE = "other release"  # Ends the names of the rows that need --baseline-python.
 PACED = f"{PACED_RATE:,} records/s"
 PACED_COUNT = 10 * PACED_RATE  # Enough to fill a segment.
 
@@ -63,6 +64,14 @@ def _consumer(client: Client, count: int, seconds: float) -> Row:
     return Row("one", partial(consuming, client, BACKLOG_COUNT), count, seconds)
 
 
+def _large_state(job: str, seconds: float) -> Row:
+    return Row("streams", partial(programs.streams_with_large_state, job), 500_000, seconds)
+
+
+def _frame(sides: Callable[..., Sides], *, latest: bool) -> Row:
+    return Row("frames", partial(sides, latest=latest), 1_000_000, 30)
+
+
 def _quiet(consumer: str, seconds: float) -> Row:
     return Row("three", partial(quiet, consumer), RECORDS, seconds, is_quiet=True)
 
@@ -72,10 +81,17 @@ def _quiet(consumer: str, seconds: float) -> Row:
 ROWS = {
     "Streams, filter and map": Row("streams", partial(programs.streams, "map"), 1_000_000, 300),
     "Streams, windowed sums": Row("streams", partial(programs.streams, "window"), 1_000_000, 300),
+    "Streams, large state, sums": _large_state("sum", 240),
+    "Streams, large state, sessions": _large_state("session", 360),
+    "Streams, large state, join with a table": _large_state("lookup", 200),
     "changes of PostgreSQL": Row("postgres", programs.postgres_changes, 100_000, 300),
     "JSON into Parquet": Row("python", programs.parquet_files, 500_000, 15),
     "Python producer": Row("python", programs.python_producers, 1_000_000, 20),
     "Python consumer": Row("python", programs.python_consumers, 2_000_000, 15),
+    "frame of JSON": _frame(frames.beside_confluent, latest=False),
+    "frame of JSON, latest": _frame(frames.beside_confluent, latest=True),
+    f"frame of JSON, {BASELINE}": _frame(frames.beside_baseline, latest=False),
+    f"frame of JSON, latest, {BASELINE}": _frame(frames.beside_baseline, latest=True),
     "broker under a raw client": Row("raw", programs.raw_client, 1_000_000, 20),
     "librdkafka producer, small batches": _producer(confluent_producer, 30_000, 300, small=True),
     "Java producer, small batches": _producer(java_producer, 60_000, 200, small=True),
@@ -130,7 +146,8 @@ def measure(names: list[str], options: Options) -> Iterator[tuple[str, dict[str,
 
 def run(options: Options, folder: Path, path: Path | None, *, resume: bool) -> None:
     """Measures the selected rows. With --cell but without --resume, it only prints them."""
-    names, file = options.select(ROWS), folder / "summary.json"
+    possible = [name for name in ROWS if options.baseline_python or not name.endswith(BASELINE)]
+    names, file = options.select(possible), folder / "summary.json"
     saved: dict[str, Any] = {"conditions": conditions(options), "rows": {}}
     if resume and file.exists():
         saved = json.loads(file.read_text(encoding="utf-8"))

@@ -53,6 +53,7 @@ public class Jobs {
     record Total(long total) {}
 
     private static final ObjectMapper MAPPER = new ObjectMapper();
+    private static final String STORE = "state";  // ../large_state.py writes its changelog.
     private static final Serde<String> KEY = Serdes.String();
     // State is read and written for each record, so it is not JSON.
     private static final Serde<Sums> SUMS = Serdes.serdeFrom(
@@ -130,7 +131,10 @@ public class Jobs {
         switch (job) {
             case "keys sum" -> writeTotals(id, payments
                 .groupByKey()
-                .aggregate(() -> 0L, Jobs::add, Materialized.with(KEY, Serdes.Long()))
+                .aggregate(() -> 0L, Jobs::add, Materialized
+                    .<String, Long, KeyValueStore<Bytes, byte[]>>as(STORE)
+                    .withKeySerde(KEY)
+                    .withValueSerde(Serdes.Long()))
                 .toStream());
             case "keys window" -> writeTotals(id, payments
                 .groupByKey()
@@ -145,7 +149,9 @@ public class Jobs {
                 .windowedBy(SessionWindows.ofInactivityGapWithNoGrace(hour))
                 .emitStrategy(EmitStrategy.onWindowClose())
                 .aggregate(() -> 0L, Jobs::add, (key, one, other) -> one + other, Materialized
-                    .<String, Long, SessionStore<Bytes, byte[]>>with(KEY, Serdes.Long())
+                    .<String, Long, SessionStore<Bytes, byte[]>>as(STORE)
+                    .withKeySerde(KEY)
+                    .withValueSerde(Serdes.Long())
                     .withRetention(day))
                 .toStream((window, total) -> window.key()));
             case "keys unique" -> {
@@ -158,7 +164,7 @@ public class Jobs {
                     .to(id, Produced.with(KEY, json(Payment.class)));
             }
             case "keys lookup" -> payments
-                .join(builder.table(source + "-lookup", prices), Jobs::priced)
+                .join(builder.table(source + "-lookup", prices, Materialized.as(STORE)), Jobs::priced)
                 .to(id, priced);
             case "keys join" -> payments
                 .join(
