@@ -56,6 +56,17 @@ def test_the_summary_is_measured_and_a_single_row_leaves_it_alone(tmp_path: Path
     assert (tmp_path / "summary.json").read_bytes() == saved
 
 
+@pytest.mark.exhaustive
+def test_the_rows_of_large_state_and_of_frames_compute_the_right_results(tmp_path: Path) -> None:
+    options = ("--no-kafka", "--runs", "1", "--records", "500", "--output", tmp_path, "--resume")
+    cells = ("--cell", "large state", "--cell", "frame", "--baseline-python", sys.executable)
+    run_benchmarks("summary", *options, *cells)
+    page = (tmp_path / "summary.md").read_text(encoding="utf-8")
+    assert page.count("| Streams, large state, ") == 3
+    assert "| frame of JSON, latest | confluent-kafka |" in page
+    assert f"| frame of JSON, latest, other release | pabal {pabal.__version__} |" in page
+
+
 def test_the_summary_names_shortfalls_and_a_cold_kafka(tmp_path: Path) -> None:
     def runs(*rates: float, cost: float, compiling: float = 0) -> list[dict[str, float]]:
         return [
