@@ -15,6 +15,7 @@ from support.port_forward import PortForward
 
 OFFSET_COMMIT = struct.pack(">h", 8)
 MARK = b"pabal.renewal/"
+STATIC_LEAVE = struct.pack(">i", -2) + b"\x05till"  # The epoch and instance id of that heartbeat.
 MEMBERS = {
     "consumer": {"group_protocol": "consumer"},
     "classic": {"group_protocol": "classic"},
@@ -37,6 +38,7 @@ class Relay(PortForward):
         host, port = target.split(":")
         self._broker = host, int(port)
         self.should_keep, self.kept = None, None
+        self.drops_leaves = False
 
     def deliver(self):
         with socket.create_connection(self._broker, PATIENCE) as broker:
@@ -50,6 +52,8 @@ class Relay(PortForward):
                 for frame in frames(request):
                     if frame[4:6] == OFFSET_COMMIT and self.should_keep and self.should_keep(frame):
                         self.should_keep, self.kept = None, frame
+                        break
+                    if self.drops_leaves and STATIC_LEAVE in frame:
                         break
                     broker.sendall(frame)
             broker.shutdown(socket.SHUT_RDWR)
@@ -164,6 +168,27 @@ def test_a_member_changes_its_id_where_renewals_are_plain_commits(servers, clust
             shop.commit(consumer, way)
             relay.deliver()
             assert shop.stored().offset == 7
+
+
+def test_a_static_member_that_cannot_leave_waits_until_its_old_id_expires():
+    def refusal_count():
+        heartbeats = cluster.requests("ConsumerGroupHeartbeat")
+        return sum(sent.outcome == "UnreleasedInstanceId" for sent in heartbeats)
+
+    with pabal.Cluster() as cluster, Relay(cluster.bootstrap_servers) as relay:
+        shop = Shop(cluster, relay)
+        cluster.fail("OffsetCommit", error="UnknownMemberId", group=shop.name, times=1)
+        with shop.reader("static consumer", retry_backoff_max_ms=100) as consumer:
+            (old,) = cluster.group(shop.name).members
+            relay.drops_leaves = True
+            shop.delay_renewal(consumer, lambda frame: MARK not in frame)
+            # The old id still has the instance id, and no poll may raise the refusals.
+            eventually(lambda: consumer.poll() == [] and refusal_count() > 1)
+            relay.drops_leaves = False
+            cluster.clock.advance(minutes=1)
+            assert len(read(consumer, 5)) == 5
+            (new,) = cluster.group(shop.name).members
+            assert new.id != old.id
 
 
 def test_a_member_keeps_its_partitions_if_the_coordinator_answers_with_a_time_out(shop, cluster):
