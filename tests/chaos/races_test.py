@@ -134,7 +134,7 @@ class World:
         while not condition():
             self.check_servers()
             assert time.monotonic() < deadline, what
-            time.sleep(0.2)
+            time.sleep(0.2)  # The interval between two checks of the condition.
 
 
 def directories(server):
@@ -194,7 +194,8 @@ def delete_and_undelete(world, choices):
     with world.all_servers:
         for server in world.servers:
             move(world.admin, server, topic.name, choices)
-        time.sleep(choices.random() / 2)  # The deletion meets the moves at any of their steps.
+        # Models a random moment, so that the deletion can hit any step of the moves.
+        time.sleep(choices.random() / 2)
         world.admin.delete_topic(topic.name)
         world.wait_until(lambda: is_gone(world.admin, topic), "a broker keeps the topic")
         world.admin.undelete_topic(topic.name)

@@ -32,7 +32,7 @@ def members_of(kind: type) -> list[str]:
 
 
 def slowly(value=None):
-    """Release the interpreter lock in a function that native code has called."""
+    """Model a user's slow callback. Its sleep lets other threads run during a native call."""
     time.sleep(0.001)
     return value
 

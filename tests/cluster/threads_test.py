@@ -176,7 +176,7 @@ import threading, time, pabal
 def deserialize(data):
     begun.set()
     while True:
-        time.sleep(0.001)
+        time.sleep(0.001)  # Models a slow deserializer that keeps retaking the interpreter lock.
 
 def start_clusters():
     while True:
