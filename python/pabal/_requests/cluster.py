@@ -8,7 +8,7 @@ from pabal import errors
 from pabal._requests.client import Client
 from pabal._requests.results import Message, error_in, failed_parts
 from pabal._requests.routes import BROKER
-from pabal._requests.sending import Api, send
+from pabal._requests.sending import Api, client_software, send
 from pabal.descriptions import BrokerNode, ClusterDescription, FeatureDescription
 
 __all__ = [
@@ -69,14 +69,14 @@ def unregister_broker(client: Client, broker: int) -> None:
 
 def api_versions(client: Client, broker: int) -> dict[int, tuple[int, int]]:
     """Return the lowest and highest version of each API that a broker serves, by its key."""
-    apis = send(client, _VERSIONS, _software(), broker)["apiKeys"]
+    apis = send(client, _VERSIONS, client_software(), broker)["apiKeys"]
     return {api["apiKey"]: (api["minVersion"], api["maxVersion"]) for api in apis}
 
 
 def describe_features(client: Client, broker: int | None = None) -> FeatureDescription:
     """Return the cluster's feature levels, and those that this broker or any supports."""
     api, subject = (_FEATURES, "") if broker is None else (_VERSIONS, broker)
-    response = send(client, api, _software(), subject)
+    response = send(client, api, client_software(), subject)
     supported = response.get("supportedFeatures", ())
     return FeatureDescription(
         {one["name"]: one["maxVersionLevel"] for one in response.get("finalizedFeatures", ())},
@@ -100,12 +100,6 @@ def update_features(
     for _, part in failed_parts(response):
         error = error_in(part, _UPDATE.right, "")
         raise type(error)(f"{part['feature']}: {error}")
-
-
-def _software() -> Message:
-    from pabal._base.version import __version__  # Slow to import.
-
-    return {"clientSoftwareName": "pabal", "clientSoftwareVersion": __version__}
 
 
 def _cluster(response: Message) -> ClusterDescription:

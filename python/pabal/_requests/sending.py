@@ -16,13 +16,24 @@ from pabal._requests.results import REFUSALS, Message, Results, error_in, failed
 from pabal.errors import KafkaError
 from pabal.record_layouts import APIS
 
-__all__ = ["ANY_BROKER", "UNREACHABLE", "Api", "Route", "ask", "attempts", "require", "send"]
+__all__ = [
+    "ANY_BROKER",
+    "UNREACHABLE",
+    "Api",
+    "Route",
+    "ask",
+    "attempts",
+    "client_software",
+    "require",
+    "send",
+]
 
 K = TypeVar("K")
 Kinds = tuple[type[KafkaError], ...]
 # The part of a response for each of the subjects that were asked about.
 Parts = Callable[[Message, list[K]], Iterable[tuple[K, Message | KafkaError]]]
 Split = Callable[[list[K], int], Iterable[list[K]]]
+_Encoded = tuple[Any, ...]  # The broker, the API key, the version, and the pieces of the body.
 
 UNREACHABLE = (errors.BrokerNotAvailableError, errors.NetworkError, errors.RequestTimedOutError)
 _ANY = -1  # Instead of a broker's id.
@@ -101,6 +112,9 @@ class Api(NamedTuple):
     explain: Callable[[Any, KafkaError], KafkaError] = lambda _, error: error
 
 
+_PING = Api("ApiVersions", "listing versions", "0.10")
+
+
 def send(
     client: Client, api: Api, request: Message, subject: Any = "", *, depth: float = math.inf
 ) -> Message:
@@ -164,11 +178,50 @@ attempts = Client.attempts
 
 
 def require(client: Client, api: Api) -> None:
-    """Raise `UnsupportedVersionError` unless the cluster serves ``api``. Nothing is sent."""
+    """Raise `UnsupportedVersionError` unless the cluster serves ``api``, which is not called."""
     probe = (_ANY, APIS[api.name][0], -1, b"")
-    ((code, address, version, body),) = client.connections.exchange([probe], client.left)
+    ((code, address, version, body),) = _exchange_checked(client.within(), api, [probe])
     if error := _failure(api, code, address, version, body):
         raise error
+
+
+def client_software() -> Message:
+    """Return the fields of an ApiVersions request that name this client."""
+    from pabal._base.version import __version__  # Slow to import.
+
+    return {"clientSoftwareName": "pabal", "clientSoftwareVersion": __version__}
+
+
+def _exchange_checked(
+    client: Client, api: Api, requests: list[_Encoded]
+) -> list[tuple[int, str, int, bytes]]:
+    """Send the requests, and check again for each broker that seems to lack the API.
+
+    A connection learns the broker's versions when it opens, and sends nothing for an API that is
+    not among them. It would thus never notice that the broker has restarted with further APIs. A
+    ping does notice, and opens a new connection.
+    """
+    answers = client.connections.exchange(requests, client.answer_seconds)
+    unsupported = [
+        index
+        for index, (code, _, version, _) in enumerate(answers)
+        if not code and version < api.lowest_version
+    ]
+    if unsupported and api is not _PING:
+        _ping(client, {requests[index][0] for index in unsupported})
+        repeated = [requests[index] for index in unsupported]
+        new_answers = client.connections.exchange(repeated, client.answer_seconds)
+        for index, answer in zip(unsupported, new_answers, strict=True):
+            answers[index] = answer
+    return answers
+
+
+def _ping(client: Client, brokers: set[int]) -> None:
+    """Send one request to each broker. An error is left for the next request to report."""
+    call = _Call(
+        client, _PING, brokers, lambda _: client_software(), lambda *_: (), lambda own, _: [own]
+    )
+    call.attempt({broker: broker for broker in brokers}, is_retry=False)
 
 
 def _failure(api: Api, code: int, address: str, version: int, body: bytes) -> KafkaError | None:
@@ -251,7 +304,7 @@ class _Call(Generic[K]):
         timeout = {}
         if any(field.name == "timeoutMs" for field in self._request_layout.fields):
             timeout["timeoutMs"] = int(min(max(client.answer_seconds * 1000, 1), INT32))
-        requests: list[tuple[int | bytes, ...]] = []
+        requests: list[_Encoded] = []
         asked = []
         for broker, subjects in by_broker.items():
             version = client.versions.get((broker, api.name), -1)
@@ -262,7 +315,7 @@ class _Call(Generic[K]):
                 requests.append((broker, self._key, version, *pieces))
                 asked.append((broker, version, own))
         unsent: dict[int, list[K]] = {}
-        answers = client.connections.exchange(requests, client.answer_seconds)
+        answers = _exchange_checked(client, api, requests)
         for (broker, guess, own), (code, address, version, body) in zip(
             asked, answers, strict=True
         ):
