@@ -68,7 +68,9 @@ class CallbackThread:
             # A duplicate, because the producer may close its descriptor at any time.
             descriptor = os.dup(core.descriptor)
             opened.callback(os.close, descriptor)
-            if core.stopped:  # The number may have belonged to another file already.
+            # The producer may have closed the descriptor before the dup, and another file may then
+            # have got its number.
+            if core.stopped:
                 opened.close()
                 return
             selector = opened.enter_context(selectors.DefaultSelector())
@@ -90,7 +92,8 @@ class CallbackThread:
                 for key, _ in selector.select():
                     if key.data is not None:
                         key.data.recv(4096)
-                waiting = len(self._waiting)  # Later ones need another drain.
+                # Callers that arrive after this point have to wait for the next drain.
+                waiting = len(self._waiting)
                 core = self._core()
                 if core is None or core.stopped:
                     return

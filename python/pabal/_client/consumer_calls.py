@@ -1,4 +1,8 @@
-"""The methods of a consumer that take no records. Those that wait for brokers are steps."""
+"""The methods of a consumer that return no records.
+
+Those that wait for brokers are generators of `Steps`, so that the blocking consumer and the one for
+asyncio can share them.
+"""
 
 from __future__ import annotations
 
@@ -114,7 +118,7 @@ def _these_or_all(poller: Poller, partitions: Sequence[Partition]) -> list[Parti
 
 
 def _seek_targets(poller: Poller, partitions: Sequence[Partition]) -> list[Partition]:
-    """Do the same, but refuse a seek that comes too early to have any effect."""
+    """Return the partitions of a seek, or raise an error if none are assigned yet."""
     if wanted := _these_or_all(poller, partitions):
         return wanted
     if not poller.subscription.joins_group:
@@ -128,7 +132,10 @@ def _seek_targets(poller: Poller, partitions: Sequence[Partition]) -> list[Parti
 
 
 def _rejoin(poller: Poller, partitions: Sequence[Partition]) -> Steps[None]:
-    """Get back these partitions, or any, if the consumer has left after a failed run."""
+    """Join the group again if the consumer has left it after a failed run.
+
+    Waits until these partitions are assigned again, or any partition if none is named.
+    """
     failed_at, deadline = poller.failed_at, monotonic() + poller.call_seconds
     if not failed_at or poller.in_listener or poller.taker is not None:
         return
@@ -147,7 +154,8 @@ def _rejoin(poller: Poller, partitions: Sequence[Partition]) -> Steps[None]:
         poller.core.expect_poll(math.inf)
         if not (yield from poller.rebalance()):
             yield min(left, LONGEST_WAIT)
-    # Without a commit, these would start at their ends.
+    # A partition without a committed offset would start at its end. It continues where the run has
+    # failed instead.
     unplaced = sorted(poller.start.unplaced.intersection(assigned))
     for stored in (yield from answer(poller.core.committed(unplaced, poller.call_seconds))):
         if stored.offset < 0 <= failed_at.get(stored.partition, -1):
@@ -280,7 +288,10 @@ def _finish_before(poller: Poller, positions: list[ReadPosition]) -> None:
 
 
 def _positions(poller: Poller) -> list[ReadPosition]:
-    """Return what a commit of the user covers by default: all that was handed out to them."""
+    """Return the positions that `commit` stores if the user passes no offsets.
+
+    They cover all records that were returned to the user, or during a run the finished ones.
+    """
     return handed_out(poller.core) if poller.taker is None else finished(poller.core)
 
 
@@ -293,7 +304,7 @@ def _has_lost_partitions(poller: Poller) -> bool:
 def of_transaction(
     poller: Poller, offsets: Mapping[Any, int | OffsetAndMetadata] | None
 ) -> tuple[str, str, int, list[ReadPosition]]:
-    """Group, member, generation and offsets, for a transaction that commits them."""
+    """Return the group, member id, generation and offsets that a transaction commits."""
     if poller.group is None:
         raise ValueError("a transaction can only commit offsets of a consumer with a group_id")
     if poller.commits.are_automatic:
@@ -307,7 +318,8 @@ def of_transaction(
             'use order="partition", and pass '
             "{(record.topic, record.partition): record.offset + 1}"
         )
-    # Read before the check below: the coordinator refuses a generation that ends after this.
+    # The generation is read before the check below. If the member loses its partitions after that
+    # check, the commit has the old generation, and the coordinator refuses it.
     member, generation = poller.core.member()
     positions = _positions(poller) if offsets is None else positions_of(offsets)
     if _has_lost_partitions(poller) or (
@@ -323,9 +335,9 @@ def of_transaction(
 
 @contextmanager
 def sending_offsets(poller: Poller, limit: float) -> Iterator[None]:
-    """Surround the request with a transaction's offsets, so that no renewal overlaps it."""
+    """Suspend renewals while a transaction sends its offsets, so that the two cannot overlap."""
     with poller.renewals.suspended(limit):
-        if _has_lost_partitions(poller):  # As after a renewal that got no answer.
+        if _has_lost_partitions(poller):  # This can follow a renewal that got no response.
             raise _removed(poller)
         yield
 

@@ -1,4 +1,4 @@
-"""A consumer as the source of `run`, which says itself which records are finished."""
+"""Feeds a consumer's records to `run`, which reports itself when each record is finished."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ class Chunk(NamedTuple):
 
 
 class Feed:
-    """Takes records for one thread. No commit passes them before `finish`.
+    """Takes records for one thread. Commits stay below each record until `finish` is called.
 
     ``caller`` is the thread or task that has called `run`, and so has finished its earlier records.
     With a ``loop``, the listeners run as they do in `pabal.aio`.
@@ -110,14 +110,21 @@ class Feed:
         self._core.wake()
 
     def finish(self, unfinished: dict[tuple[Partition, int], int]) -> None:
-        """Finish all taken records, except from these offsets on, which map to leader epochs."""
+        """Mark all taken records as finished, up to the first unfinished one of each partition.
+
+        ``unfinished`` maps a partition and the offset of that record to its leader epoch.
+        """
         self._poller.commits.unfinished_epochs = unfinished
         self._core.finish(self._holder.number, dict(unfinished.keys()))
 
     def take_back(
         self, partitions: Collection[Partition]
     ) -> dict[Partition, FinishedRanges | None]:
-        """Go back to the first unfinished records, and return what a commit lists beyond them."""
+        """Rewind the partitions to their first unfinished records.
+
+        Returns the ranges after these records that are finished already, as a commit lists them in
+        its metadata.
+        """
         listed = {}
         for row in finished(self._core):
             partition, offset = row.partition, row.offset
@@ -204,7 +211,10 @@ class Feed:
             self.hold(set())
 
     def _leave_unless_used(self) -> None:
-        """Leave the group until the next poll or seek, unless that comes soon."""
+        """Make the consumer leave its group, unless the program polls or seeks again soon.
+
+        Other members can then take over the partitions after a failed run.
+        """
         if self._poller.subscription.joins_group:
             self._poller.failed_at = {
                 partition: state.position for partition, state in states(self._core).items()

@@ -1,10 +1,14 @@
 """Decides when the records that a consumer has handed out are finished.
 
-The core keeps the unfinished offsets by holder. Each loop is a holder, so that several can share a
-consumer. All polls and reads share one holder. This module knows each holder's thread or task.
+An automatic commit may cover only finished records. A record counts as finished once the code that
+got it asks for more. That code is its *holder*. Each loop over the consumer is a holder of its own,
+so that several loops can share a consumer. All polls and reads share one holder. The core keeps the
+first unfinished offsets of each holder. This module knows which thread or task, the *worker*, runs
+each holder.
 
-No commit passes a holder's record, so a holder that is forgotten here would stop the commits of its
-partition. A step that fails in the core, as in a deserializer, leaves its holder without records.
+No commit passes an unfinished record, so a holder that is forgotten here would block the commits of
+its partitions. A step that fails in the core, as in a deserializer, leaves its holder without
+records.
 """
 
 from __future__ import annotations
@@ -55,7 +59,7 @@ class ThreadWorker(NamedTuple):
         return self.thread.is_alive()
 
     def has_failed(self) -> bool:
-        """False, because Python does not keep how a thread has ended."""
+        """False, because Python does not record whether a thread ended with an exception."""
         return False
 
     def has_succeeded(self) -> bool:
@@ -64,11 +68,13 @@ class ThreadWorker(NamedTuple):
 
 
 class Holder:
-    """The identity of a holder. Only its loop refers to it, so both end together."""
+    """The identity of a holder. Only its loop refers to it, so it is freed when the loop ends."""
 
     def __init__(self) -> None:
         self.number = next(_numbers)
-        self.is_noted = False  # If not, its loop has to make a full step, which notes it.
+        # Whether `Holders` knows it. If not, its loop has to take its next record through Python,
+        # which calls `Holders.note`, instead of directly from the core.
+        self.is_noted = False
 
 
 POLLS = Holder()
@@ -111,18 +117,18 @@ class Holders:
         holder.is_noted = True
 
     def mark_signals(self) -> None:
-        """Note that earlier signals say nothing about the records that are handed out now."""
+        """Start counting signals anew, since earlier ones cannot have interrupted these records."""
         if self.has_group and not (self.signals and self.signals.is_current()):
             self.signals = SignalMark()
 
     def permit_steps(self, holder: Holder, worker: Worker) -> None:
-        """Let the core do `ask_for_more` and `note` for a noted holder, if there is no other."""
+        """Let the core serve this holder without calling Python, if it is the only holder."""
         if len(self._working) == 1:
             caller = worker.thread if isinstance(worker, ThreadWorker) else worker
             self._permit.grant(holder.number, caller)
 
     def expect_poll(self, worker: Worker) -> None:
-        """Let the core serve the next poll of a worker that got nothing, if there is no other."""
+        """After an empty poll, let the core serve the worker's next poll, if there is no holder."""
         if not (self._working or self.has_exception):
             self._has_batch = True
             self._working[POLLS.number] = (weakref.ref(POLLS), worker)
@@ -185,7 +191,7 @@ class Holders:
         return isinstance(poller, ThreadWorker) and reader is threading.current_thread()
 
     def _report(self, before: dict[Partition, int]) -> None:
-        """Say what has become of the last records, wherever the program may expect otherwise."""
+        """Warn if the last records will be read again, or are committed on a guess."""
         if repeated := self._unfinished():
             names = _names(repeated)
             _log.warning(
@@ -197,7 +203,7 @@ class Holders:
             _log.warning(guess, ", ".join(_names(passed)))
 
     def _guess(self) -> str | None:
-        """Return the warning for an end that only seems to be normal."""
+        """Return a warning if the last records are only assumed to be finished."""
         if self.has_exception:  # The exit may have come from a loop over a copy.
             return (
                 "sys.exit(0) finishes the whole last batch (%s); call commit() first to confirm "

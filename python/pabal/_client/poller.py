@@ -1,7 +1,8 @@
 """Hands out a consumer's records, and does the work that is due in between, such as rebalances.
 
-It keeps no records. The core knows what is fetched, what is handed out and what is finished.
-While nothing is due, `_core.Reader` serves the last reader without these steps.
+The poller keeps no records: the core tracks which are fetched, handed out and finished. A poll that
+goes through this module is a *full step*. While no work is due, the poller gives the core a
+*permit*, with which `_core.Reader` serves the same reader again without calling Python.
 """
 
 from __future__ import annotations
@@ -97,7 +98,7 @@ class Poller:
         self.defers_lookups = False  # Its deserializers may ask a registry from an event loop.
         self.is_stopped = False
         self.is_closed = False  # Closing has begun.
-        self.read: object = None  # Identifies the read whose stops the core has.
+        self.read: object = None  # Identifies the read whose end offsets are set in the core.
         self.is_reading = False  # A read keeps the partitions and ends that it began with.
         self.held: set[Partition] = set()  # Paused for a feed, not by the user.
         self.rebalance_count = 0
@@ -187,7 +188,7 @@ class Poller:
         return got
 
     def _place(self) -> Steps[None]:
-        """Give new partitions their start. Like a fetch, this waits an outage out."""
+        """Choose the start offsets of new partitions. Like a fetch, this retries during outages."""
         while self.start.unplaced:
             try:
                 yield from self.start.place(LONGEST_END)
@@ -230,7 +231,7 @@ class Poller:
                 raise
 
     def follow(self) -> None:
-        """Apply what this process has done to the consumer's topics."""
+        """Catch up with the partitions and topics that this process has added or deleted."""
         if self.follower.pending and not self.is_reading:
             self.follower.apply()
 
@@ -248,7 +249,7 @@ class Poller:
 
     @contextmanager
     def reassigning(self) -> Iterator[None]:
-        """Surround a change of the assignment or the subscription."""
+        """Update the commits and start offsets after the block has changed the assignment."""
         self.end_read()
         self.follow()
         before = set(self.core.assignment())
@@ -264,7 +265,7 @@ class Poller:
         self.permit.expire()
 
     def end_read(self) -> None:
-        """Remove the stops of the last read, which stay if a ``break`` has ended it."""
+        """Remove the end offsets of the last read, which remain if a ``break`` has ended it."""
         if self.read is not None:
             self.read, self.is_reading = None, False
             self.core.set_stops({})
@@ -334,7 +335,8 @@ class Poller:
     def notify(self, kind: str, partitions: list[Partition]) -> Steps[None]:
         if (listener := self._listeners[kind]) is None:
             return
-        self.permit.expire()  # Only a full step refuses a listener's poll.
+        # A poll within the listener has to be refused, and only a full step checks for that.
+        self.permit.expire()
         self._listener_call = object()
         _listener_call.set(self._listener_call)
         try:

@@ -1,6 +1,7 @@
 """Where a consumer starts in the partitions for which the user has chosen no position.
 
-What stops at the end starts at the beginning. An endless consumer starts at the end, as in Kafka.
+A read or a run that stops at the end of the log starts at its first record, since it would
+otherwise get nothing. An endless consumer starts at the end of the log, as in Kafka.
 """
 
 from __future__ import annotations
@@ -79,13 +80,14 @@ class StartOffsets:
     def _warn_of_skipped(self, partitions: list[Partition], limit: float) -> Steps[None]:
         if not partitions:
             return
-        # All are asked at once, before the consumer commits, and before further records arrive.
+        # All three requests are sent at once, before the consumer's first commit or new records can
+        # change the answers.
         commits = self._core.committed(partitions, limit)
         starts, ends = (
             self._core.list_offsets([(*partition, end) for partition in partitions], limit)
             for end in (LOG_START, LOG_END)
         )
-        with suppress(errors.KafkaError, TimeoutError):  # Polls report what keeps them waiting.
+        with suppress(errors.KafkaError, TimeoutError):  # The polls report an outage themselves.
             new = {row.partition for row in (yield from answer(commits)) if row.offset < 0}
             spans = map(range, (yield from answer(starts)), (yield from answer(ends)))
             written = {partition for partition, span in zip(partitions, spans, strict=True) if span}
@@ -95,7 +97,7 @@ class StartOffsets:
 
 
 def _skipping(group: str | None, topics: list[str]) -> str:
-    """The consumer commits the end of the log, so a later ``since`` alone would read nothing."""
+    """Return the warning. It advises a reset, since the consumer commits the end of the log."""
     resets = " and ".join(
         f'cluster.group({group!r}).reset({topic!r}, to="earliest")' for topic in topics
     )

@@ -54,7 +54,8 @@ def create(
             raise
     if exist_ok:
         return _accept(client, name, partitions, replication_factor, config, replicas)
-    # A mistake in the arguments must not cost the records. Brokers check only those of a new name.
+    # The arguments are validated before the old topic is deleted, so that a mistake in them loses
+    # no records. Brokers validate only a topic that does not exist yet, hence the other name.
     with suppress(errors.TopicAuthorizationFailedError, errors.TopicAlreadyExistsError):
         new(f"{name[:240]}-new", validate_only=True)
     for _ in attempts(client):
@@ -79,7 +80,11 @@ def _accept(
     config: Mapping[str, str],
     replicas: Sequence[Sequence[int]],
 ) -> str:
-    """Return the id. What a later step of the same script may have changed is only a warning."""
+    """Return the id of the existing topic, after comparing it with the arguments.
+
+    Too few partitions are an error. Other differences only get a warning, because a later step of
+    the same script may have caused them in an earlier run.
+    """
     for _ in attempts(client):  # Another client may have created it a moment ago.
         if topics.describe_each(client, [name]).found:
             break

@@ -35,7 +35,7 @@ class ReplicaReader:
         return range(self._offset(LOG_START), self._offset(LOG_END))
 
     def high_watermark(self, log_end: int) -> int:
-        """Return it from a leader. Unlike ListOffsets, Fetch reports it right after an election."""
+        """Return a leader's high watermark. Unlike ListOffsets, Fetch has it after an election."""
         high_watermark: int = self._fetch(log_end)["highWatermark"]
         return high_watermark
 
@@ -68,7 +68,7 @@ class ReplicaReader:
         return b""
 
     def _uncommitted(self, offset: int, end: int) -> bytes:
-        """Asks as a replica does that repairs its log. It has to name the log's last epoch."""
+        """Fetch uncommitted batches with a repair request, which needs the log's last epoch."""
         topic = {"topic": self._topic.name, "partitions": [self._partition]}
         with suppress(errors.KafkaError, LookupError):
             described = self._send(_LOG_DIRS, {"topics": [topic], "isExtended": True})

@@ -88,12 +88,16 @@ def _coordinators(
 def _group_coordinators(
     client: Client, groups: Collection[str], is_retry: bool
 ) -> Mapping[str, int | KafkaError]:
-    """FindCoordinator creates `OFFSETS_TOPIC`, so a read-only client first needs proof of that."""
+    """Return the coordinator of each group.
+
+    FindCoordinator creates `OFFSETS_TOPIC` if it is missing. A read-only client must change
+    nothing, so it first makes sure that the topic exists.
+    """
     if client.is_read_only and groups and OFFSETS_TOPIC not in client.proven_topics:
         _, _, brokers, [(code, *_)] = client.metadata([OFFSETS_TOPIC])
         if code == errors.UnknownTopicOrPartitionError.code:
             return {group: of_group(group, errors.GroupIdNotFoundError()) for group in groups}
-        if code:  # This user may not describe the topic, but any group proves it.
+        if code:  # This user may not describe the topic, but it exists if any group does.
             lists = ask(client, LIST_GROUPS, [broker for broker, *_ in brokers], lambda _: {})
             if not any(response["groups"] for response in lists.found.values()):
                 lists.all()
@@ -164,7 +168,8 @@ def of_group(group: str, error: KafkaError) -> KafkaError:
 def of_partition(subject: tuple[Any, ...], error: KafkaError) -> KafkaError:
     """Return a leader's error with the partition's name."""
     if isinstance(error, errors.UnknownTopicOrPartitionError | errors.UnknownTopicIdError):
-        error = errors.NotLeaderOrFollowerError()  # The metadata is ahead of it, or behind.
+        # The metadata has the topic, so either it or this broker is out of date.
+        error = errors.NotLeaderOrFollowerError()
     return with_cause(type(error)(f"{subject[0]}-{subject[1]}: {error}"))
 
 

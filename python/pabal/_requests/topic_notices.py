@@ -51,7 +51,7 @@ def log_no_spare_replica(
 
 
 def log_short_retention(client: Client, name: str, settings: Mapping[str, str | None]) -> None:
-    """Log a warning if the brokers look for expired records less often than a topic's expire."""
+    """Log a warning if a topic's retention is shorter than the brokers' interval of checks."""
     retention = (settings.get("retention.ms") or "").strip()
     if not (retention.isdecimal() and int(retention) < _LONG_RETENTION_MS):
         return

@@ -92,7 +92,7 @@ class ConsumerRuns:
         self._runs.run(work, plan.function, plan.concurrency)
 
     async def run_in(self, loop: asyncio.AbstractEventLoop, plan: Plan, caller: Worker) -> None:
-        """Do the same in the running event loop, which handles Ctrl-C itself."""
+        """Carry a run out in the running event loop, which handles Ctrl-C itself."""
         work = self._work(plan, loop, caller)
         await self._runs.run_in_loop(work, plan.function, plan.concurrency, signal.SIGTERM)
 

@@ -230,7 +230,7 @@ class LocalBackend(Backend):
         return client
 
     def connect_to(self, broker_id: int) -> Client:
-        """A new such connection, whose first request goes to this broker."""
+        """A new connection like that of `admin`, whose first request goes to this broker."""
         return self._connect(self.broker(broker_id)._internal_address)
 
     @property
@@ -329,7 +329,7 @@ class LocalBackend(Backend):
         return FetchCounters(self.fault_table)
 
     def end_faults(self, keep: Container[Fault] = ()) -> None:
-        """End all other faults when nobody is left to catch the exception of an action."""
+        """End all faults except ``keep``. An exception of a fault's action becomes a warning."""
         try:
             self.fault_table.end_all(keep)
         except Exception as error:

@@ -39,7 +39,7 @@ def add_broker(
         backend.roster.save()
         backend.quorum.configure(backend.brokers)
     added.start(timeout=timeout)
-    backend.forget_admin()  # The next one knows the new broker's address, too.
+    backend.forget_admin()  # The next admin client gets the new broker's address, too.
     return added
 
 

@@ -123,7 +123,8 @@ def _shared(lanes: list[Lane], names: list[str], read: int) -> list[Lane]:
     for index, name in enumerate(names):
         own = lanes[len(shared) : len(shared) + each + (index < extra)]
         left = read
-        # What a short partition does not use of its share goes to the longer ones.
+        # A consumer reads equally from its partitions. If one has too few records, the rest is read
+        # from the longer ones.
         for done, lane in enumerate(sorted(own, key=lambda one: one.end)):
             position = min(lane.end, left // (len(own) - done))
             left -= position

@@ -1,4 +1,4 @@
-"""What the faults of a search have hit, and what they have left alone."""
+"""Reports which requests the faults of a search have hit, and which they have not."""
 
 from __future__ import annotations
 
@@ -39,7 +39,10 @@ class Coverage:
         return f"The search disturbed: {text}."
 
     def end_sweep(self, plan: Sequence[Step]) -> None:
-        """Leave out the other places of a plan's mishap, except the last, where programs differ."""
+        """Skip the remaining rounds that try this plan's mishap at other requests.
+
+        The round at the last request stays, because programs often behave differently there.
+        """
         for mishap in self.mishaps:
             plans = [tuple(mishap.at(place)) for place in range(mishap.places)]
             if tuple(plan) in plans:
@@ -94,7 +97,9 @@ class Coverage:
             if len(groups := groups_reading(name, self.traffic)) == 1 and "*" not in groups:
                 (name,) = groups
             elif sent.role == "unclear":
-                option = "spare"  # A topic stands for its writer, so this leaves the reader.
+                # In the marker, a topic's name selects its writer. Sparing that leaves the reader
+                # as the application.
+                option = "spare"
             else:
                 return ""
         if name == "*":  # As an argument, it would select all topics and groups.

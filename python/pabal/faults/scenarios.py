@@ -1,4 +1,10 @@
-"""What the search lets happen to an application: mishaps that a correct one survives."""
+"""The mishaps that the search inflicts on an application, all of which a correct one survives.
+
+A *mishap* is a short list of faults, such as a crash just before a commit. It is aimed at one kind
+of the application's requests, and each such request is a *place* at which it can begin. A round of
+the search tries one mishap at one place, and a *sweep* tries it at every place. The *rank* of a
+mishap decides how early it is tried; see `Mishap`.
+"""
 
 from __future__ import annotations
 
@@ -41,13 +47,16 @@ _LATE_SECONDS = 3.5
 # More than the default interval of automatic commits, and than the popular time-out of five.
 _OUTAGE_SECONDS = 5.5
 _LONGEST_GAP_SECONDS = 1.0  # Between records, up to which the search waits for the next.
-_FEW = 4  # Writes, each of which fails for good although each is also crashed.
+# Up to this many writes, each gets a permanent error in a round of its own, even though another
+# round also crashes the program there.
+_FEW = 4
 _MOST_SHORT_FETCHES, _ROUNDS_OF_CHANCE = 10, 3  # Before a second instance; see `_halfway`.
 _FIRST_VERSION_WITH_MEMBER = 3  # Of TxnOffsetCommit.
 _ABORTING = "InvalidProducerIdMapping"  # Most clients can go on after they have aborted.
 _ABORTABLE = "TransactionAbortable"  # For a write. kafka-python and aiokafka can go on, too.
-# No client retries these, and the record is not to blame. After the second, librdkafka also refuses
-# all further records of the topic, which stops a program that would have gone on.
+# Permanent errors for a write: no client retries them, although the record itself is valid. After
+# TopicAuthorizationFailed, librdkafka also refuses all further records of the topic, which stops a
+# program that would otherwise have gone on.
 _FOR_GOOD, _FORBIDDEN = "UnknownServer", "TopicAuthorizationFailed"
 _CRASH = step("crash")
 _OUTAGE = step("cut_clients", end_after=_OUTAGE_SECONDS)
@@ -81,8 +90,9 @@ class Mishap(NamedTuple):
     Attributes
     ----------
     rank : str
-        The ``"gentle"`` one comes first. ``"telling"`` ones reveal most bugs and follow it. So do
-        ``"slow"`` ones, but their other places come last.
+        The order of the rounds. The ``"gentle"`` mishap comes first. ``"telling"`` ones reveal most
+        bugs, and follow it. ``"slow"`` ones take seconds: they are tried once among the telling
+        ones, and at their other places last. ``"other"`` ones come in between.
     places : int
         The number of those requests.
     best_place : int or None
@@ -132,7 +142,8 @@ def mishaps_of(
     application = _Application(own, children, fatal, brief)
     if not application.traffic:
         return []
-    # The many requests by which a reader joins would add up to a pause that the test may notice.
+    # Of the test's own requests, only Produce and Fetch are delayed. Delays of the many requests
+    # with which a consumer joins its group would add up to a pause that may fail the test.
     slowed = [one for one in traffic if one.role != "test" or one.request in ("Produce", "Fetch")]
     delays = [one.step("delay_response", _GENTLE_SECONDS, times=1) for one in slowed]
     mishaps = [Mishap("gentle", 1, delays)]
@@ -188,12 +199,12 @@ def ends_a_child(fault: Step) -> bool:
 
 
 def allows_stop(fault: Step) -> bool:
-    """Whether a correct program may stop at a fault. Its client can get over all others."""
+    """Whether a correct program may stop at a fault. Clients recover from all other faults."""
     return is_deployment(fault) or is_for_good(fault) or is_refusal(fault)
 
 
 def is_for_good(fault: Step) -> bool:
-    """Whether a fault fails a write so that the client gives it up."""
+    """Whether a fault fails a write permanently, so that the client does not retry it."""
     return fault.option("error") in (_FOR_GOOD, _FORBIDDEN)
 
 
@@ -268,16 +279,16 @@ class _Application:
 
     @property
     def fixed_ids(self) -> list[str]:
-        """The transactional ids that are the same at each start, so that instances would fence."""
+        """The transactional ids without a random part. Two instances would fence each other."""
         names = (ends.activity.name for ends in self.sending("EndTxn"))
         return [name for name in names if not name.endswith("*")]
 
     def _unless_crashed(self, rank: Rank) -> Rank:
-        """The rank of a mishap that mostly repeats work, which a crash does sooner."""
+        """The rank of a mishap that mainly repeats work. It is lower if a crash also tests that."""
         return "other" if self.children.crashable else rank
 
     def _if_shutting_down(self, rank: Rank) -> Rank:
-        """The rank of a restart at a moment at which the application is also crashed."""
+        """The rank of a restart. It is lower if SIGTERM only kills the program, like a crash."""
         return "other" if self.children.die_of_sigterm else rank
 
     @property
@@ -292,7 +303,11 @@ class _Application:
         )
 
     def aimed(self, mishap: Mishap, aim: Traffic) -> Mishap:
-        """At its first place, a plain stop, crash or rebalance gets a batch to interrupt."""
+        """Return the mishap with its aim.
+
+        If the input trickles in, a crash, restart or rebalance first lets it pile up, so that the
+        fault interrupts the work on a batch.
+        """
         inputs = [aim] if aim.request == "Fetch" else self.sending("Fetch")
         piling = [fault for fetches in inputs for fault in _piling(fetches, self.brief)]
         if not piling or mishap.steps[0].action not in ("crash", "restart", "expel", "rebalance"):
@@ -309,7 +324,9 @@ class _Application:
             yield Mishap("telling", 1, _pause(aim, _SLOW_LINE_SECONDS))
         elif aim not in self.traffic:
             return
-        elif aim.role == "fragile":  # What is refused, or never arrives, is not written twice.
+        # This writer may be the test itself, so no fault may make it repeat a record. It gets only
+        # faults under which the first attempt is not written.
+        elif aim.role == "fragile":
             election = aim.step("fail", error="NotLeaderOrFollower", end_after=_ELECTION_SECONDS)
             yield Mishap("slow", 1, [election])
             yield Mishap("slow", 1, [aim.step("before", do=_OUTAGE)])
@@ -325,7 +342,7 @@ class _Application:
             yield from self._at_ends(aim)
 
     def _crashes_after_commits(self) -> Iterator[Step]:
-        """For a group that may commit by the clock, while its work is held up."""
+        """Crashes after a commit, which a timer may have sent before the work was finished."""
         transactional = [one.activity.name for one in self.sending("TxnOffsetCommit")]
         for group in self.groups:
             if group not in transactional:
@@ -335,7 +352,7 @@ class _Application:
         return any(one.activity.name == group for one in self.sending("JoinGroup"))
 
     def _refusal(self, group: str) -> Iterator[Step]:
-        """Refuses the parting commit of an expelled member, which only an empty group accepts."""
+        """Refuse the last commit of an expelled member, as a group with other members would."""
         for commits in self.sending("OffsetCommit"):
             if (commits.activity.name, len(commits.requests)) == (group, 1) and self._is_classic(
                 group
@@ -348,7 +365,8 @@ class _Application:
 
     def _crashes_before(self, aim: Traffic) -> Iterator[Mishap]:
         count = len(aim.requests)
-        # The crash before the end of its transaction comes to the same.
+        # A request within a transaction needs no sweep: the crash before EndTxn has the same
+        # effect.
         sweeps = aim.request == "EndTxn" or not aim.requests[0].transactional_id
         yield Mishap("telling", count, [aim.step("before", do=_CRASH)], sweeps=sweeps)
         if self.children.crashable > 1:
@@ -357,7 +375,7 @@ class _Application:
 
     def _failures_for_good(self, aim: Traffic) -> Iterator[Mishap]:
         count, fail = len(aim.requests), partial(aim.step, "fail", error=_FOR_GOOD)
-        # Only its next start shows whether a program has committed too much when it stopped.
+        # If the program stops at the error, only a restart shows whether it has committed too much.
         restarts = []
         if self.children.crashable and not self.fatal:
             restarts.append(step("allow_restarts", always=self.children.are_services or None))
@@ -394,7 +412,9 @@ class _Application:
         yield Mishap("telling", 1, [*pause, before(skip=2, do=_CRASH)])
 
     def _halfway(self, fetches: Traffic) -> range:
-        """Numbers of short fetches after which an instance has state to go stale, and input left.
+        """Return after how many short fetches to add a second instance.
+
+        By then, the first instance has built up state that can become stale, and input is left.
 
         Chance decides which of several instances loses a partition, so they get more rounds.
         """
@@ -450,7 +470,8 @@ class _Application:
                 between = step("restart", delay=round(gap * share, 2))
                 yield Mishap("telling", count - 1, [aim.step("after", do=between)], 0)
         if aim.requests[0].transactional_id:
-            # Unless it is carried out, some clients leave a gap in their sequence numbers.
+            # The write is carried out despite the error. Otherwise some clients leave a gap in
+            # their sequence numbers.
             yield Mishap("telling", count, [fail(error=_ABORTABLE, times=1, carried_out=True)])
         yield Mishap("slow", count, [before(do=step("crash_leader", topic, partition))], 0)
         yield Mishap(
@@ -461,7 +482,7 @@ class _Application:
         for crash in self._crashes_after_commits():
             refusal = fail(error="NotEnoughReplicas", end_after=_OUTAGE_SECONDS)
             yield Mishap("slow", 1, [refusal, before(do=crash)])
-        # An impatient program loses its last records, because it ends before they are sent.
+        # A program that exits without waiting for its last writes loses them in an outage.
         is_refused_as_long = self.children.are_services and any(self._crashes_after_commits())
         rank = self._unless_crashed("slow") if is_refused_as_long else "slow"
         yield Mishap(rank, count, [before(do=_OUTAGE)], count - 1)
@@ -494,7 +515,8 @@ class _Application:
                 "telling", count, [before(do=expel)], 0, sweeps=not self.children.crashable
             )
         if not in_transaction:
-            # After its last commit, a job's successor might wait for records without end.
+            # A job is not crashed after its last commit: once restarted, it might wait for ever for
+            # records.
             places = count if self.children.are_services else max(1, count - 1)
             after = [aim.step("after", do=_CRASH)]
             yield Mishap("telling", places, after, 0, sweeps=not self.sending("Produce"))
@@ -505,7 +527,9 @@ class _Application:
                 yield Mishap(
                     "telling", count, [fail(error="IllegalGeneration")]
                 )  # It has to abort.
-            elif self._is_classic(group):  # It counts, but the response is lost and a retry fails.
+            # The commit is stored but reported as failed, as if its response was lost and the retry
+            # failed.
+            elif self._is_classic(group):
                 yield Mishap(
                     "telling", count, [fail(error="RebalanceInProgress", carried_out=True)]
                 )

@@ -58,7 +58,8 @@ def _draws(mishaps: Sequence[Mishap], chance: Random) -> Iterator[list[Step]]:
         return [one for one in chain(*zip_longest(*queues)) if one]
 
     def once(mishap: Mishap) -> list[Step]:
-        # A test that reads as many records as it expects does not see the last one twice.
+        # The last place is avoided. A test stops reading once it has as many records as it expects,
+        # so it would not notice a duplicate of the last one.
         early = chance.randrange(max(1, mishap.places - 1))
         return mishap.at(early if mishap.best_place is None else mishap.best_place)
 

@@ -79,7 +79,11 @@ class Step:
 
     @property
     def least_skip(self) -> int:
-        """The first fetch with records is known too late to hold it or to fail it."""
+        """The smallest ``skip`` that is possible for this step.
+
+        A broker knows that a fetch has records only when it answers. So the first such fetch can be
+        neither held nor failed.
+        """
         return int(self.method in ("before", "fail") and self.option("from_records", False))
 
 

@@ -118,7 +118,7 @@ class Logs:
         self._colors = dict(zip(keys, cycle(KEY_COLORS)))
         longest = max([1, *(lane.end - lane.start for lane in lanes)])
         room = int((_LOG_WIDTH / longest - 3 * _GAP) / _LETTER_WIDTH)
-        # Keys are cut shorter if all records fit then.
+        # Keys get shorter labels if that lets all records of the longest lane fit.
         is_roomy = room >= (_SHORTEST_WIDE_KEY if any(map(is_wide, keys)) else _SHORTEST_KEY)
         self._labels = label_lines(keys, room if is_roomy else _USUAL_KEY)
         if _NO_KEY in keys:

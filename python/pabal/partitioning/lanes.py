@@ -1,4 +1,4 @@
-"""What a picture knows about one partition."""
+"""The data that a picture shows for one partition, which it draws as a lane."""
 
 from __future__ import annotations
 

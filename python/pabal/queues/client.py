@@ -107,7 +107,8 @@ class QueueClient:
         self._read_key = record_deserializer(key_deserializer, "key")
         self._read_value = record_deserializer(value_deserializer, "value")
         self.deserializes = key_deserializer is not None or value_deserializer is not None
-        # The core's limit is for a frozen interpreter. It leaves time to wait for a turn.
+        # Python enforces job_timeout. The core's limit is a backstop for a frozen interpreter, and
+        # is longer because a job may first have to wait for its turn.
         longest_hold = 2 * limit + (_LONGEST_OUTAGE if self.deserializes else 0)
         options = resolve("Queue", _NAMES, config)
         check_may_change(config, f"a queue, which joins group {self.group},")
@@ -206,7 +207,7 @@ class QueueClient:
         return jobs
 
     def prepare(self, job: Job, goes_on: Callable[[], bool]) -> bool:
-        """Begin a job's time and deserialize it, and return whether to work on it.
+        """Start a job's time limit, deserialize the job, and return whether to work on it.
 
         While the registry is down, it tries again until the queue stops or ``goes_on`` says so.
         """

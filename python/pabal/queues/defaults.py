@@ -18,7 +18,9 @@ from pabal.queues import dead_letters
 from pabal.queues.setting_names import COPIES, DEAD_LETTER_TOPIC, DEFAULTS, DELAY, START, is_pabals
 
 _GROWING = "exponential"  # From a second to a minute, unless the group has other limits.
-_NOTHING = "nothing"  # Unlike an empty list, it says that a queue has set the group up.
+# The listing without any default. Unlike an empty value, it shows that a queue has set the group
+# up.
+_NOTHING = "nothing"
 _NO_DELAY = "retries failed jobs at once, without a delay"
 _NO_LETTERS = "has no dead letters, so it drops the jobs that keep failing"
 

@@ -141,7 +141,8 @@ class Job(Connected):
         []
         """
         delay_ms = None if delay is None else delay_milliseconds(delay, "delay")
-        if delay_ms and self._receipt.was_abandoned is None:  # Brokers have both or neither.
+        # Only brokers that support delays report whether a job was abandoned.
+        if delay_ms and self._receipt.was_abandoned is None:
             raise UnsupportedVersionError(
                 "these brokers cannot delay one job: leave delay out, or use brokers of pabal"
             )

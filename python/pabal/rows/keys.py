@@ -1,7 +1,8 @@
 """Compares keys by their values.
 
-Each writer keeps its spelling, because the bytes of a key choose its partition: ``1`` or
-``{"id":1}``, ``{"id":1,"shop":"a"}`` or ``[1,"a"]``. `_core.key_value` spells equal keys alike.
+Writers spell the same key in different ways: ``1`` or ``{"id":1}``, ``{"id":1,"shop":"a"}`` or
+``[1,"a"]``. They cannot switch to one spelling, because the bytes of a key choose its partition. So
+readers normalize keys with `_core.key_value`, which gives equal keys equal bytes.
 """
 
 from __future__ import annotations
@@ -64,10 +65,12 @@ def is_key(wanted: Any, key: Any, layout: Layout) -> bool:
 
 
 class KeyValues:
-    """Spells the keys of one topic alike. A key without names or types has those of the others.
+    """Normalizes the keys of one topic, so that equal keys have equal bytes.
 
-    Equal bytes are always one key, as for compaction. So where writers disagree, a name or a type
-    does not count.
+    A key without field names or types, such as ``1``, takes them from the topic's other keys.
+
+    Keys with equal bytes are always the same key, as they are for compaction. So if writers
+    disagree about a name or a type, it is ignored.
 
     Examples
     --------
@@ -103,7 +106,7 @@ class KeyValues:
         return self._recipes[shape]
 
     def of(self, key: Any) -> bytes:
-        """Return what is equal for equal keys."""
+        """Return the normalized bytes of a key."""
         return _value_of(_fields(key, Layout())[1], self.recipe(key))
 
     def revise(self) -> bool:
@@ -154,7 +157,10 @@ def _kind_in(layout: Layout, name: str) -> str:
 
 
 def _meaning(layout: Layout, name: str, *values: object) -> str | None:
-    """A float is a number in JSON, so it shows nothing about the texts of other keys."""
+    """Return how to interpret a text in this field, if its type or a value shows that.
+
+    Floats are ignored: JSON writes them as numbers, so they say nothing about texts.
+    """
     shown = (type_of(value).kind for value in values if not isinstance(value, float))
     kinds = (_kind_in(layout, name), *shown)
     return next(filter(None, map(_MEANINGS.get, kinds)), None)
@@ -166,9 +172,9 @@ def _value_of(fields: list[Any], recipe: Recipe) -> bytes:
 
 
 def row_identity(key: bytes | None, value: bytes | None, headers: Headers) -> bytes | None:
-    """Return what is equal in all versions of a row; None if the row stands for itself.
+    """Return the bytes that all versions of a row share; None if no other record replaces it.
 
-    Raises a `ValueError` if the record does not tell.
+    Raises a `ValueError` if the record does not identify its row.
     """
     change = decode(key, value, headers, lazy_key=True)
     if change.layout.row_key is not None and change.row is None and not change.row_key:

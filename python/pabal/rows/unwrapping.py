@@ -1,7 +1,8 @@
 """Rewrites fetched records of Debezium and JsonConverter as change records, for ``unwrap=True``.
 
-`Unwrapper.message` defines the result, by the decoder of programs and sinks. The core has a
-shortcut for usual records, and follows a plan that this module makes for each schema.
+`Unwrapper.message` defines the result, with the same decoder that stream programs and sinks use.
+The core has a faster path for common records. It follows a plan that this module makes for each
+schema, and leaves all other records to `Unwrapper.message`.
 """
 
 from __future__ import annotations
@@ -57,9 +58,10 @@ class _Plan(NamedTuple):
 class Unwrapper:
     """Unwraps the records of one reader. Those without an envelope or a mark stay as they are.
 
-    ``refuse`` is called for each malformed record, which is then left out. Without it, such
-    records stay too, and ``note`` gets the errors of JSON. Unless it ``is_requested`` by the user,
-    keys stay, and so do the records of other producers that only look like changes.
+    ``refuse`` is called for each malformed record, which is then left out. Without ``refuse``, such
+    records stay unchanged, and ``note`` gets the errors of those that are JSON. ``is_requested``
+    says that the user has passed ``unwrap=True``. Otherwise keys stay unchanged, and so do records
+    of other producers that only look like changes.
     """
 
     def __init__(
@@ -172,7 +174,8 @@ class _Planner:
         except self._ignored as error:
             self._failure_count += 1
             if isinstance(error, RegistryUnavailableError) and not self._is_requested:
-                self._failure_count = _MOST_FAILURES  # Each further id would wait as long.
+                # Stop asking the registry: the look-up of each further id would time out too.
+                self._failure_count = _MOST_FAILURES
                 log_once(f"latest=True may keep rows that Debezium has deleted: {error}")
             return _Plan(_Action.KEEP)
         except _MALFORMED:
@@ -182,7 +185,8 @@ class _Planner:
         value = record.value or b""
         if self._is_requested or _is_certain(record, document := from_json(value)):
             return _plan_for({}, "value", record.headers)
-        # A value that happens to be like a mark says nothing about the next record.
+        # The plan applies to all later records with these headers. If this value contains the text
+        # of a mark only by chance, the next may be a real change, so Python has to look at each.
         is_chance = (b"__de" in value or b"[95," in value) and not _looks_like_change(document)
         return _Plan(_Action.DECLINE if is_chance else _Action.KEEP)
 

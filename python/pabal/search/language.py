@@ -135,14 +135,14 @@ def as_filter(typed: str) -> str:
 
 
 def _text_hint(words: str) -> str:
-    """For someone who expects a search for words, which would be read as the names of fields."""
+    """Return the hint for plain words, which a filter would read as the names of fields."""
     text = json.dumps(words.strip(_QUOTES), ensure_ascii=False)
     field = f"; to test a field, {words} == true" if words.replace(".", "").isidentifier() else ""
     return f"to find a text, write {text} in value{field}"
 
 
 def _or_else(term: Term, truth: bool) -> Term:
-    """A missing field is None: it is unequal to all values, and neither more nor less."""
+    """Return a condition that is ``truth`` where ``term`` is null, as for a missing field."""
     return call("fill_null", term, constant(truth))
 
 
@@ -285,7 +285,10 @@ class _Parser:
         return _or_else(compared, function == "not_equal")
 
     def _log_if_constant(self, *operands: tuple[ast.expr, Term]) -> None:
-        """In SQL, double quotes name a column. Here they make a text, which no record changes."""
+        """Warn if a text is compared with another constant.
+
+        The user probably meant a field: double quotes name a column in SQL, but make a text here.
+        """
         texts = [self._text(node) for node, term in operands if term._function == "text"]
         if texts and all(term._function in (*_CONSTANTS, "null") for _, term in operands):
             name = printable(min(texts, key=lambda text: not text.startswith('"')))
@@ -314,7 +317,7 @@ class _Parser:
             raise self._error(left, "expected a text before in")
         elif whole is VALUE and isinstance(left, ast.Name) and part._function == "member":
             raise self._error(left, f'to find a text, write "{self._text(left)}" in value')
-        elif whole._function in ("text", "number"):  # Python would look for a part of it.
+        elif whole._function in ("text", "number"):  # Python would search for a substring of it.
             raise self._error(right, f"write a list as [{self._text(right)}]")
         else:
             found = _or_else(terms.compare("contains", whole, part), False)

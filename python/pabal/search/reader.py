@@ -1,4 +1,4 @@
-"""Finds and sifts the offsets of one topic, for searches and tables alike.
+"""Looks up the offsets of one topic and reads its filtered records, for searches and tables.
 
 It joins no group, commits nothing and creates no topic.
 """
@@ -113,7 +113,7 @@ class Reader(ExitStack):
         return sorted(self._leaders)
 
     def partitions_if_known(self) -> list[int]:
-        """Return the same, or those of the last call while no broker answers."""
+        """Return the topic's partitions, or those of the last call while no broker answers."""
         try:
             self.partitions()
             self._outage = ""
@@ -160,7 +160,9 @@ class Reader(ExitStack):
             client = client_of(self._admin).within(self._timeout)
             marks = _requests.offsets.of_topic(client, self._topic, LOG_END, ends).items()
             self.high_watermarks = dict(marks)
-            stable = self.offsets(ends, LOG_END)  # Again, or new records would count as hidden.
+            # The last stable offsets are looked up again after the high watermarks. Otherwise
+            # records that were written in between would count as hidden by a transaction.
+            stable = self.offsets(ends, LOG_END)
             self._hidden_count = sum(max(0, mark - stable.get(one, mark)) for one, mark in marks)
         return ends
 

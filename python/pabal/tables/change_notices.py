@@ -1,4 +1,4 @@
-"""Says what a reader of change records cannot know, and which option shows more."""
+"""Logs when a result from change records may be incomplete, and which option corrects it."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def log_envelopes(topic: str, columns: Iterable[str]) -> None:
 
 
 def log_hidden_deletes(topic: str, fields: Container[str]) -> None:
-    """For ``latest`` without the option ``unwrap``, whose filter may look for deletes."""
+    """Say that ``latest`` without ``unwrap`` drops deletes, if the filter looks for them."""
     if "op" in fields or DELETED in fields:
         log_once(
             f"latest=True leaves out the deleted keys of {topic}: unwrap=False keeps those whose "

@@ -1,7 +1,7 @@
 """Finds the offsets for ``latest=True``.
 
-The core compares the values of keys. It reads them once more if a late record changes what earlier
-keys mean, for example by declaring their type.
+The core compares keys by their values. The topic is read again if a late record changes what
+earlier keys mean, for example by declaring their type.
 """
 
 from __future__ import annotations

@@ -1,4 +1,12 @@
-"""One read of a topic: the offsets that its options choose, and the records at these offsets."""
+"""One read of a topic, shared by rows, frames and SQL.
+
+A scan turns the user's options into a range of offsets for each partition, and fetches the records
+in these ranges. It may read them several times. Each such *pass* sees the same ranges, so records
+that arrive meanwhile do not change the result. For example, ``latest=True`` takes one pass to find
+the newest offset of each key, and another one to return the records at these offsets.
+
+Filters run in the core, in a `Sieve`, so that dropped records never become Python objects.
+"""
 
 from __future__ import annotations
 
@@ -36,11 +44,11 @@ from pabal.tables.unchanged_values import History, UnchangedValues
 
 _BATCH_RECORDS = 16_384
 _BATCH_BYTES = 16 << 20
-_LIKE_A_TIME = 10**9  # Seconds since 1970 are larger.
+_LIKE_A_TIME = 10**9  # An offset above this is probably a Unix time that was passed by mistake.
 
 
 class Scan:
-    """The chosen records. Their offsets are fixed by the first pass, so that others can follow.
+    """The records that a read's options select. The first pass fixes their offsets.
 
     Unlike a search, it raises an error if a partition cannot be read.
 
@@ -53,13 +61,14 @@ class Scan:
     ranges : dict of int to range
         The offsets in each partition.
     offsets : OffsetSet or None
-        Those of them that an earlier pass has left over, if any.
+        The offsets within `ranges` that an earlier pass has selected, such as the newest of each
+        key. None means all of them.
     limit : int or None
-        The most rows. Skipped records do not count.
+        The maximum number of rows. Records that are filtered out or skipped do not count.
     rest : dict of int to int
-        The offsets at which the last pass has ended.
+        For each partition, the offset at which a later read continues. `commit` stores these.
     is_sequential : bool
-        Whether a pass ends each partition before it begins the next, whatever the limit is.
+        Whether a pass reads one partition after the other, even if there is a limit.
     """
 
     def __init__(
@@ -89,7 +98,7 @@ class Scan:
         self._partitions = _partitions(options)
         self._is_latest = flag(options.get("latest", False), "latest")
         self._unchanged: UnchangedValues | None = None
-        self._lacks_deletes = False  # Known only with ``latest``.
+        self._lacks_deletes = False  # True if the pass for ``latest`` has found no delete.
         self._timeout = seconds(options.get("timeout", 30.0), "timeout")
         limit, since, until = options.get("limit"), options.get("since"), options.get("until")
         self.limit = None if limit is None else whole(limit, "limit")
@@ -118,7 +127,7 @@ class Scan:
         decoder.misfits.report()
 
     def records(self, *, backwards: bool = False) -> Generator[Record, None, None]:
-        """Yield the records undecoded, so neither `limit` nor a function of rows applies."""
+        """Yield the undecoded records. The caller applies `limit` and a callable filter."""
         with closing(self._chosen(is_merged=True, backwards=backwards)) as lists:
             for record in chain.from_iterable(lists):
                 self.rest[record.partition] = record.offset + 1
@@ -126,15 +135,16 @@ class Scan:
         self.rest = {partition: span.stop for partition, span in self.ranges.items()}
 
     def lists(self) -> Generator[RecordList, None, None]:
-        """Yield the same records as they are fetched, those of each partition in order."""
+        """Yield undecoded records in lists, as they arrive. Only each partition is in order."""
         return self._chosen()
 
     def batches(
         self, decoder: RowDecoder, kept: Callable[[], int]
     ) -> Generator[ArrowBatch, None, None]:
-        """Yield the records of `rows`, those of each partition in order.
+        """Yield the records as Arrow batches. Those of each partition are in order.
 
-        ``kept`` tells how many of them have become rows: only these count towards the limit.
+        The caller may still drop records that it cannot convert. ``kept`` returns how many rows it
+        has so far, and only these count towards the limit.
         """
 
         def room() -> int:
@@ -142,6 +152,8 @@ class Scan:
             return min(_BATCH_RECORDS, left)
 
         pending, self.rest = RecordList(), {}
+        # With a limit, the partitions are merged by timestamp, so that a frame has the same records
+        # as `rows`. Without one, all records are read anyway, and the merge is skipped.
         is_merged = self.limit is not None and not self.is_sequential
         with closing(self._chosen(is_merged=is_merged)) as lists:
             while room():
@@ -161,7 +173,10 @@ class Scan:
                     yield batch.to_arrow()
 
     def count(self) -> int:
-        """Return the number of records. Offsets cannot tell it, since some have no record."""
+        """Return the number of selected records.
+
+        They have to be read, because compaction and transactions leave offsets without a record.
+        """
         may_skip = self.options.get("on_error", "raise") != "raise"
         if callable(self.where) or may_skip:
             return sum(1 for _ in self.rows())
@@ -175,11 +190,14 @@ class Scan:
         return count
 
     def commit(self) -> None:
-        """Move the bookmark behind the last pass, once the caller has its result."""
+        """Store where the last pass has ended, for the options ``group`` and ``positions``.
+
+        Call this only once the result is complete, so that a failed read is repeated.
+        """
         self._bookmark.store(self.rest)
 
     def locate(self) -> None:
-        """Fix `ranges` without reading."""
+        """Look up `ranges` without reading any record."""
         with self._reading(Sieve()):
             pass
 
@@ -191,7 +209,7 @@ class Scan:
         return scan
 
     def newest(self, count: int) -> list[Record]:
-        """Return the last records of the whole topic, whatever the options choose."""
+        """Return the newest records of the whole topic, ignoring the bounds and the filter."""
         options = ReadOptions(timeout=self._timeout)
         if self.options.get("unwrap"):
             registry = self.options.get("registry")
@@ -256,7 +274,7 @@ class Scan:
         self._warn(*self._unchanged.notes(self._used_columns()))
 
     def _used_columns(self) -> set[str] | None:
-        """Return the columns of a table that the result or the filter has; None for all."""
+        """Return the columns that the result or the filter uses; None for all."""
         if self.columns is None or callable(self.where):
             return None
         used = self.columns | self.fields
@@ -294,7 +312,11 @@ class Scan:
 
     @contextmanager
     def _reading(self, sieve: Sieve) -> Iterator[tuple[Reader, Callable[[float], None]]]:
-        """Yield a reader, and a function to call with the share that is read after each poll."""
+        """Yield a connected reader, and a function to call after each poll.
+
+        The function takes the fraction that has been read. It shows the progress, and raises an
+        error if a partition cannot be read.
+        """
         level = self.options.get("isolation_level", "read_committed")
         settings = dict(self._login)
         servers = settings.pop("bootstrap_servers")

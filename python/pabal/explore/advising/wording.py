@@ -1,4 +1,4 @@
-"""An inquiry in words: the recommendation, the comparison of keys, and the assumptions."""
+"""Words an `Advice`: the recommendation, the comparison of keys, and the assumptions."""
 
 from __future__ import annotations
 
@@ -116,7 +116,7 @@ def _outcome(goal: Goal, best: Candidate) -> str:
 
 
 def _cure(best: Candidate) -> str:
-    """Return what helps more than partitions do."""
+    """Return a remedy other than more partitions, such as concurrency, if there is one."""
     future, pick = best.forecast.future, best.pick
     if not best.is_attainable:
         return (
