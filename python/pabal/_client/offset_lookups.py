@@ -31,7 +31,7 @@ def list_offsets(
     queries = [(*partition, what) for partition in partitions]
     try:
         offsets = yield from answer(core.list_offsets(queries, limit, includes_open))
-    except (errors.KafkaError, TimeoutError) as error:
+    except errors.OffsetNotAvailableError as error:
         raise with_cause(error) from None
     return dict(zip(partitions, offsets, strict=True))
 
