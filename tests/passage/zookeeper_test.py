@@ -73,7 +73,6 @@ class ZooKeeperCluster(MixedCluster):
 
     def finish_migration(self):
         self._restart_brokers(self._properties)
-        self.admin = self.enter_context(self.admin_as("admin"))  # The brokers serve other APIs now.
         self.await_in_sync()
         self._controller.stop()
         self._run(self._controller, self._properties(self._controller))
