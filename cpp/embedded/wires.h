@@ -70,6 +70,9 @@ public:
     IoResult<std::unique_ptr<io::Listener>> listen(io::Address address) override;
     io::Task<IoResult<std::unique_ptr<io::Stream>>> connect(io::Address address,
                                                             Instant deadline) override;
+    io::Task<IoStatus> call_library(std::function<void()> call, Instant deadline) override {
+        return below_.call_library(std::move(call), deadline);
+    }
 
     // Ends all waits, because the broker was killed.
     void die();

@@ -27,4 +27,8 @@ Task<IoResult<TlsPeer>> Stream::start_tls(TlsOptions, Instant) {
     co_return IoError{EPROTO, "this network has no TLS"};
 }
 
+Task<IoStatus> Network::call_library(std::function<void()>, Instant) {
+    co_return IoError{ENOTSUP, "this network cannot be used by libraries"};
+}
+
 }  // namespace pabal::io

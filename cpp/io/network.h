@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -95,6 +96,10 @@ public:
     virtual ~Network() = default;
     virtual IoResult<std::unique_ptr<Listener>> listen(Address address) = 0;
     virtual Task<IoResult<std::unique_ptr<Stream>>> connect(Address address, Instant deadline) = 0;
+    // Calls a library that opens connections of its own and cannot be cancelled, as Kerberos does.
+    // After the deadline, the result is ETIMEDOUT and the call goes on, so it must own all that it
+    // uses. The simulator has no such libraries.
+    virtual Task<IoStatus> call_library(std::function<void()> call, Instant deadline);
 };
 
 }  // namespace pabal::io

@@ -16,6 +16,7 @@
 #include "io/condition.h"
 #include "io/gate.h"
 #include "os/descriptor_limit.h"
+#include "os/library_call.h"
 #include "os/machine.h"
 #include "os/power.h"
 #include "os/private_descriptors.h"
@@ -617,6 +618,10 @@ Task<IoResult<std::unique_ptr<io::Stream>>> Network::connect(Address address, In
     return connect_to(registry_, power_, machine_, shard_, std::move(address), deadline);
 }
 
+Task<IoStatus> Network::call_library(std::function<void()> call, Instant deadline) {
+    return call_on_own_thread(shard_, &library_calls_, power_.get(), std::move(call), deadline);
+}
+
 std::shared_ptr<Socket> Network::adopt(int descriptor) {
     auto socket = std::make_shared<Socket>(*shard_, power_, descriptor);
     if (power_->is_off()) socket->reset();
@@ -628,6 +633,7 @@ void Network::reset_all() {
     for (const auto& [key, weak] : registry_->sockets) {
         if (const auto socket = weak.lock()) socket->reset();
     }
+    library_calls_.notify_all();
 }
 
 void shut_down_connections(const std::vector<Address>& listeners) {

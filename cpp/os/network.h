@@ -8,6 +8,7 @@
 #include <unordered_set>
 #include <vector>
 
+#include "io/condition.h"
 #include "io/network.h"
 
 namespace pabal::os {
@@ -28,6 +29,7 @@ public:
     // While they are silent, the name is looked up again. While DNS is, its last answer is used.
     io::Task<IoResult<std::unique_ptr<io::Stream>>> connect(io::Address address,
                                                             Instant deadline) override;
+    io::Task<IoStatus> call_library(std::function<void()> call, Instant deadline) override;
 
     // Resets all connections and closes all listeners.
     void reset_all();
@@ -47,6 +49,7 @@ private:
     std::shared_ptr<const Power> power_;
     Shard* shard_;
     std::shared_ptr<Registry> registry_;
+    io::Condition library_calls_;  // Notified when one returns, and by `reset_all`.
 };
 
 // Ends the connections to these listeners of the process, also those that wait to be accepted. It
