@@ -6,9 +6,10 @@
 ARG BASE=docker.io/library/debian:12-slim
 
 FROM $BASE AS system
-# Health checks use curl and nc.
+# Health checks use curl and nc. pabal loads the library of Kerberos if a login needs it.
 RUN apt-get update \
-    && apt-get install -y --no-install-recommends ca-certificates curl netcat-openbsd python3 \
+    && apt-get install -y --no-install-recommends ca-certificates curl libgssapi-krb5-2 \
+        netcat-openbsd python3 \
     && rm -rf /var/lib/apt/lists/*
 
 FROM system AS package

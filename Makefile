@@ -19,6 +19,7 @@ BIN := $(VENV)/bin
 BUILD := build/release
 JOBS ?= $(shell nproc 2>/dev/null || echo 2)
 DATABASES = postgresql mariadb-server-core mariadb-client-core
+KERBEROS = krb5-kdc krb5-admin-server krb5-user
 SOURCES = $(shell find cpp cmake python -type f -not -name '*.pyc') CMakeLists.txt pyproject.toml \
     $(wildcard notebooks/*.ipynb tests/sim/*.toml)
 TESTS = $(shell find tests benchmarks -name '*.cc' -o -name '*.h' -o -name CMakeLists.txt)
@@ -58,7 +59,7 @@ SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
     check-faults check-exhaustive check-macos check-shop check-reports check-bare bench bench-short \
     bench-summary check-buckets lab sdist dist image check-image micromamba clean test-released \
     image-libraries check-engines check-passage check-kubernetes check-newest promtool \
-    check-oldest check-pytest check-races check-threads
+    check-oldest check-pytest check-races check-threads kerberos check-kerberos
 
 demo: $(VENV)/.demo $(PRODUCT)
 	$(BIN)/pabal demo
@@ -75,7 +76,7 @@ test: $(VENV)/.test-short $(PRODUCT)
 # SUITE=long leaves out the tests of `make test`.
 test-all: SUITE = all
 test-all: export PATH := $(PATH):$(CURDIR)/build/promtool/usr/bin
-test-all: databases browser promtool $(VENV)/.test build/.tests
+test-all: databases browser kerberos promtool $(VENV)/.test build/.tests
 	$(CTEST) build/release -LE exhaustive
 	$(PYTEST) --suite=$(SUITE) $(PYTEST_FLAGS)
 
@@ -134,7 +135,7 @@ sanitize-build: build/.system-clang
 check-all: demo lint wheel test-all sanitize check-seeds check-wheels check-databases check-aarch64 \
     check-exhaustive check-macos check-compilers check-faults check-shop check-reports check-bare \
     check-buckets check-image check-engines check-passage check-kubernetes check-newest test-released \
-    check-oldest check-pytest check-races check-threads
+    check-oldest check-pytest check-races check-threads check-kerberos
 
 check-exhaustive: databases $(VENV)/.test build/.tests
 	$(CTEST) build/release -L exhaustive
@@ -239,9 +240,14 @@ check-engines: $(SPARK) $(VENV)/.test-short $(PRODUCT)
 
 # Clusters of each release of Kafka that pabal replaces, one node at a time and back. Then the
 # tests that start servers, with a dry run before each start that must predict its outcome.
-check-passage: $(VENV)/.test $(VENV)/.installed
+check-passage: kerberos $(VENV)/.test $(VENV)/.installed
 	PABAL_PASSAGE=1 $(PYTEST_WITH_EXHAUSTIVE) -n 0 tests/passage
 	$(PYTEST) -p support.dry_run tests/broker tests/security tests/upgrade tests/command
+
+# Logins with a real KDC, between pabal, Kafka, its Java client and librdkafka.
+check-kerberos: $(VENV)/.test $(VENV)/.installed
+	sh cmake/system_packages.sh --packages $(KERBEROS) faketime kcat libsasl2-modules-gssapi-mit
+	$(PYTEST_WITH_EXHAUSTIVE) tests/security/kerberos
 
 # The manifest, on the control planes of the oldest and the newest version that it names.
 KUBERNETES_VERSIONS = 1.29 1.34
@@ -328,6 +334,10 @@ databases: build/.system
 browser: build/.system
 	@sh cmake/system_packages.sh --packages chromium || \
 	    echo "pabal: going on; the tests of the console that need Chromium will be SKIPPED" >&2
+
+kerberos: build/.system
+	@sh cmake/system_packages.sh --packages $(KERBEROS) || \
+	    echo "pabal: going on; the tests that need a KDC will be SKIPPED" >&2
 
 # Debian 12 has it in a package that would start a server, so the package is only unpacked.
 promtool: build/.system

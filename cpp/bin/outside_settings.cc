@@ -90,9 +90,12 @@ Result<ReadProvided> resolve_providers(std::map<std::string, std::string>* prope
     });
 }
 
-void find_jaas_file(std::map<std::string, std::string>* properties) {
-    const char* options = std::getenv("KAFKA_OPTS");
-    for (std::string_view each : security::split(options ? options : "", ' ')) {
+void apply_java_options(std::map<std::string, std::string>* properties) {
+    const char* variable = std::getenv("KAFKA_OPTS");
+    const std::string options = variable ? variable : "";
+    for (std::string_view each : security::split(options, ' ')) {
+        if (security::skip(&each, "-Djava.security.krb5.conf="))
+            setenv("KRB5_CONFIG", std::string(security::trim(each)).c_str(), 1);
         if (!security::skip(&each, "-Djava.security.auth.login.config=")) continue;
         security::skip(&each, "file:");
         properties->emplace("pabal.jaas.file", each);

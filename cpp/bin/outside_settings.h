@@ -17,7 +17,8 @@ using ReadProvided = std::function<Result<security::Texts>()>;
 // provider.
 Result<ReadProvided> resolve_providers(std::map<std::string, std::string>* properties);
 
-// Sets pabal.jaas.file from -Djava.security.auth.login.config in KAFKA_OPTS.
-void find_jaas_file(std::map<std::string, std::string>* properties);
+// Reads two options in KAFKA_OPTS: -Djava.security.auth.login.config sets pabal.jaas.file, and
+// -Djava.security.krb5.conf sets the variable KRB5_CONFIG. Call it before any thread starts.
+void apply_java_options(std::map<std::string, std::string>* properties);
 
 }  // namespace pabal::bin

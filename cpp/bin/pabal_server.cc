@@ -64,7 +64,7 @@ pabal::Result<Properties> gather(const std::string& config_path,
         properties[each.substr(0, equals)] = each.substr(equals + 1);
     }
     PABAL_TRY_ASSIGN(*read_provided, pabal::bin::resolve_providers(&properties));
-    pabal::bin::find_jaas_file(&properties);
+    pabal::bin::apply_java_options(&properties);
     // As in Kafka, blanks around a value do not count.
     for (auto& [name, value] : properties) value = std::string(pabal::security::trim(value));
     return properties;

@@ -1,5 +1,6 @@
 pabal_folder(broker NO_EXCEPTIONS
-    LINKS runtime rpc log io metadata controller group share replication record wire security base
+    LINKS runtime rpc kerberos log io metadata controller group share replication record wire
+        security base
     COLD
         internal_replicas.cc listener_security.cc metrics_endpoint.cc refusals.cc security.cc
         telemetry/client_telemetry.cc telemetry/client_values.cc telemetry/otlp.cc

@@ -1,7 +1,9 @@
 #include "broker/listener_security.h"
 
+#include "kerberos/mechanism.h"
 #include "security/renewal.h"
 #include "security/text.h"
+#include "wire/config_table.h"
 
 namespace pabal::broker {
 namespace {
@@ -21,8 +23,10 @@ Status make_server(ListenerSecurity* made, const Settings& server) {
                                                     server.text("ssl.principal.mapping.rules")));
     }
     for (const Settings& each : made->settings.mechanisms) {
-        auto& mechanism = made->mechanisms[each.text("sasl.mechanism")];
-        PABAL_TRY_ASSIGN(mechanism.server, security::sasl_server(each));
+        const std::string name = each.text("sasl.mechanism");
+        auto& mechanism = made->mechanisms[name];
+        PABAL_TRY_ASSIGN(mechanism.server, name == "GSSAPI" ? kerberos::gssapi_server(each)
+                                                            : security::sasl_server(each));
         mechanism.max_session_ms = each.integer("connections.max.reauth.ms");
     }
     if (server.uses_sasl() && made->mechanisms.empty())
@@ -43,6 +47,8 @@ Status make_own_login(ListenerSecurity* made, const Settings& client) {
         return security::invalid_setting(mechanism + " is not in sasl.enabled.mechanisms");
     if (mechanism == "OAUTHBEARER" && !made->own_login->has_token_source())
         return security::invalid_setting("OAUTHBEARER needs sasl.oauthbearer.token.endpoint.url");
+    if (mechanism == "GSSAPI" && made->own_login->jaas.values.empty())
+        return security::invalid_setting("GSSAPI (Kerberos), Kafka's default, needs a JAAS entry");
     return {};
 }
 
@@ -96,6 +102,11 @@ Result<ListenerSettings> ListenerSettings::read(const metadata::BrokerConfig& co
     if (general.has("pabal.jaas.file")) general.values.erase("sasl.jaas.config");  // As in Kafka.
     const std::string prefix = metadata::listener_prefix(name);
     prefer(&general, node, prefix);
+    // A ticket from Active Directory lists the user's groups, and can exceed pabal's lower default.
+    const std::string limit = "sasl.server.max.receive.size";
+    if (security::contains(general.list("sasl.enabled.mechanisms"), "GSSAPI") &&
+        !config.properties().contains(limit) && !node.contains(prefix + limit))
+        general.values[limit] = *wire::find_config(wire::ConfigScope::broker, limit)->kafka_default;
     const auto of_mechanism = [&](const std::string& mechanism) -> Result<Settings> {
         Settings own = general;
         own.values["sasl.mechanism"] = mechanism;

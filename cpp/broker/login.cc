@@ -162,7 +162,8 @@ io::Task<wire::SaslAuthenticateResponse> Login::step(Context* context, Bytes mes
 io::Task<Rope> Login::bare_step(Context* context, Bytes message) {
     const auto on_first = std::bind_front(&Login::step, this);
     auto response = co_await context->siblings.call(io::first_shard, on_first, message);
-    if (has_failed()) co_return Rope();
+    // As in Kafka, the last message of GSSAPI gets no answer, not even an empty one.
+    if (has_failed() || (is_complete() && mechanism_name_ == "GSSAPI")) co_return Rope();
     Buffer length(4);
     store_big_endian(length.data(), static_cast<std::int32_t>(response.auth_bytes.size()));
     Rope frame{Bytes(std::move(length))};

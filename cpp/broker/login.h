@@ -32,7 +32,7 @@ public:
     std::string objection(const Context& context, const RequestContext& request) const;
     wire::SaslHandshakeResponse choose(Context* context, const std::string& mechanism, int version);
     io::Task<wire::SaslAuthenticateResponse> step(Context* context, Bytes message);
-    // Returns the frame that answers a bare message; an empty rope if the login fails.
+    // Returns the frame that answers a bare message; an empty rope if there is none to send.
     io::Task<Rope> bare_step(Context* context, Bytes message);
 
 private:

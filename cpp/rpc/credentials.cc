@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/base64.h"
+#include "kerberos/client.h"
 #include "rpc/http.h"
 #include "rpc/session.h"
 #include "security/jaas.h"
@@ -68,7 +69,10 @@ Result<std::shared_ptr<const Credentials::Profile>> Credentials::Profile::make(
             const auto found = settings.values.find(setting);
             return found != settings.values.end() ? found->second : made.jaas.values[option];
         };
-        if (made.mechanism == "OAUTHBEARER") {
+        if (made.mechanism == "GSSAPI") {
+            PABAL_TRY_ASSIGN(made.kerberos, kerberos::Client::make(settings, made.jaas));
+            made.user = made.kerberos->principal();
+        } else if (made.mechanism == "OAUTHBEARER") {
             made.user = either("sasl.oauthbearer.client.credentials.client.id", "clientId");
             made.password =
                 either("sasl.oauthbearer.client.credentials.client.secret", "clientSecret");

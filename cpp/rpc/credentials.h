@@ -9,6 +9,9 @@
 #include "io/ports.h"
 #include "security/sasl.h"
 
+namespace pabal::kerberos {
+class Client;
+}
 namespace pabal::security {
 class ClientRenewal;
 }
@@ -37,6 +40,7 @@ public:
         std::string token_url;
         std::string scope;
         security::Settings jaas;
+        std::shared_ptr<kerberos::Client> kerberos;  // Null unless the mechanism is GSSAPI.
     };
 
     Credentials() = default;
@@ -61,7 +65,8 @@ public:
     // Secures a new connection to `host`, if the profile has TLS.
     io::Task<Status> start_tls(const io::Ports* ports, io::Stream* stream, std::string host,
                                Instant deadline);
-    // Returns the client's side of a new exchange, which must not outlive this object.
+    // Returns the client's side of a new exchange, which must not outlive this object. For GSSAPI,
+    // the profile's Kerberos client does that instead.
     io::Task<Result<security::SaslClient>> sasl_client(const io::Ports* ports, Instant deadline);
 
 private:

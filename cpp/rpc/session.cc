@@ -2,6 +2,7 @@
 
 #include <fmt/ranges.h>
 
+#include "kerberos/client.h"
 #include "rpc/connection.h"
 #include "rpc/read_only.h"
 
@@ -23,14 +24,30 @@ io::Task<Status> Session::log_in(Calls calls, Instant deadline) {
     const auto profile = credentials_->profile();
     const std::string failed = "cannot log in to " + io::text(address_) +
                                (profile->user.empty() ? "" : " as " + profile->user) + ": ";
-    auto client = co_await credentials_->sasl_client(ports_, deadline);
-    if (!client.ok()) co_return client.error();
+    const Attempt attempt{profile->mechanism, is_repeated, failed};
+    if (!profile->kerberos) {
+        auto client = co_await credentials_->sasl_client(ports_, deadline);
+        if (!client.ok()) co_return client.error();
+        co_return co_await exchange(std::move(calls), std::move(*client), attempt);
+    }
+    auto begun = co_await profile->kerberos->begin(ports_, address_.host, deadline);
+    if (!begun.ok()) co_return Error{begun.error().code, failed + begun.error().message};
+    Status done = co_await exchange(std::move(calls), std::move(begun->sasl), attempt);
+    if (done.ok() || !begun->has_kept_tickets || !is_login_failure(done.error().code))
+        co_return done;
+    // The broker's key may have changed. Only a refusal of new tickets is final.
+    profile->kerberos->renew_next_time();
+    co_return Error{ErrorCode::network_exception, done.error().message};
+}
+
+io::Task<Status> Session::exchange(Calls calls, security::SaslClient client, Attempt attempt) {
+    const std::string& failed = attempt.failed;
     wire::SaslHandshakeRequest choice;
-    choice.mechanism = profile->mechanism;
+    choice.mechanism = attempt.mechanism;
     auto offer = co_await calls.handshake(choice);
     if (!offer.ok()) co_return offer.error();
     // Kafka refuses two repetitions within a second, but accepts a new connection.
-    if (is_repeated && offer->error_code != ErrorCode::none)
+    if (attempt.is_repeated && offer->error_code != ErrorCode::none)
         co_return Error{ErrorCode::network_exception, failed + "the login cannot be repeated"};
     if (offer->error_code == ErrorCode::unsupported_sasl_mechanism)
         co_return Error{offer->error_code,
@@ -42,7 +59,7 @@ io::Task<Status> Session::log_in(Calls calls, Instant deadline) {
 
     wire::SaslAuthenticateResponse last;
     Result<std::optional<std::string>> next = Error();
-    std::function<void()> step = [&] { next = (*client)(last.auth_bytes.text()); };
+    std::function<void()> step = [&] { next = client(last.auth_bytes.text()); };
     for (;;) {
         co_await ports_->compute(step);
         if (!next.ok()) co_return security::login_failure(failed + next.error().message);

@@ -74,6 +74,15 @@ public:
     bool may_be_misdirected() const { return denials_ && denials_->are_too_many(); }
 
 private:
+    struct Attempt {
+        std::string mechanism;
+        bool is_repeated = false;
+        std::string failed;  // The start of each error message.
+    };
+
+    // Sends the requests of a login.
+    io::Task<Status> exchange(Calls calls, security::SaslClient client, Attempt attempt);
+
     const io::Ports* ports_;
     io::Address address_;
     std::shared_ptr<Credentials> credentials_;

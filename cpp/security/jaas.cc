@@ -103,9 +103,11 @@ Result<Settings> jaas_options(const Settings& settings) {
     PABAL_TRY_ASSIGN(auto sections,
                      JaasParser(settings.text(file->first), file->second).sections());
     const std::string own = to_lower(settings.text("listener.name")) + ".KafkaServer";
+    const std::string general = settings.has("listener.name") ? "KafkaServer" : "KafkaClient";
     const std::string mechanism = to_lower(settings.text("sasl.mechanism"));
-    const std::string wanted = mechanism.substr(0, mechanism.find('-')) + "loginmodule";
-    for (const LoginModule& each : sections[sections.contains(own) ? own : "KafkaServer"])
+    const std::string wanted =
+        (mechanism == "gssapi" ? "krb5" : mechanism.substr(0, mechanism.find('-'))) + "loginmodule";
+    for (const LoginModule& each : sections[sections.contains(own) ? own : general])
         if (to_lower(each.name).ends_with(wanted)) return each.options;
     return Settings();
 }

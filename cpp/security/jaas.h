@@ -10,7 +10,8 @@
 namespace pabal::security {
 
 // Returns the options in sasl.jaas.config. Without that setting, returns those of the module for
-// sasl.mechanism in pabal.jaas.file, from its section LISTENER.KafkaServer or KafkaServer.
+// sasl.mechanism in pabal.jaas.file, from its section LISTENER.KafkaServer or KafkaServer, or
+// for a client from KafkaClient.
 Result<Settings> jaas_options(const Settings& settings);
 
 }  // namespace pabal::security

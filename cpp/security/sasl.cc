@@ -10,9 +10,8 @@ namespace pabal::security {
 Status check_mechanism(const Settings& settings) {
     const std::string name = settings.text("sasl.mechanism", "GSSAPI");
     if (std::ranges::count(sasl_mechanisms, name) > 0) return {};
-    return invalid_setting(
-        "the SASL mechanism " + name + (name == "GSSAPI" ? " (Kerberos), Kafka's default," : "") +
-        " is not supported; use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER");
+    return invalid_setting("the SASL mechanism " + name + " is not supported; use " +
+                           "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI");
 }
 
 Result<SaslServer> sasl_server(const Settings& settings) {

@@ -48,7 +48,7 @@ using SaslClient = std::function<Result<std::optional<std::string>>(std::string_
 
 // Checks that sasl.mechanism is supported.
 Status check_mechanism(const Settings& settings);
-// Returns the server of sasl.mechanism.
+// Returns the server of sasl.mechanism. That of GSSAPI is in kerberos/, because it is not pure.
 Result<SaslServer> sasl_server(const Settings& settings);
 
 Result<SaslServer> plain_server(const Settings& settings, const Settings& jaas);

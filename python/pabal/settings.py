@@ -48,7 +48,18 @@ class Setting(NamedTuple):
     """What a client accepts for a setting; it stands beside the type that editors show."""
 
     kind: Literal[
-        "int", "ms", "str", "secret", "path", "bool", "choice", "names", "reset", "call", "provider"
+        "int",
+        "ms",
+        "str",
+        "secret",
+        "path",
+        "bool",
+        "choice",
+        "names",
+        "reset",
+        "call",
+        "provider",
+        "unused",
     ]
     default: object
     least: float = 0
@@ -109,6 +120,7 @@ _LONG = 2**63 - 1  # The limit of settings that Kafka declares as long.
 _Text = Annotated[str | None, Setting("str", None)]
 _Secret = Annotated[str | None, Setting("secret", None)]
 _Path = Annotated[str | PathLike[str] | None, Setting("path", None)]
+_Unused = Annotated[object, Setting("unused", None)]
 
 
 class SecuritySettings(TypedDict, total=False):
@@ -125,14 +137,28 @@ class SecuritySettings(TypedDict, total=False):
     security_file : None
         A properties file of a Kafka client. Only the settings of this list are read from it.
     sasl_mechanism, sasl_mechanisms : None
-        ``"PLAIN"``, ``"SCRAM-SHA-256"``, ``"SCRAM-SHA-512"`` or ``"OAUTHBEARER"``. None chooses
-        SCRAM-SHA-512 for a password, and OAUTHBEARER for tokens.
+        ``"PLAIN"``, ``"SCRAM-SHA-256"``, ``"SCRAM-SHA-512"``, ``"OAUTHBEARER"`` or ``"GSSAPI"``.
+        None chooses SCRAM-SHA-512 for a password, OAUTHBEARER for tokens, and GSSAPI for the
+        settings of Kerberos.
     username, sasl_username, sasl_plain_username : None
         The user who logs in with PLAIN or SCRAM.
     password, sasl_password, sasl_plain_password : None
         That user's password.
     sasl_jaas_config : None
-        The login in Java's form, which can also be a delegation token.
+        The login in Java's form, which can also be a delegation token or a login with Kerberos.
+    sasl_kerberos_keytab : None
+        The keytab with which the client gets its Kerberos tickets. None uses the ticket that
+        ``kinit`` has left. Kerberos also needs a ``security_protocol`` that starts with SASL.
+    sasl_kerberos_principal : None
+        The principal that logs in. None for the first one in the keytab, or that of ``kinit``.
+    sasl_kerberos_service_name : None
+        The first part of the brokers' principals. None for ``"kafka"``.
+    sasl_kerberos_domain_name : None
+        Their second part. None for the host name to which the client connects.
+    sasl_kerberos_kinit_cmd, sasl_kerberos_min_time_before_relogin : None
+        These have no effect, because the client gets new tickets itself and runs no command.
+    sasl_kerberos_ticket_renew_jitter, sasl_kerberos_ticket_renew_window_factor : None
+        These have no effect either: tickets are replaced in the second half of their lifetime.
     token_callback : None
         A function or coroutine function that returns an OAUTHBEARER token, or a token and its
         expiry. A background thread calls it again when half of the token's lifetime has passed.
@@ -198,6 +224,14 @@ class SecuritySettings(TypedDict, total=False):
     sasl_password: _Secret
     sasl_plain_password: _Secret
     sasl_jaas_config: _Secret
+    sasl_kerberos_keytab: _Path
+    sasl_kerberos_principal: _Text
+    sasl_kerberos_service_name: _Text
+    sasl_kerberos_domain_name: _Text
+    sasl_kerberos_kinit_cmd: _Unused
+    sasl_kerberos_min_time_before_relogin: _Unused
+    sasl_kerberos_ticket_renew_jitter: _Unused
+    sasl_kerberos_ticket_renew_window_factor: _Unused
     token_callback: Annotated[Callable[[], object] | None, Setting("call", None)]
     oauth_cb: Annotated[Callable[[Any], object] | None, Setting("call", None)]
     sasl_oauthbearer_config: _Secret

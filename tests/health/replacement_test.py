@@ -62,7 +62,10 @@ def test_harmless_and_hidden_settings_are_no_obstacle(survey):
 @pytest.mark.parametrize(
     ("settings", "start"),
     [
-        (LOGINS, "problem: Node 0: listener CLIENTS offers GSSAPI (Kerberos)"),
+        (
+            LOGINS | {"sasl.enabled.mechanisms": "GSSAPI,AWS_MSK_IAM"},
+            "problem: Node 0: listener CLIENTS offers AWS_MSK_IAM",
+        ),
         ({"authorizer.class.name": "com.example.Ldap"}, "problem: Node 0: authorizer.class.name"),
         ({"inter.broker.listener.name": "OTHER"}, "problem: Node 0: inter.broker.listener.name"),
         ({"ssl.keystore.type": "BCFKS"}, "problem: Node 0: ssl.keystore.type is BCFKS"),

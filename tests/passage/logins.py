@@ -1,9 +1,10 @@
-"""The settings of nodes and clients, with TLS, SCRAM and ACLs or without them."""
+"""The settings of nodes and clients, with TLS, logins and ACLs or without them."""
 
 from __future__ import annotations
 
 from pabal.acls import Acl
 from pabal.cluster.certificates import CertificateAuthority
+from support.kdc import SERVICE
 
 MECHANISM = "SCRAM-SHA-512"
 PASSWORD = "secret"
@@ -75,6 +76,36 @@ class Logins:
 
     def for_pabal(self, user):
         return {name.replace(".", "_"): text for name, text in self.for_librdkafka(user).items()}
+
+
+class KerberosLogins(Logins):
+    """Nodes and clients log in with Kerberos, except librdkafka, whose wheel has no GSSAPI."""
+
+    def __init__(self, directory, realm):
+        super().__init__(directory)
+        self._realm = realm
+
+    def for_nodes(self):
+        return super().for_nodes() | {
+            "listener.security.protocol.map": "BROKER:SASL_SSL,CONTROLLER:SASL_PLAINTEXT",
+            "listener.name.broker.gssapi.sasl.jaas.config": self._realm.jaas(SERVICE),
+            "listener.name.controller.gssapi.sasl.jaas.config": self._realm.jaas(SERVICE),
+            "listener.name.controller.sasl.enabled.mechanisms": "GSSAPI",
+            "sasl.enabled.mechanisms": f"GSSAPI,{MECHANISM}",
+            "sasl.mechanism.inter.broker.protocol": "GSSAPI",
+            "sasl.kerberos.service.name": "kafka",
+            "sasl.kerberos.principal.to.local.rules": "RULE:[2:$1](kafka)s/.*/admin/,DEFAULT",
+        }
+
+    def for_java(self, user):
+        return super().for_java(user) | {
+            "sasl.mechanism": "GSSAPI",
+            "sasl.jaas.config": self._realm.jaas(user),
+            "sasl.kerberos.service.name": "kafka",
+        }
+
+    def for_pabal(self, user):
+        return self._realm.login(user, "SASL_SSL") | {"ssl_ca_location": self._trusted}
 
 
 def _jaas(user):

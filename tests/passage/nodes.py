@@ -13,9 +13,10 @@ import pabal
 from pabal._base import watchdog
 from pabal._base.properties import properties_text
 from pabal.cluster.process import server_program
-from passage.logins import Logins, NoLogins
+from passage.logins import KerberosLogins, Logins, NoLogins
 from passage.releases import Release
 from support.kafka import CLUSTER_ID, FEW_PARTITIONS, SMALL_BROKER, VERSION, free_ports
+from support.kdc import Realm
 
 PATIENCE = 240.0
 COMBINED = ("broker,controller",) * 3
@@ -32,6 +33,7 @@ class Layout:
     roles: tuple[str, ...] = COMBINED
     dynamic_voters: bool = False
     secured: bool = False
+    kerberos: bool = False
     log_dir_count: int = 1
     settings: Mapping[str, str] = field(default_factory=dict)
 
@@ -100,7 +102,10 @@ class MixedCluster(ExitStack):
         super().__init__()
         self.layout = layout
         self.directory = directory
-        self.logins = Logins(directory) if layout.secured else NoLogins()
+        if layout.kerberos:
+            self.logins = KerberosLogins(directory, self.enter_context(Realm(directory / "realm")))
+        else:
+            self.logins = Logins(directory) if layout.secured else NoLogins()
         self._release = Release(layout.version)
         self.nodes = {
             node_id: Node(node_id, roles, directory / f"node-{node_id}", self._release)

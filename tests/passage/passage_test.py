@@ -19,6 +19,7 @@ pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(1800)]
 NO_QUEUE = ("classic", "consumer")
 LAYOUTS = {
     "4.4-secured": Layout(secured=True, dynamic_voters=True, log_dir_count=2),
+    "4.4-kerberos": Layout(kerberos=True),
     "4.4-never-raised": Layout(metadata_version="3.3-IV3", groups=("classic",)),
     "4.3": Layout("4.3.0"),
     "4.2": Layout("4.2.0", dynamic_voters=True),

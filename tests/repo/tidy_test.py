@@ -30,6 +30,7 @@ RINGS = {
     "streams": 2,
     "io": 3,
     "log": 3,
+    "kerberos": 3,
     "rpc": 3,
     "runtime": 3,
     "broker": 4,
@@ -70,13 +71,13 @@ SIMULATED = [folder for folder, ring in RINGS.items() if ring <= 5 and folder !=
 
 # Headers of the operating system and of libraries, and the only folders that may include them.
 BORDERS = {
-    r"<(sys/|fcntl|poll|netinet|arpa|netdb|signal\.h)": {"os", "bin", "embedded"},
+    r"<(sys/|fcntl|poll|netinet|arpa|netdb|signal\.h|dlfcn)": {"os", "bin", "embedded", "kerberos"},
     r"<unistd": {"os", "bin", "embedded", "bindings"},  # The process id reveals a fork.
     r"<rocksdb/": {"kv"},
     r"<pybind11/": {"bindings"},
     r"<CLI/": {"bin"},
     r"<toml\+\+/": {"sim", "bin"},
-    r"<re2/": {"columns", "metadata", "security"},
+    r"<re2/": {"columns", "kerberos", "metadata", "security"},
     r"<openssl/": {"security", "os"},
     r"<nlohmann/": {"security"},
     r"<(zlib|zstd|lz4\w*|snappy[\w-]*)\.h>": {"record"},

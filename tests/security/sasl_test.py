@@ -177,7 +177,7 @@ def test_a_session_ends_unless_the_same_user_logs_in_again(serve: Serve) -> None
 @pytest.mark.parametrize(
     ("config", "problem"),
     [
-        ({}, r"GSSAPI \(Kerberos\), Kafka's default, is not supported"),
+        ({}, r"GSSAPI \(Kerberos\), Kafka's default, needs a JAAS entry"),
         ({"sasl.enabled.mechanisms": "PLAIN"}, "PLAIN has no users"),
         (
             CONFIG | {JAAS: 'Module required user_ann="s3cret'},

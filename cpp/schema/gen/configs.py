@@ -87,7 +87,7 @@ def read_row(words):
         elif word == "also":
             row.also = int(words.pop(0))
         elif word in ("one-of", "any-of"):
-            row.allowed = words.pop(0).split("|")
+            row.allowed = [value for value in words.pop(0).split("|") if value != "*"]
             row.is_set_of_words = word == "any-of"
         elif word == "fallback":
             row.fallback = words.pop(0).strip('"')

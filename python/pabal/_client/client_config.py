@@ -187,8 +187,6 @@ def _full_name(client: str, name: str, settings: Mapping[str, Setting]) -> str:
             return full
     if name == "ssl_context":
         raise ValueError("ssl_context is not supported: give ssl_cafile, ssl_certfile, ssl_keyfile")
-    if name.startswith("sasl_kerberos"):
-        raise ValueError(f"{name} is not supported: log in with SCRAM, PLAIN or OAUTHBEARER")
     if "." in name and (full := name.replace(".", "_")) in {*settings, "bootstrap_servers"}:
         raise TypeError(f"{client} has no setting {name!r}; in Python its name is {full}")
     known = [*settings, *_ARGUMENTS.get(client, ())]
@@ -205,6 +203,8 @@ def checked_value(name: str, setting: Setting, value: object) -> object:
     """
     if value is None and setting.default is None:
         return None
+    if setting.kind == "unused":
+        return value
     if setting.kind == "bool":
         if not isinstance(value, bool):
             raise TypeError(f"{name} must be True or False, not {value!r}")

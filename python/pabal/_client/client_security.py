@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import logging
 import os
 import weakref
 from collections.abc import Callable, Mapping
@@ -13,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from pabal import _core
+from pabal._base.java_options import JAAS_FILE, java_option
 from pabal._base.properties import property_text, read_properties
 from pabal._base.read_only import refusal
 from pabal._client.client_config import SECURITY, bootstrap_protocol, checked_value
@@ -51,7 +53,12 @@ _PASSWORD = ("sasl_password", "sasl_jaas_config", *_CALLBACKS)
 _TOKEN = (_TOKEN_ENDPOINT, *_CALLBACKS)
 _ALTERNATIVES = (_TRUST, _KEY, _CHAIN, _USER, _PASSWORD, _TOKEN)
 _PEM_TEXTS = ("ssl_truststore_certificates", "ssl_keystore_certificate_chain", "ssl_keystore_key")
-_NOT_FOR_THE_CORE = (*_CALLBACKS, "sasl_oauthbearer_config", "sasl_oauthbearer_method")
+_KERBEROS = tuple(name for name in SECURITY if name.startswith("sasl_kerberos_"))
+_KEYTAB = "sasl_kerberos_keytab"
+_NOT_FOR_THE_CORE = (
+    *(*_CALLBACKS, "sasl_oauthbearer_config", "sasl_oauthbearer_method"),
+    *(name for name, setting in SECURITY.items() if setting.kind == "unused"),
+)
 
 
 class ClientSecurity:
@@ -85,7 +92,15 @@ class ClientSecurity:
     def __init__(self, servers: object, given: Mapping[str, object]) -> None:
         self.credentials: _core.Credentials | None = None
         self._stop: Callable[[], object] | None = None
-        settings = _in_effect(_collected(servers, given))
+        collected = _collected(servers, given)
+        settings = _in_effect(collected)
+        if _KEYTAB in collected and _KEYTAB not in settings:
+            logging.getLogger("pabal").warning(
+                "%s is ignored: it needs a security_protocol with SASL, and the mechanism GSSAPI",
+                _KEYTAB,
+            )
+        if settings.get("sasl_mechanism") == "GSSAPI" and _KEYTAB not in settings:
+            settings["pabal_jaas_file"] = java_option(JAAS_FILE, os.environ) or ""
         is_read_only = given.get("read_only")
         if not (settings or is_read_only):
             return
@@ -174,6 +189,8 @@ def _add_file(settings: _Settings) -> None:
 
 def _add_missing(settings: _Settings, more: _Settings) -> None:
     settled = {name for ways in _ALTERNATIVES if settings.keys() & ways for name in ways}
+    if mechanism := settings.get("sasl_mechanism", "").strip().upper():
+        settled.update(("sasl_username", "sasl_password") if mechanism == "GSSAPI" else _KERBEROS)
     for name in more.keys() - settled:
         settings.setdefault(name, more[name])
 
@@ -229,6 +246,7 @@ def _in_effect(settings: _Settings) -> _Settings:
         name: value
         for name, value in settings.items()
         if (uses_tls if "ssl_" in name else uses_sasl)
+        and (name not in _KERBEROS or settings["sasl_mechanism"] == "GSSAPI")
     }
 
 
@@ -237,8 +255,8 @@ def _mechanism(settings: _Settings) -> str:
     module = settings.get("sasl_jaas_config", "")
     if settings.keys() & _TOKEN or "OAuthBearerLoginModule" in module:
         implied = "OAUTHBEARER"
-    elif "Krb5LoginModule" in module:
-        implied = "GSSAPI"  # The core explains that it is not supported.
+    elif "Krb5LoginModule" in module or _has_only_kerberos(settings):
+        implied = "GSSAPI"
     else:
         implied = "PLAIN" if "PlainLoginModule" in module else "SCRAM-SHA-512"
     mechanism: str = settings.get("sasl_mechanism", implied).strip().upper()
@@ -247,6 +265,12 @@ def _mechanism(settings: _Settings) -> str:
     if mechanism != "OAUTHBEARER" and settings.keys() & _CALLBACKS:
         raise ValueError(f"a token callback needs sasl_mechanism OAUTHBEARER, not {mechanism}")
     return mechanism
+
+
+def _has_only_kerberos(settings: _Settings) -> bool:
+    """A password takes precedence: files for other logins often have settings of Kerberos too."""
+    has_kerberos = settings.keys() & _KERBEROS or java_option(JAAS_FILE, os.environ)
+    return bool(has_kerberos) and not settings.keys() & {*_USER, *_PASSWORD}
 
 
 def _for_the_core(given: _Settings) -> dict[str, str]:
@@ -259,10 +283,11 @@ def _for_the_core(given: _Settings) -> dict[str, str]:
     if settings.get("ssl_truststore_location") == "probe":
         del settings["ssl_truststore_location"]
     for name, path in settings.items():
-        if name.endswith("_location") and path:
+        if name.endswith(("_location", "_keytab")) and path:
             # Each connection reads the file again, also after a change of directory. Links are
             # not resolved, because a renewal may replace them.
-            settings[name] = str(Path(path).absolute())
+            file = path.removeprefix("FILE:") if name == _KEYTAB else path
+            settings[name] = str(Path(file).absolute())
     if settings.get("ssl_endpoint_identification_algorithm") == "none":
         settings["ssl_endpoint_identification_algorithm"] = ""
     return {_dotted(name): property_text(name, value) for name, value in settings.items()}

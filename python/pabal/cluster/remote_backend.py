@@ -136,9 +136,11 @@ class RemoteBackend(Backend):
                 "user=, which is for those that add_user() has given a password"
             )
         # Without SASL, the client would keep the rights of the cluster's own login.
-        if "sasl.mechanism" not in _in_effect(self._arguments):
+        mechanism = _in_effect(self._arguments).get("sasl.mechanism")
+        if mechanism is None:
             raise ValueError(f"{user} cannot log in at {self.bootstrap_servers}, which has no SASL")
-        return {"username": user, "password": self.passwords[user]}
+        login = {"username": user, "password": self.passwords[user]}
+        return login | {"sasl_mechanism": "SCRAM-SHA-512"} if mechanism == "GSSAPI" else login
 
     def await_new_topic(self, name: str, topic_id: str) -> None:
         self._await_topic(name, topic_id)

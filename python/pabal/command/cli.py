@@ -12,6 +12,7 @@ from argparse import Namespace
 from collections.abc import Sequence
 from importlib import import_module
 
+from pabal._base.java_options import KERBEROS_FILE, java_option
 from pabal.command.parser import CommandParser
 
 __all__ = ["main"]
@@ -81,6 +82,8 @@ def _run(words: list[str], *, owns_process: bool = False) -> int:
         if any("\ud800" <= letter <= "\udfff" for letter in word) and not os.path.exists(word):
             print(f"pabal: argument {word!a} is not valid UTF-8", file=sys.stderr)
             return 2
+    if owns_process and (kerberos_file := java_option(KERBEROS_FILE, os.environ)):
+        os.environ["KRB5_CONFIG"] = kerberos_file
     if words and words[0].startswith("kafka-"):
         from pabal.command.kafka.tool import main as kafka_tool
 

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import IO, NamedTuple, NoReturn
 
 from pabal import _core
+from pabal._base.java_options import JAAS_FILE, KERBEROS_FILE, java_option
 from pabal._base.programs import native_program
 from pabal._base.properties import properties_text, read_properties
 from pabal.command.container.defaults import QUORUM_SETTINGS, check_single_broker, with_defaults
@@ -25,7 +26,7 @@ _CLUSTER_ID = "5L6g3nShT-eMCtK--X86sw"  # The default of apache/kafka, and so th
 _LEVEL_VARIABLE = "KAFKA_LOG4J_ROOT_LOGLEVEL"
 _LEVELS = {"TRACE": "debug", "DEBUG": "debug", "INFO": "info", "WARN": "warning"}
 _LEVELS |= dict.fromkeys(("ERROR", "FATAL", "OFF"), "error")
-_JAAS_OPTION = "-Djava.security.auth.login.config="
+_FILE_OPTIONS = {"JAAS file": JAAS_FILE, "krb5.conf": KERBEROS_FILE}
 _METRICS = "pabal.metrics.listener"
 # Testcontainers waits for these words of Kafka's log.
 _READY_TEXT = "--ready-text=in Kafka's words: Transitioning from RECOVERY to RUNNING"
@@ -46,9 +47,10 @@ def setup_from(environment: Mapping[str, str], from_file: Mapping[str, str]) -> 
     warnings = []
     if variables.get(_LEVEL_VARIABLE, "").upper() in _LEVELS:
         arguments.append(f"--log-level={_LEVELS[variables.pop(_LEVEL_VARIABLE).upper()]}")
-    has_jaas_file = _JAAS_OPTION in variables.get("KAFKA_OPTS", "")
-    if has_jaas_file and len(variables.pop("KAFKA_OPTS").split()) > 1:
-        warnings.append("ignoring KAFKA_OPTS, except for its JAAS file")
+    has_jaas_file = java_option(JAAS_FILE, variables) is not None
+    used = [file for file, option in _FILE_OPTIONS.items() if java_option(option, variables)]
+    if used and len(variables.pop("KAFKA_OPTS").split()) > len(used):
+        warnings.append(f"ignoring KAFKA_OPTS, except for its {' and its '.join(used)}")
 
     properties, unused = translate(variables, from_file)
     if not properties.get("listeners") and not properties.get("advertised.listeners"):

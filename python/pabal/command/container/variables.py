@@ -35,6 +35,7 @@ _RESTRICTIONS = (
     "connections.max.reauth.ms",
     "listeners",
     PROTOCOL_MAP,
+    "sasl.kerberos.principal.to.local.rules",
     "sasl.oauthbearer.jwks.endpoint.url",
     "sasl.server.callback.handler.class",
     "ssl.cipher.suites",

@@ -44,7 +44,6 @@ _HTTPS = "listeners.https.ssl."
 _REST_TUNING = ("rest.advertised.", "rest.host.name", "rest.port")
 # Without listeners.https.ssl.*, Kafka Connect takes those of its clients for REST too.
 _SHARED_TLS = ("ssl.*store.*", "ssl.cipher.*", "ssl.client.*", "ssl.enabled.*", "ssl.key.password")
-# A login with Kerberos is refused by its sasl.mechanism.
 _CLIENT_TUNING = (
     *("client.dns.lookup", "reconnect.backoff.*", "sasl.kerberos.*"),
     *("sasl.login.*.ms", "sasl.login.refresh.*", "ssl.*manager.algorithm", "ssl.client.auth"),
@@ -132,6 +131,9 @@ def _take_client(config: KafkaConnectConfig) -> dict[str, object]:
             key = name.replace("_", ".")
             if prefix + key in _FIXED:
                 config.take_choice(prefix + key, *_FIXED[prefix + key])
+                continue
+            is_kerberos = str(client.get("sasl_mechanism", "GSSAPI")).upper() == "GSSAPI"
+            if key.startswith("sasl.kerberos.") and (setting.kind == "unused" or not is_kerberos):
                 continue
             text = _take_shared(config, key) if name in SECURITY else config.take(prefix + key)
             # An empty text counts as not set, except where Java gives it a meaning.

@@ -110,7 +110,7 @@ def _is_read(name: str) -> bool:
 
 
 def _of_mechanisms(values: dict[str, str]) -> _Verdicts:
-    """Kerberos is Kafka's default, so this also looks at settings that are not set."""
+    """Kafka can offer mechanisms of other vendors, such as AWS_MSK_IAM."""
     listeners = {url.partition(":")[0].upper() for url in list_items(values.get("listeners", ""))}
     for item in list_items(values.get("listener.security.protocol.map", "").upper()):
         listener, _, protocol = item.partition(":")
@@ -119,5 +119,4 @@ def _of_mechanisms(values: dict[str, str]) -> _Verdicts:
         own = values.get(f"listener.name.{listener.lower()}.sasl.enabled.mechanisms")
         for mechanism in list_items(own or values.get("sasl.enabled.mechanisms", "")):
             if mechanism not in SASL_MECHANISMS:
-                name = "GSSAPI (Kerberos)" if mechanism == "GSSAPI" else mechanism
-                yield "problem", f"listener {listener} offers {name}, which pabal lacks"
+                yield "problem", f"listener {listener} offers {mechanism}, which pabal lacks"

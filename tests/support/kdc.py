@@ -1,0 +1,159 @@
+"""A realm of MIT Kerberos in a temporary folder, whose KDC listens on loopback only."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import signal
+import socket
+import subprocess
+from contextlib import ExitStack, contextmanager
+from unittest.mock import patch
+
+import pytest
+
+from pabal._base import watchdog
+from support.clients_world import eventually
+from support.kafka import free_ports
+
+REALM = "PABAL.TEST"
+SERVICE = "kafka/localhost"
+_PATH = f"{os.environ['PATH']}:/usr/sbin"
+_CLIENTS = """\
+[libdefaults]
+    default_realm = {default_realm}
+    dns_lookup_kdc = false
+    dns_lookup_realm = false
+    qualify_shortname = ""
+    udp_preference_limit = 1
+[realms]
+    {realm} = {{
+        kdc = 127.0.0.1:{port}
+    }}
+"""
+_KDC = """\
+[realms]
+    {realm} = {{
+        kdc_listen = 127.0.0.1:{port}
+        kdc_tcp_listen = 127.0.0.1:{port}
+        database_name = {directory}/principals
+        key_stash_file = {directory}/stash
+        max_life = 1h
+        default_principal_flags = +preauth
+    }}
+[logging]
+    kdc = FILE:{directory}/kdc.log
+"""
+
+
+def program(name):
+    """Returns the path of a program that `make check-kerberos` installs, or skips the test."""
+    return shutil.which(name, path=_PATH) or pytest.skip(f"KERBEROS NOT TESTED: {name} is missing")
+
+
+class Realm(ExitStack):
+    """Within ``with``, this process and its children use the realm, also those in Java."""
+
+    def __init__(self, directory):
+        super().__init__()
+        self.directory = directory
+        self.cache = directory / "tickets"
+        (self._port,) = free_ports(1)
+        self._kdc = None
+        self._keytabs = {}
+
+    def __enter__(self):
+        programs = [program(name) for name in ("kdb5_util", "krb5kdc", "kadmin.local", "kinit")]
+        self.directory.mkdir()
+        self.file = self.configuration("krb5.conf")
+        profile = self.directory / "kdc.conf"
+        profile.write_text(_KDC.format(realm=REALM, port=self._port, directory=self.directory))
+        variables = {
+            "KRB5_CONFIG": str(self.file),
+            "KRB5_KDC_PROFILE": str(profile),
+            "KRB5CCNAME": f"FILE:{self.cache}",
+            "KRB5_CLIENT_KTNAME": f"FILE:{self.directory}/none",
+            "JAVA_TOOL_OPTIONS": f"-Djava.security.krb5.conf={self.file}",
+        }
+        with ExitStack() as stack:
+            stack.enter_context(patch.dict(os.environ, variables))
+            _run(programs[0], "create", "-s", "-P", "master")
+            stack.callback(self.stop)
+            self.start()
+            self.push(stack.pop_all())
+        return self
+
+    def configuration(self, name, default_realm=REALM):
+        """Writes a krb5.conf."""
+        file = self.directory / name
+        file.write_text(_CLIENTS.format(default_realm=default_realm, realm=REALM, port=self._port))
+        return file
+
+    def start(self):
+        self._kdc = subprocess.Popen([program("krb5kdc"), "-n"], start_new_session=True)
+        watchdog.watch_process(self._kdc.pid)
+        eventually(self._is_listening, "the KDC does not start")
+
+    def stop(self):
+        if self._kdc:
+            self._kdc.kill()
+            self._kdc.wait()
+
+    @contextmanager
+    def silent(self):
+        """Within this block, the KDC accepts connections and never answers."""
+        self._kdc.send_signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            self._kdc.send_signal(signal.SIGCONT)
+
+    def keytab(self, principal, lifetime="1h"):
+        """Returns the keytab of a principal, which is created on first use."""
+        if principal not in self._keytabs:
+            self._keytabs[principal] = self.directory / f"{len(self._keytabs)}.keytab"
+            self._administer("addprinc", "-randkey", "-maxlife", lifetime, principal)
+            self.change_key(principal).replace(self._keytabs[principal])
+        return self._keytabs[principal]
+
+    def change_key(self, principal):
+        """Gives a principal a new key, and returns a new keytab that has only this key."""
+        file = self.directory / "new.keytab"
+        file.unlink(missing_ok=True)
+        self._administer("ktadd", "-k", file, principal)
+        return file
+
+    def kinit(self, principal, *options):
+        _run(program("kinit"), "-k", "-t", self.keytab(principal), *options, principal)
+
+    def jaas(self, principal):
+        """Returns a JAAS entry, as Kafka's documentation writes it."""
+        return (
+            "com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true storeKey=true "
+            f'keyTab="{self.keytab(principal)}" principal="{principal}@{REALM}";'
+        )
+
+    def login(self, principal, protocol="SASL_PLAINTEXT"):
+        """Returns the settings of pabal's clients."""
+        return {
+            "security_protocol": protocol,
+            "sasl_kerberos_keytab": str(self.keytab(principal)),
+            "sasl_kerberos_principal": principal,
+        }
+
+    def first_ticket_count(self, principal):
+        """Returns how often the principal has got a ticket with its keytab."""
+        lines = (self.directory / "kdc.log").read_text().splitlines()
+        return sum("ISSUE" in line and f" {principal}@{REALM} for krbtgt" in line for line in lines)
+
+    def _administer(self, *words):
+        _run(program("kadmin.local"), *words)
+
+    def _is_listening(self):
+        with socket.socket() as probe:
+            return probe.connect_ex(("127.0.0.1", self._port)) == 0
+
+
+def _run(*command):
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
