@@ -11,7 +11,12 @@ from pathlib import Path
 
 SOURCES = Path(__file__).parent
 BUILD = SOURCES.parents[1] / "build" / "raw"
-LINKING = {"tls_server": ("-lssl", "-lcrypto"), "count_allocations": ("-shared", "-fPIC")}
+CORE = SOURCES.parents[1] / "cpp"
+LINKING = {
+    "tls_server": ("-lssl", "-lcrypto"),
+    "count_allocations": ("-shared", "-fPIC"),
+    "decompress": (f"-I{CORE}", f"{CORE}/base/crc32c.cc", "-llz4", "-lzstd"),
+}
 CORES = tuple(sorted(os.sched_getaffinity(0)))
 
 

@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import random
+import subprocess
 import tempfile
 import time
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import closing, contextmanager
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, closing, contextmanager
+from dataclasses import dataclass, field
 from functools import cache, partial
 from pathlib import Path
 from uuid import uuid4
 
-from benchmarks import clusters, servers
+from benchmarks import clusters, raw, servers
 from benchmarks.clients import LONGEST, send_by_confluent
 from benchmarks.java_producer import produce_by_java
 from benchmarks.latency import Probe, Schedule, java_probe
@@ -49,6 +50,8 @@ JAVA_OPTIONS = (
 SMALL_FETCH_BYTES = 16_384
 # Java compiles code by the number of its calls, so small requests warm Kafka up much sooner.
 WARM_UP_RECORDS = 50_000
+# Keys of `Run.details`: the two parts of the limit for compressed batches, in the unit of the cost.
+DECOMPRESSING, WRITING = "decompressing", "writing"
 
 
 @dataclass(frozen=True)
@@ -57,6 +60,7 @@ class Side:
 
     brokers: Brokers
     tls_properties: Sequence[str] = ()  # Of a Java client.
+    tls_config: Mapping[str, str] = field(default_factory=dict)  # Of librdkafka.
 
     @property
     def address(self) -> str:
@@ -76,39 +80,46 @@ Start = Callable[[Stage], dict[str, Side]]
 Client = Callable[..., float]  # Takes a side, a topic and a count; returns records per second.
 
 
-def one_broker(stage: Stage) -> dict[str, Side]:
-    """Starts a broker for each side, with a second listener for TLS."""
+def start_broker(stage: ExitStack, name: str, settings: Mapping[str, str] | None = None) -> Side:
+    """Starts a broker of one side, with a second listener for TLS."""
     folder = Path(stage.enter_context(tempfile.TemporaryDirectory(prefix="pabal-benchmark-")))
     authority = CertificateAuthority(folder, "ca")
-    key_store = authority.issue(folder / "server.pem", "localhost", LOOPBACK)
-    sides = {}
-    for name in stage.options.brokers:
-        (port,) = free_ports(1)
-        config = {
-            **CONFIG,
-            "listeners": f"SSL://127.0.0.1:{port}",
-            "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL",
-            "ssl.keystore.type": "PEM",
-            "ssl.keystore.location": str(key_store),
-        }
-        server = servers.Pabal(config) if name == PABAL else servers.Kafka(config, JAVA_OPTIONS)
-        stage.enter_context(closing(server))
-        properties = (
-            *(f"bootstrap.servers=127.0.0.1:{port}", "security.protocol=SSL"),
-            *("ssl.truststore.type=PEM", f"ssl.truststore.location={authority.certificate}"),
-        )
-        sides[name] = Side(Brokers.single(server), properties)
-    return sides
+    (port,) = free_ports(1)
+    config = {
+        **CONFIG,
+        **(settings or {}),
+        "listeners": f"SSL://127.0.0.1:{port}",
+        "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL",
+        "ssl.keystore.type": "PEM",
+        "ssl.keystore.location": str(authority.issue(folder / "server.pem", "localhost", LOOPBACK)),
+    }
+    server = servers.Pabal(config) if name == PABAL else servers.Kafka(config, JAVA_OPTIONS)
+    stage.enter_context(closing(server))
+    client = {"bootstrap.servers": f"127.0.0.1:{port}", "security.protocol": "SSL"}
+    properties = (
+        *(f"{setting}={value}" for setting, value in client.items()),
+        *("ssl.truststore.type=PEM", f"ssl.truststore.location={authority.certificate}"),
+    )
+    client["ssl.ca.location"] = str(authority.certificate)
+    return Side(Brokers.single(server), properties, client)
+
+
+def one_broker(stage: Stage) -> dict[str, Side]:
+    """Starts a broker for each side."""
+    return {name: start_broker(stage, name) for name in stage.options.brokers}
+
+
+def start_three(stage: ExitStack, name: str) -> Side:
+    """Starts three brokers of one side."""
+    config = {**CONFIG, "min.insync.replicas": "2"}
+    three = clusters.Pabal(config) if name == PABAL else clusters.Kafka(config, JAVA_OPTIONS)
+    stage.enter_context(closing(three))
+    return Side(Brokers(dict(enumerate(three.ports)), three.pids, three.log_dirs))
 
 
 def three_brokers(stage: Stage) -> dict[str, Side]:
     """Starts three brokers for each side."""
-    config, sides = {**CONFIG, "min.insync.replicas": "2"}, {}
-    for name in stage.options.brokers:
-        three = clusters.Pabal(config) if name == PABAL else clusters.Kafka(config, JAVA_OPTIONS)
-        stage.enter_context(closing(three))
-        sides[name] = Side(Brokers(dict(enumerate(three.ports)), three.pids, three.log_dirs))
-    return sides
+    return {name: start_three(stage, name) for name in stage.options.brokers}
 
 
 @cache
@@ -206,6 +217,26 @@ def producing(start: Start, client: Client, stage: Stage, count: int) -> Sides:
         with kafka.topic() as topic:
             client(kafka, topic, min(count, WARM_UP_RECORDS), small=True)
     return {name: partial(measure, side) for name, side in stage.shared(start).items()}
+
+
+def compressing(client: Client, codec: str, stage: Stage, count: int) -> Sides:
+    """Like `producing` with a codec. Each run of pabal also measures its limit."""
+    compressed, side = partial(client, codec=codec), stage.shared(one_broker)[PABAL]
+    program, gigabytes = raw.compiled("decompress"), count * RECORD_BYTES / 1e9
+
+    def measure() -> Run:
+        with side.topic() as topic:
+            run = _measure(compressed, side, topic, count)
+            segments = list(side.brokers.log_dirs[0].glob(f"{topic}-*/*.log"))
+            written = sum(segment.stat().st_size for segment in segments) / 1e9
+            seconds = float(subprocess.check_output([program, *segments]))
+        with side.topic() as topic:
+            uncompressed = _measure(client, side, topic, count)
+        run.details[DECOMPRESSING] = seconds / gigabytes
+        run.details[WRITING] = uncompressed.cost * written / gigabytes
+        return run
+
+    return {**producing(one_broker, compressed, stage, count), PABAL: measure}
 
 
 def _probe(stage: Stage) -> Probe:

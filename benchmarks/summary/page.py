@@ -11,7 +11,8 @@ from statistics import median
 from benchmarks.page import markdown
 from benchmarks.plots import Range, ranges
 from benchmarks.report import number, table
-from benchmarks.summary.brokers import KAFKA
+from benchmarks.summary.brokers import DECOMPRESSING, KAFKA, WRITING
+from benchmarks.summary.cold_reads import ALONE, BYSTANDER
 from benchmarks.summary.programs import RAW
 from benchmarks.summary.turns import PABAL, WARM_SHARE, Run, compiler_share
 
@@ -57,6 +58,17 @@ class Result:
             return []
         pairs = zip(self.runs[PABAL], self.runs[self.peer], strict=True)
         return sorted(getattr(ours, figure) / getattr(theirs, figure) for ours, theirs in pairs)
+
+    def has(self, detail: str) -> bool:
+        """Whether pabal's runs have this key in their details."""
+        return detail in self.runs[PABAL][0].details
+
+    def beside(self, figure: str, *details: str) -> list[str]:
+        """Cells for these details of pabal's runs, and one for the figure divided by their sum."""
+        runs = self.runs[PABAL]
+        ratios = [getattr(run, figure) / sum(map(run.details.__getitem__, details)) for run in runs]
+        medians = [number(median(run.details[detail] for run in runs)) for detail in details]
+        return [*medians, f"**{_short(median(ratios))}** ({_span(ratios)})"]
 
     def verdict(self, figure: str) -> str:
         """Returns "ahead" or "behind" if all pairs agree and the median is clear."""
@@ -149,6 +161,36 @@ def _picture(path: Path, results: Sequence[Result]) -> str:
     return f"![pabal's throughput and processor time, divided by the other side's]({path.name})"
 
 
+def _compression(results: Sequence[Result]) -> str:
+    return table(
+        ("load", "processor s/GB", "decompressing", "writing", "ratio to the limit"),
+        (
+            [
+                result.name,
+                number(result.own("cost")),
+                *result.beside("cost", DECOMPRESSING, WRITING),
+            ]
+            for result in results
+            if result.has(WRITING)
+        ),
+    )
+
+
+def _disturbance(results: Sequence[Result]) -> str:
+    return table(
+        ("load", "p99 ms", "ratio to Kafka", "alone", "ratio", "bystander", "ratio"),
+        (
+            [
+                result.name,
+                *result.cells(["p99"])[:-1],
+                *result.beside("p99", ALONE),
+                *result.beside("p99", BYSTANDER),
+            ]
+            for result in results
+        ),
+    )
+
+
 def write(path: Path, results: Sequence[Result], conditions: str) -> None:
     """Writes the page, and the picture beside it."""
     brokers = [result for result in results if result.is_of_brokers]
@@ -165,8 +207,10 @@ def write(path: Path, results: Sequence[Result], conditions: str) -> None:
         ),
         latency=table(
             ("load", *_latency_columns()),
-            ([result.name, *result.cells(PERCENTILES)] for result in brokers if result.own("p99")),
+            ([result.name, *result.cells(PERCENTILES)] for result in brokers if result.own("p50")),
         ),
+        disturbance=_disturbance([result for result in brokers if result.has(ALONE)]),
+        compression=_compression(brokers),
         quiet=table(
             ("load", "processor µs/record", "ratio", "p50 ms", "ratio", "compiler"),
             ([result.name, *result.cells(("cost", "p50"))] for result in quiet),

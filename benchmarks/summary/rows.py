@@ -24,6 +24,7 @@ from benchmarks.summary import frames, page, programs
 from benchmarks.summary.brokers import (
     PACED_RATE,
     Client,
+    compressing,
     confluent_consumer,
     confluent_producer,
     consuming,
@@ -35,6 +36,7 @@ from benchmarks.summary.brokers import (
     quiet,
     three_brokers,
 )
+from benchmarks.summary.cold_reads import COLD_COUNT, late_consumer, new_replica
 from benchmarks.summary.turns import Run, Sides, Stage, compare
 from ecosystem.kafka_connect import DEBEZIUM_VERSION
 from support.kafka import VERSION
@@ -58,6 +60,10 @@ class Row:
 
 def _producer(client: Client, count: int, seconds: float, **settings: object) -> Row:
     return Row("one", partial(producing, one_broker, partial(client, **settings)), count, seconds)
+
+
+def _compressed(client: Client, codec: str, count: int) -> Row:
+    return Row("one", partial(compressing, client, codec), count, 240)
 
 
 def _consumer(client: Client, count: int, seconds: float) -> Row:
@@ -97,16 +103,19 @@ ROWS = {
     "Java producer, small batches": _producer(java_producer, 60_000, 200, small=True),
     "Java producer": _producer(java_producer, 1_000_000, 300),
     "librdkafka producer": _producer(confluent_producer, 500_000, 200),
-    "Java producer, lz4": _producer(java_producer, 400_000, 200, codec="lz4"),
-    "librdkafka producer, zstd": _producer(confluent_producer, 300_000, 200, codec="zstd"),
+    "Java producer, lz4": _compressed(java_producer, "lz4", 400_000),
+    "librdkafka producer, zstd": _compressed(confluent_producer, "zstd", 300_000),
     "Java producer, TLS": _producer(java_producer, 400_000, 300, tls=True),
     f"1 replica, {PACED}": Row("one", partial(paced, one_broker), PACED_COUNT, 300),
     "Java consumer": _consumer(java_consumer, 2_000_000, 300),
     "librdkafka consumer": _consumer(confluent_consumer, 400_000, 200),
+    "catching up, consumer": Row("one", late_consumer, COLD_COUNT, 180),
+    "catching up, consumer with TLS": Row("one", partial(late_consumer, tls=True), COLD_COUNT, 200),
     "3 replicas, full speed": Row(
         "three", partial(producing, three_brokers, java_producer), 400_000, 900
     ),
     f"3 replicas, {PACED}": Row("three", partial(paced, three_brokers), PACED_COUNT, 600),
+    "catching up, new replica": Row("three", new_replica, COLD_COUNT, 260),
     "quiet partitions, pabal": _quiet("pabal", 300),
     "quiet partitions, Java": _quiet("Java", 80),
     "quiet partitions, librdkafka": _quiet("librdkafka", 80),

@@ -88,6 +88,7 @@ def compare(sides: Sides, count: int, deadline: float) -> dict[str, list[Run]]:
         run = sides[name]()
         durations[name] = time.monotonic() - began
         tail = f", p99 {number(run.p99)} ms" if run.p99 else ""
+        tail += "".join(f", {label} {number(value)}" for label, value in run.details.items())
         print(
             f"  {purpose}, {name}: {durations[name]:.0f} s, rate {number(run.rate)}, "
             f"cost {number(run.cost)}, compiler {compiler_share([run]):.0%}{tail}",
