@@ -86,10 +86,10 @@ def test_no_damaged_token_lets_anyone_in(server, realm):
     realm.kinit("alice")
     chance = random.Random(SEED)
     for index in (0, 1):
-        for length in range(len(messages_of_login()[index])):
+        for missing in range(1, len(messages_of_login()[index]) + 1):
             messages = messages_of_login()
-            messages[index] = messages[index][:length]
-            assert refusal(server, messages), (index, length)
+            messages[index] = messages[index][:-missing]
+            assert refusal(server, messages), (index, missing)
     for _ in range(200):
         first, choice = messages_of_login()
         assert refusal(server, [chance.randbytes(chance.randrange(2000))])
@@ -269,5 +269,4 @@ def test_nodes_log_in_to_each_other_with_kafkas_files(realm, tmp_path, monkeypat
         assert len(topic.read()) == len(sent)
         assert not any("refused a login" in node.log_tail(1 << 20) for node in nodes)
         with realm.silent():
-            for node in nodes:
-                node.stop(60)
+            nodes[0].stop(60)
