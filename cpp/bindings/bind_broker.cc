@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <condition_variable>
 #include <deque>
 #include <future>
 #include <memory>
@@ -43,11 +44,14 @@ private:
     std::deque<std::string> lines_;
 };
 
+// How long a call waits for another thread to resume a paused broker.
+constexpr Duration pause_patience = Duration::seconds(30);
+
 // The time that the brokers of one cluster share. A step of it waits for all their shards, so it
 // must not overlap with a pause.
 class World {
 public:
-    // Makes `advance` raise while it exists. The constructor waits for the step that is running.
+    // Makes `advance` wait while it exists. The constructor waits for the step that is running.
     class Standstill {
     public:
         explicit Standstill(std::shared_ptr<World> world) : world_(std::move(world)) {
@@ -55,7 +59,10 @@ public:
             ++world_->standstill_count_;
             const std::lock_guard lock(world_->stepping_);
         }
-        ~Standstill() { --world_->standstill_count_; }
+        ~Standstill() {
+            --world_->standstill_count_;
+            world_->resumed_.notify_all();
+        }
         Standstill(const Standstill&) = delete;
         Standstill& operator=(const Standstill&) = delete;
 
@@ -70,8 +77,11 @@ public:
         Duration step = Duration::seconds(600);
         for (Duration left = duration(by); left > Duration();) {
             const Instant began = embedded::Producer::now();
-            if (!try_step(std::min(left, step)))
-                raise_unusable("a broker is paused: resume it before advancing");
+            while (!try_step(std::min(left, step))) {
+                if (PyErr_CheckSignals() != 0) throw py::error_already_set();
+                if (embedded::Producer::now() - began > pause_patience)
+                    raise_unusable("a broker is paused: resume it before advancing");
+            }
             if (PyErr_CheckSignals() != 0) throw py::error_already_set();
             left = left - step;
             const bool was_quick = embedded::Producer::now() - began < Duration::milliseconds(250);
@@ -84,14 +94,16 @@ public:
 private:
     bool try_step(Duration step) {
         const Released released;
-        const std::lock_guard lock(stepping_);
-        if (standstill_count_ > 0) return false;
+        std::unique_lock lock(stepping_);
+        const std::chrono::milliseconds turn(between_signals.to_milliseconds());
+        if (!resumed_.wait_for(lock, turn, [this] { return standstill_count_ == 0; })) return false;
         time_->advance(step);
         return true;
     }
 
     std::shared_ptr<os::PolicyTime> time_ = std::make_shared<os::PolicyTime>();
     std::mutex stepping_;
+    std::condition_variable resumed_;
     std::atomic<int> standstill_count_ = 0;
 };
 
@@ -158,13 +170,10 @@ public:
         return broker_->has_started() ? broker_->cluster_id() : "";
     }
     std::string metrics() {
-        check_not_paused();
-        const Instant deadline = embedded::Producer::now() + Duration::seconds(30);
         std::future<std::string> text = broker_.live().metrics();
-        while (!wait_until_ready(text, 0)) {
-            check_not_paused();
-            if (embedded::Producer::now() >= deadline)
-                raise_late("the broker did not report its metrics within 30 s");
+        if (!wait_until_ready(text, static_cast<double>(pause_patience.to_milliseconds()) / 1000)) {
+            if (standstill_) raise_unusable("the broker is paused: call resume() first");
+            raise_late("the broker did not report its metrics within 30 s");
         }
         return text.get();
     }
@@ -174,9 +183,6 @@ private:
     void prepare_end() {
         if (!broker_.is_stopped()) broker_.check_process();
         standstill_.reset();
-    }
-    void check_not_paused() const {
-        if (standstill_) raise_unusable("the broker is paused: call resume() first");
     }
 
     LogTail log_;  // Must outlive the broker.

@@ -8,7 +8,7 @@ import re
 import signal
 import subprocess
 import sys
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
 import psutil
@@ -111,24 +111,38 @@ def test_an_interrupted_close_leaves_no_broker_running(monkeypatch):
     assert not any(broker.is_running for broker in cluster.brokers)
 
 
-def test_a_paused_broker_refuses_to_report_metrics():
+def test_metrics_wait_for_another_thread_to_resume_the_broker(pool):
     with pabal.Cluster() as cluster:
         broker = cluster.broker(0)
         broker.pause()
-        with pytest.raises(RuntimeError, match="broker 0 is paused"):
-            broker.metrics()
+        metrics = pool.submit(broker.metrics)
+        assert not wait([metrics], timeout=0.2).done
         broker.resume()
-        assert "pabal_topics" in broker.metrics()
+        assert "pabal_topics" in metrics.result()
 
 
-def test_a_pause_ends_an_advance_of_the_clock(pool):
+def test_an_advance_of_the_clock_goes_on_after_a_pause(pool):
+    with pabal.Cluster() as cluster:
+        before = cluster.clock.timestamp()
+        advancing = pool.submit(cluster.clock.advance, days=10)
+        cluster.wait_until(lambda: cluster.clock.timestamp() > before + HOUR * 1000)
+        cluster.broker(0).pause()
+        wait([advancing], timeout=0.2)
+        cluster.broker(0).resume()
+        advancing.result()
+        assert cluster.clock.timestamp() >= before + 240 * HOUR * 1000
+
+
+@pytest.mark.exhaustive
+def test_calls_give_up_on_a_broker_that_stays_paused(pool):
     with pabal.Cluster() as cluster:
         before = cluster.clock.timestamp()
         advancing = pool.submit(cluster.clock.advance, days=36_000)
         cluster.wait_until(lambda: cluster.clock.timestamp() > before + HOUR * 1000)
         cluster.broker(0).pause()
-        with pytest.raises(RuntimeError, match="is paused"):
-            advancing.result()
+        for call in (cluster.broker(0).metrics, advancing.result):
+            with pytest.raises(RuntimeError, match="is paused"):
+                call()
 
 
 def client_threads() -> set[str]:

@@ -403,16 +403,15 @@ class Broker(BrokerHandle):
         Raises
         ------
         RuntimeError
-            If the broker is paused, or is not a running thread of this process. For a broker in
-            another process, set ``pabal.metrics.listener`` and read the metrics over HTTP.
+            If the broker stays paused for 30 seconds, or is not a running thread of this process.
+            For a broker in another process, set ``pabal.metrics.listener`` and read the metrics
+            over HTTP.
         """
         if not isinstance(run := self._run, _core.Broker):
             raise RuntimeError(  # noqa: TRY004 - a wrong state, not a wrong argument
                 f"broker {self._id} is not a running thread of this process: "
                 "set pabal.metrics.listener and read http://host:port/metrics"
             )
-        if self._is_paused:
-            raise RuntimeError(f"broker {self._id} is paused: call resume() first")
         return run.metrics()
 
     def __repr__(self) -> str:
