@@ -116,7 +116,20 @@ def test_the_end_reports_lost_partitions_once(cluster, topic, protocol, ending):
     assert (lost, revoked) == ([(topic, 0)], [])
 
 
-def test_closing_awaits_the_listener_for_lost_partitions_and_raises_its_error(cluster, topic):
+@pytest.mark.parametrize("ending", ["close", "unsubscribe"])
+def test_the_end_logs_a_commit_that_fails_for_lost_partitions(cluster, topic, ending, caplog):
+    def revoked(partitions):
+        consumer.commit({(topic, 0): 2})
+
+    with member(cluster, topic, max_poll_interval_ms=500, on_revoked=revoked) as consumer:
+        read(consumer, 2)
+        eventually(lambda: not consumer.assignment())
+        getattr(consumer, ending)()
+    (logged,) = (record.exc_info[1] for record in caplog.records if record.exc_info)
+    assert isinstance(logged, errors.UnknownMemberIdError)
+
+
+def test_closing_awaits_the_listener_for_lost_partitions_and_logs_its_error(cluster, topic, caplog):
     async def revoked(partitions):
         await asyncio.sleep(0)
         raise LookupError(partitions)
@@ -127,8 +140,8 @@ def test_closing_awaits_the_listener_for_lost_partitions_and_raises_its_error(cl
             await anext(aiter(consumer))
             eventually(lambda: not consumer.assignment())
 
-    with pytest.raises(LookupError, match=topic):
-        asyncio.run(main())
+    asyncio.run(main())
+    assert f"LookupError: [TopicPartition(topic='{topic}'" in caplog.text
 
 
 @pytest.mark.parametrize("is_aborted", [True, False])

@@ -404,7 +404,12 @@ def _release(poller: Poller, limit: float, caller: Worker | None) -> Steps[None]
     yield from poller.commits.commit_at_end(partitions, limit, is_normal=is_normal)
     if _has_lost_partitions(poller) and poller.taker is None:  # A run reports the loss itself.
         yield from poller.carry_out_rebalance()
-        poller.raise_rebalance_error()
+        try:
+            poller.raise_rebalance_error()
+        except Exception:
+            # This may be `on_revoked`, whose usual commit cannot succeed any more.
+            message = "the listener for the lost partitions of group %s has failed"
+            logging.getLogger("pabal").exception(message, poller.group)
     elif poller.subscription.joins_group and partitions:
         yield from poller.notify("revoked", partitions)
     if not poller.has_ended:  # The listener may have closed the consumer.
