@@ -217,13 +217,6 @@ def read_only_client(registry: str | RegistryClient) -> RegistryClient:
     return client
 
 
-def impatient_client(registry: str | RegistryClient, timeout: float) -> RegistryClient:
-    """Return a client of the same registry that waits at most ``timeout`` for each address."""
-    client = RegistryClient(registry) if isinstance(registry, str) else copy.copy(registry)
-    client._timeout = min(client._timeout, timeout)
-    return client
-
-
 def urls_of(registry: str | RegistryClient | None) -> str | None:
     """Return the URLs of a registry without their logins, so that they can be compared and kept."""
     if registry is None:

@@ -9,6 +9,7 @@ from datetime import date, datetime
 import pytest
 
 from pabal._base.notices import log_once
+from pabal.http.client import HttpClient
 from pabal.registry_client import RegistryClient
 from pabal.rows.unwrapping import Unwrapper
 from pabal.search import Search
@@ -220,12 +221,11 @@ def test_binary_values_cost_the_registry_few_requests(filled, cluster, monkeypat
     assert len(asked) <= 10
 
 
-def test_latest_bytes_wait_once_and_briefly_for_a_silent_registry(filled, monkeypatch, caplog):
-    monkeypatch.setattr("pabal.tables.newest._REGISTRY_SECONDS", 0.1)
+def test_latest_bytes_wait_once_for_a_silent_registry(filled, caplog):
     values = [number.to_bytes(5, "big") for number in (7, 8, 9)]
     topic = filled(*values, keys=["a", "b", "c"])
     with socket.create_server(("127.0.0.1", 0)) as silent:
-        registry = RegistryClient(f"http://127.0.0.1:{silent.getsockname()[1]}", timeout=3600)
+        registry = RegistryClient(f"http://127.0.0.1:{silent.getsockname()[1]}", timeout=0.1)
         rows = topic.read(latest=True, value_deserializer="bytes", registry=registry)
         silent.setblocking(False)
         silent.accept()[0].close()
@@ -233,6 +233,21 @@ def test_latest_bytes_wait_once_and_briefly_for_a_silent_registry(filled, monkey
             silent.accept()
     assert rows.values == values
     assert "may keep rows that Debezium has deleted" in caplog.text
+
+
+def test_latest_bytes_wait_as_long_as_the_registry_client_says(filled, cluster, monkeypatch):
+    timeouts, request = [], HttpClient.request
+
+    def noting(*arguments, timeout, **options):
+        timeouts.append(timeout)
+        return request(*arguments, timeout=timeout, **options)
+
+    topic = filled((7).to_bytes(5, "big"), keys=["a"])
+    with cluster.registry() as registry:
+        monkeypatch.setattr(HttpClient, "request", noting)
+        client = RegistryClient(registry.url, timeout=3600)
+        topic.read(latest=True, value_deserializer="bytes", registry=client)
+    assert set(timeouts) == {3600}
 
 
 @pytest.mark.parametrize("unwrap", [False, True])
