@@ -106,6 +106,8 @@ def printable(value: object) -> str:
 def readable(value: object) -> str:
     r"""Like `repr`, but bytes that are valid UTF-8 show their letters, also in lists and tuples.
 
+    The result is not valid Python, so it suits reports and notebooks, but no ``__repr__``.
+
     Examples
     --------
     >>> print(readable([("drink", "라떼".encode())]), readable(b"\xff\n"))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import base64
 import copyreg
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from pabal._base.arguments import INT32, INT64, text, whole
@@ -70,12 +70,19 @@ def _reduced(record: Record) -> tuple[object, ...]:
     return build, (Record, (record.topic, record.value), keywords)
 
 
-def _text(record: Record) -> str:
-    """Return the `repr` of a record, in which UTF-8 is legible. The core calls this."""
+def _text(record: Record, show: Callable[[object], str] = repr) -> str:
+    """Return the `repr` of a record. The core calls this."""
     return (
         f"<pabal.Record {record.topic}-{record.partition} offset={record.offset} "
-        f"key={readable(record.key)} value={readable(record.value)}>"
+        f"key={show(record.key)} value={show(record.value)}>"
     )
+
+
+def _repr_pretty_(record: Record, printer: Any, _is_cycle: bool) -> None:
+    printer.text(_text(record, readable))
+
+
+Record._repr_pretty_ = _repr_pretty_  # type: ignore[attr-defined]
 
 
 def batch_table(batch: ArrowBatch) -> str:

@@ -7,12 +7,15 @@ import re
 import shlex
 
 import pytest
+from IPython.lib.pretty import pretty
 
 import pabal
 from pabal import data_files, explore
 from pabal.cluster.autopsy import autopsy
 from pabal.command.cli import main
 from pabal.display import readable, text_width
+from pabal.tables.row import Row
+from pabal.tables.row_list import Rows
 
 
 @pytest.fixture
@@ -49,14 +52,29 @@ def test_utf8_is_shown_as_text(pabal_cluster, pabal_topic):
     pabal_topic.write(["라떼" * 500], keys=["민수"], headers={"shop": "서울"})
     report = autopsy(pabal_cluster, [pabal_topic.name])
     assert "key=b'민수' value=b'라떼라떼" in report and "('shop', b'서울')" in report
+
+
+def test_only_a_notebook_shows_the_utf8_of_records_as_text(pabal_cluster, pabal_topic):
+    pabal_topic.write(["라떼"], keys=["민수"])
+    key, value = "민수".encode(), "라떼".encode()
     with pabal_cluster.consumer(pabal_topic) as consumer:
-        assert "key=b'민수' value=b'라떼라떼" in repr(list(consumer.read()))
+        (record,) = consumer.read()
     with pabal_cluster.queue(pabal_topic, group="baristas", auto_offset_reset="earliest") as queue:
         (job,) = queue.poll(30)
         with job:
-            assert "key=b'민수'" in repr(job)
-    assert "key=b'민수'" in repr(data_files.StoredRecord(0, 0, "민수".encode(), None, ()))
-    assert repr(pabal.Record("t", {"a": 1}, key=b"\xff")).endswith(r"key=b'\xff' value={'a': 1}>")
+            pass
+    stored = data_files.StoredRecord(0, 0, key, value, ())
+    assert eval(repr(stored), vars(data_files)) == stored
+    for shown in record, job:
+        assert repr(shown).endswith(f" key={key!r} value={value!r}>")
+    for shown in record, job, stored:
+        assert "key=b'민수'" in pretty([shown]) and "value=b'라떼'" in pretty(shown)
+    assert pretty(pabal.Record("t", {"a": 1}, key=b"\xff")).endswith(r"b'\xff' value={'a': 1}>")
+
+
+def test_rows_show_half_a_surrogate_pair_as_an_escape():
+    rows = Rows([Row("orders", 0, 0, 0, "\udcff", "\ud83d cut")])
+    assert r"\udcff  \ud83d cut" in repr(rows) and r"\ud83d cut" in rows._repr_html_()
 
 
 @pytest.mark.parametrize(

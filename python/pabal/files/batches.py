@@ -93,9 +93,9 @@ class StoredRecord(NamedTuple):
     value: bytes | None
     headers: tuple[tuple[str, bytes | None], ...]
 
-    def __repr__(self) -> str:
+    def _repr_pretty_(self, printer: Any, _is_cycle: bool) -> None:
         fields = (f"{name}={readable(value)}" for name, value in self._asdict().items())
-        return f"StoredRecord({', '.join(fields)})"
+        printer.text(f"StoredRecord({', '.join(fields)})")
 
 
 @dataclass(frozen=True)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol
 
@@ -183,8 +184,13 @@ class Job(Connected):
         return f"job {self.topic}-{self.partition} at offset {self.offset}"
 
     def __repr__(self) -> str:
+        return self._text(repr)
+
+    def _repr_pretty_(self, printer: Any, _is_cycle: bool) -> None:
+        printer.text(self._text(readable))
+
+    def _text(self, show: Callable[[object], str]) -> str:
         return (
             f"<pabal.Job {self.topic}-{self.partition} offset={self.offset} "
-            f"delivery_count={self.delivery_count} key={readable(self.key)} "
-            f"value={readable(self.value)}>"
+            f"delivery_count={self.delivery_count} key={show(self.key)} value={show(self.value)}>"
         )

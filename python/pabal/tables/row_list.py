@@ -135,9 +135,10 @@ class Rows(list[Row]):
 
 def _legible(row: Row) -> Row:
     """Decodes a record of the brokers' own topics, such as a commit, for display only."""
-    name = internal_records.decoder_of(f"{row.topic}-0", "")
+    if not (name := internal_records.decoder_of(f"{row.topic}-0", "")):
+        return row
     key, value = (part.encode() if isinstance(part, str) else part for part in (row.key, row.value))
-    if name and isinstance(key, bytes) and isinstance(value, bytes | None):
+    if isinstance(key, bytes) and isinstance(value, bytes | None):
         with suppress(Malformed):
             decoded = internal_records.DECODERS[name](StoredRecord(0, 0, key, value, ()))
             return replace(row, key=decoded.key, value=decoded.value)
