@@ -704,6 +704,21 @@ def test_a_harmless_thread_does_not_end_the_search(run_stopping, before, after):
     run_stopping(before, after).fnmatch_lines(["*The program stopped in 3.*"])
 
 
+def test_a_fixture_may_replace_the_class_of_threads(run):
+    source = """
+        import threading
+
+        @pytest.fixture
+        def recorded(monkeypatch):
+            monkeypatch.setattr(threading, "Thread", type("Recorded", (threading.Thread,), {}))
+
+        @pytest.mark.pabal_faults(rounds=1)
+        def test_it(pabal_cluster, recorded):
+            publish(pabal_cluster, "orders", idempotent=True)
+        """
+    run(source).assert_outcomes(passed=1)
+
+
 def test_a_thread_that_each_run_leaves_hides_no_bug(run):
     source = """
         import threading
