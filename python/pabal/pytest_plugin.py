@@ -31,10 +31,9 @@ The latter names environment variables that get its address before the applicati
 clusters Kafka's answers and defaults.
 
 Before each test, ``pabal_cluster`` gets its brokers, network, clock and settings back as the
-fixtures of wider scope left them, and the open transactions of tests' producers are aborted. A
-group whose topics were all deleted is removed. With ``fresh=True`` or ``--pabal-fresh``, all
-topics, records and groups of earlier tests are removed. A cluster that cannot be restored is
-replaced with a warning, and its fixtures are set up again.
+fixtures of wider scope left them, and the open transactions of tests' producers are aborted. With
+``fresh=True`` or ``--pabal-fresh``, all topics, records and groups of earlier tests are removed. A
+cluster that cannot be restored is replaced with a warning, and its fixtures are set up again.
 
 ``@pytest.mark.pabal_faults(rounds=…, fatal=…, spare=…, may_raise=…)`` runs a test again and
 again under faults, and prints the shortest list of them that fails it.

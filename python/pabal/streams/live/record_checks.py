@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Iterable, Iterator, Mapping
 
 from pabal import _core
@@ -13,6 +14,12 @@ from pabal.streams.live.clients import Clients
 _SAMPLED_PARTITIONS = 8
 _SAMPLED_RECORDS = 16
 _SMALL_FETCHES = {"max_partition_fetch_bytes": 1 << 16}
+_NEW_SOURCES = (
+    "%s has no committed offsets in %s, but adds to the state of its earlier runs; to start over, "
+    "run `pabal streams reset`, give the program another id, or mark a test with fresh=True"
+)
+
+_log = logging.getLogger("pabal.streams")
 
 
 class UnsuitableTopicError(PabalError):
@@ -48,16 +55,26 @@ def check_hashes(clients: Clients, plan: _core.Plan, counts: Mapping[str, int]) 
 
 
 def check_positions(clients: Clients, plan: _core.Plan, counts: Mapping[str, int]) -> None:
-    """Refuse committed state whose positions are gone: its records would be counted again."""
+    """Refuse committed state whose positions are gone: its records would be counted again.
+
+    If only the positions in the sources are gone, as after their deletion, log a warning.
+    """
     names = [one.name for one in plan.topics if one.kind == "changelog" and one.name in counts]
+    if not names:
+        return
 
     def has_positions() -> bool:
         # The first commit of a member may reach the changelogs before it reaches the group.
         return bool(clients.admin.list_group_offsets(plan.id) or clients.member_count(plan.id))
 
+    if committed := {topic for topic, _ in clients.admin.list_group_offsets(plan.id)}:
+        sources = {topic.name for topic in plan.topics if topic.kind == "source"}
+        if committed.isdisjoint(sources):
+            _log.warning(_NEW_SOURCES, plan.id, ", ".join(sorted(sources)))
+        return
     # Without transactions, a crash before the first commit leaves the same traces.
     is_exact = clients.settings["processing_guarantee"] == "exactly_once_v2"
-    if not names or not is_exact or has_positions() or not (filled := _ends(clients, names)):
+    if not is_exact or clients.member_count(plan.id) or not (filled := _ends(clients, names)):
         return
     with clients.consumer(**_SMALL_FETCHES) as consumer:
         consumer.assign(filled)
