@@ -76,6 +76,17 @@ def test_a_short_retention_names_the_interval_and_a_jump_that_deletes(name, capl
         assert "retention of 3 s" in caplog.messages[1]
 
 
+def test_the_notice_on_retention_uses_up_no_fault(name, caplog):
+    with pabal.Cluster(config={"log.retention.check.interval.ms": 9000}) as cluster:
+        cluster.fail("DescribeConfigs", error="ClusterAuthorizationFailed", times=1)
+        with cluster.admin() as admin:
+            admin.create_topic(name, config={"retention.ms": 2000})
+            admin.alter_configs("topic", name, {"retention.ms": 3000})
+            with pytest.raises(pabal.errors.ClusterAuthorizationFailedError):
+                admin.describe_configs("topic", name)
+    assert ["every 9 s" in message for message in caplog.messages] == [True, True]
+
+
 def test_the_brokers_own_interval_and_retention_count(name, caplog):
     config = {"log.retention.check.interval.ms": 1000, "log.retention.ms": 500}
     with pabal.Cluster(config=config) as cluster:

@@ -95,9 +95,10 @@ class Client:
         client._security = security
         return client
 
-    def at(self, address: str) -> Client:
-        """Return a new client with the same login, for a broker that the metadata does not list."""
-        return Client(address, self._client_id, credentials=self._credentials, timeout=self.left)
+    def at(self, address: str, *, client_id: str | None = None) -> Client:
+        """Return a new client with the same login, e.g. for a broker that the metadata lacks."""
+        client_id = client_id or self._client_id
+        return Client(address, client_id, credentials=self._credentials, timeout=self.left)
 
     @property
     def is_read_only(self) -> bool:

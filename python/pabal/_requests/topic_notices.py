@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from contextlib import suppress
+from contextlib import closing, suppress
 
 from pabal import errors
+from pabal._base.local_clusters import OWN_CLIENT_ID
 from pabal._base.notices import log_once
 from pabal._base.properties import CONFIG_RESOURCES
 from pabal._requests.client import Client
@@ -69,8 +70,10 @@ def log_short_retention(client: Client, name: str, settings: Mapping[str, str | 
 
 def _described(client: Client, setting: str, topic: str | None = None) -> str | None:
     """Returns a setting of the topic, or else of one broker; None if this user may not see it."""
-    client = client.without_retries(min(_ANSWER_SECONDS, client.left))
-    with suppress(errors.KafkaError, LookupError):
+    # Under the caller's client id, these requests would use up the faults that a test has injected.
+    own = client.at(client.servers, client_id=OWN_CLIENT_ID)
+    client = own.without_retries(min(_ANSWER_SECONDS, client.left))
+    with closing(own), suppress(errors.KafkaError, LookupError):
         _, _, brokers, _ = client.metadata([])
         broker = brokers[0][0]
         kind, name = ("topic", topic) if topic else ("broker", str(broker))
