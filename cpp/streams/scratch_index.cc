@@ -19,6 +19,10 @@ constexpr std::uint64_t removed_place = place_mask & ~size_mask;
 // The average number of used buckets in a page, after a rebuild and before the next.
 constexpr std::size_t rebuilt_page_load = 160;
 constexpr std::size_t full_page_load = 204;
+// The same for an index that may not grow. Crowded pages take longer to probe, but an entry that is
+// forgotten costs far more, because its key has to be searched in the saved state.
+constexpr std::size_t rebuilt_load_at_limit = 200;
+constexpr std::size_t full_load_at_limit = 226;
 
 ScratchIndex::Place place_in(std::uint64_t bucket) {
     constexpr std::size_t unit = ScratchIndex::unit_bytes;
@@ -51,7 +55,7 @@ std::uint64_t* ScratchIndex::bucket_of(std::uint64_t hashed) const {
 }
 
 bool ScratchIndex::is_full() const {
-    return size_ >= most_pages_ * rebuilt_page_load;
+    return size_ >= most_pages_ * rebuilt_load_at_limit;
 }
 
 ScratchIndex::Place ScratchIndex::find(std::uint64_t hashed) const {
@@ -67,8 +71,10 @@ void ScratchIndex::prefetch(std::uint64_t hashed) const {
 }
 
 void ScratchIndex::set(std::uint64_t hashed, Place place) {
-    if (place.bytes > 0 && used_count_ >= pages_.size() * full_page_load)
-        forget_below(offset_of_newest(most_pages_ * rebuilt_page_load));
+    const bool may_grow = pages_.size() < most_pages_ - most_pages_ / 8;
+    const std::size_t full_load = may_grow ? full_page_load : full_load_at_limit;
+    if (place.bytes > 0 && used_count_ >= pages_.size() * full_load)
+        forget_below(offset_of_newest(most_pages_ * rebuilt_load_at_limit));
     store(hashed, place);
 }
 
@@ -90,7 +96,7 @@ void ScratchIndex::limit(std::size_t most_bytes) {
     most_pages_ = std::max<std::size_t>(most_bytes / sizeof(Page), 1);
     // The limit varies a little from call to call, which is not worth a rebuild.
     if (pages_.size() > most_pages_ + most_pages_ / 8)
-        forget_below(offset_of_newest(most_pages_ * rebuilt_page_load));
+        forget_below(offset_of_newest(most_pages_ * rebuilt_load_at_limit));
 }
 
 // Returns the offset from which on there are about `count` entries. Any page is a random sample.
