@@ -22,9 +22,11 @@ public:
     rocksdb::Status Close() override { return rocksdb::Status::OK(); }
 };
 
-std::shared_ptr<rocksdb::TableFactory> tables_with(std::size_t cache_bytes) {
+// Blocks that were read only once cannot take `reserved_share` of the cache from the others, which
+// include all indexes and filters.
+std::shared_ptr<rocksdb::TableFactory> tables_with(std::size_t cache_bytes, double reserved_share) {
     rocksdb::BlockBasedTableOptions table;
-    table.block_cache = rocksdb::NewLRUCache(cache_bytes, 2);
+    table.block_cache = rocksdb::NewLRUCache(cache_bytes, 2, false, reserved_share);
     table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
     table.cache_index_and_filter_blocks = true;
     // Indexes and filters are read in small blocks, so a large store works with the same cache.
@@ -64,7 +66,7 @@ rocksdb::Options make_options() {
     options.target_file_size_base = 8 << 20;
     options.max_bytes_for_level_base = 32 << 20;
     options.write_buffer_manager = std::make_shared<rocksdb::WriteBufferManager>(32 << 20);
-    options.table_factory = tables_with(8 << 20);
+    options.table_factory = tables_with(8 << 20, 0.5);
     return options;
 }
 
@@ -90,7 +92,8 @@ rocksdb::Options options_within(std::size_t memory_bytes) {
     // A restart replays the write buffers from the write-ahead log, so they stay small.
     options.write_buffer_size = std::min<std::size_t>(memory_bytes / 8, 16 << 20);
     options.write_buffer_manager = nullptr;
-    options.table_factory = tables_with(memory_bytes - 2 * options.write_buffer_size);
+    // A search checks the filters of many files, but reads the values of only one.
+    options.table_factory = tables_with(memory_bytes - 2 * options.write_buffer_size, 0.9);
     options.max_open_files = 256;
     options.target_file_size_base = 64 << 20;
     // Each save adds a file for each partition of each store, and those do not overlap. Each merge
