@@ -34,6 +34,11 @@ std::size_t validated_in_a_turn(const Bytes& records, const record::ValidationRu
     return codec == record::Compression::gzip ? turn_bytes / 4 : turn_bytes;
 }
 
+// Returns a guess at the size of the uncompressed records. Text shrinks to about a quarter.
+std::size_t likely_inflated_bytes(const Bytes& records) {
+    return codec_of(records) == record::Compression::none ? records.size() : 4 * records.size();
+}
+
 // Returns how long a write took for each of the shortest turns in it. Even a fast directory may
 // need a millisecond for a megabyte.
 Duration time_per_turn(Duration taken, std::size_t written_bytes, const TurnLength& turn) {
@@ -51,7 +56,8 @@ io::Task<Validated> validate_anywhere(PartitionContext* context, Bytes records,
     brief.max_inflated_bytes =
         std::min(validated_in_a_turn(records, rules, context->turn.shortest_bytes()),
                  rules.max_inflated_bytes);
-    if (records.size() <= brief.max_inflated_bytes) {
+    // The work of an attempt that reaches this limit is lost.
+    if (likely_inflated_bytes(records) <= brief.max_inflated_bytes) {
         Validated tried = record::validate(records, brief, now, context->codecs);
         if (tried.ok() || tried.error().error.code != ErrorCode::message_too_large) co_return tried;
     }
