@@ -70,6 +70,8 @@ public:
     io::ShardId shard = io::first_shard;
     bool observes = false;
     std::shared_ptr<runtime::Partition> partition;
+    // The disk pool's share of the next read; null if there is none. Dropped with the response.
+    std::shared_ptr<log::ReadAhead> read_ahead;
     // Reports the next change of `found`, which may be null, to the session. Called for each read.
     void watch(runtime::Partition* found, Interest interest);
     // Returns whether the latest response, which had no records, also answers `requested`.

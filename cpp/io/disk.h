@@ -31,6 +31,11 @@ public:
     virtual IoStatus write(std::uint64_t position, std::span<const ByteView> pieces) = 0;
     // Returns fewer bytes than requested only at the end of the file.
     virtual IoResult<std::size_t> read(std::uint64_t position, MutableByteView into) const = 0;
+    // Reads like `read_exactly`, but returns false instead of waiting for the disk. A file that
+    // cannot tell what is in the page cache may wait.
+    virtual bool read_if_in_memory(std::uint64_t position, MutableByteView into) const {
+        return read_exactly(position, into);
+    }
     // Makes everything that was written before this call durable: it survives a loss of power once
     // the call has returned. After a failure, the state of all earlier writes is unknown: do not
     // retry, take the directory offline.

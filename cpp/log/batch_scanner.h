@@ -29,6 +29,8 @@ public:
     // reads.
     static constexpr std::size_t lookup_window = 4096;
     static constexpr std::size_t recovery_window = 1 << 20;
+    // Small enough to stay in the processor's cache between the read and the checksum.
+    static constexpr std::size_t verify_window = 128 << 10;
 
     // Walks the batches that start in [position, end).
     BatchScanner(const io::File& file, std::int64_t position, std::int64_t end,

@@ -1,6 +1,7 @@
 #include "log/index_file.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <cstring>
 
 #include "io/disk.h"
@@ -60,11 +61,12 @@ IoStatus IndexFile::load() {
     return {};
 }
 
-IoStatus IndexFile::read(std::uint32_t number, std::uint8_t* into) const {
-    return read_run(number, 1, into);
+IoStatus IndexFile::read(std::uint32_t number, std::uint8_t* into, Waiting waiting) const {
+    return read_run(number, 1, into, waiting);
 }
 
-IoResult<std::uint32_t> IndexFile::count_at_most(std::int64_t target, Key key) const {
+IoResult<std::uint32_t> IndexFile::count_at_most(std::int64_t target, Key key,
+                                                 Waiting waiting) const {
     std::uint8_t run[entries_per_read * max_index_entry_size];
     // Entries below `low` are at most the target, entries from `high` on are above it.
     std::uint32_t low = 0;
@@ -73,7 +75,7 @@ IoResult<std::uint32_t> IndexFile::count_at_most(std::int64_t target, Key key) c
         // Reads the remaining entries at once, up to the border between file and memory.
         const std::uint32_t end = low < written_count_ ? std::min(high, written_count_) : high;
         if (end - low <= entries_per_read) {
-            PABAL_TRY(read_run(low, end - low, run));
+            PABAL_TRY(read_run(low, end - low, run, waiting));
             std::uint32_t below = 0;
             while (below < end - low && key(run + std::size_t{below} * entry_size_) <= target) {
                 ++below;
@@ -83,7 +85,7 @@ IoResult<std::uint32_t> IndexFile::count_at_most(std::int64_t target, Key key) c
             continue;
         }
         const std::uint32_t middle = low + (high - low) / 2;
-        PABAL_TRY(read_run(middle, 1, run));
+        PABAL_TRY(read_run(middle, 1, run, waiting));
         if (key(run) <= target) {
             low = middle + 1;
         } else {
@@ -93,7 +95,8 @@ IoResult<std::uint32_t> IndexFile::count_at_most(std::int64_t target, Key key) c
     return low;
 }
 
-IoStatus IndexFile::read_run(std::uint32_t first, std::uint32_t count, std::uint8_t* into) const {
+IoStatus IndexFile::read_run(std::uint32_t first, std::uint32_t count, std::uint8_t* into,
+                             Waiting waiting) const {
     const std::size_t size = std::size_t{count} * entry_size_;
     if (first >= written_count_) {
         const std::size_t position = std::size_t{first - written_count_} * entry_size_;
@@ -101,8 +104,12 @@ IoStatus IndexFile::read_run(std::uint32_t first, std::uint32_t count, std::uint
         std::memcpy(into, pending_.data() + position, size);
         return {};
     }
-    PABAL_TRY_ASSIGN(const std::size_t read,
-                     file_->read(std::uint64_t{first} * entry_size_, {into, size}));
+    const std::uint64_t position = std::uint64_t{first} * entry_size_;
+    if (waiting == Waiting::refused) {
+        if (file_->read_if_in_memory(position, {into, size})) return {};
+        return IoError{EAGAIN, path_ + " is not in the page cache"};
+    }
+    PABAL_TRY_ASSIGN(const std::size_t read, file_->read(position, {into, size}));
     if (read != size) {
         return IoError{0, path_ + " is truncated: it ends at entry " + std::to_string(first) +
                               " of " + std::to_string(written_count_)};

@@ -1,5 +1,7 @@
 #include "log/offset_index.h"
 
+#include <algorithm>
+
 #include "base/big_endian.h"
 
 namespace pabal::log {
@@ -45,6 +47,15 @@ IoResult<OffsetPosition> OffsetIndex::floor_of_position(std::int64_t position) c
 
 IoResult<OffsetPosition> OffsetIndex::last() const {
     return entry_before(count());
+}
+
+IoResult<std::int64_t> OffsetIndex::position_near(Offset offset) const {
+    if (count() == 0) return std::int64_t{0};
+    PABAL_TRY_ASSIGN(const auto below_count,
+                     file_.count_at_most(offset - base_ - 1, relative_offset, Waiting::refused));
+    std::uint8_t bytes[entry_size];
+    PABAL_TRY(file_.read(std::min(below_count, count() - 1), bytes, Waiting::refused));
+    return position_of(bytes);
 }
 
 IoStatus OffsetIndex::truncate_to_position(std::int64_t position) {

@@ -10,6 +10,7 @@
 #include "log/file_name.h"
 #include "log/partition_log_state.h"
 #include "log/planned_append.h"
+#include "log/read_ahead.h"
 #include "log/recovery.h"
 #include "record/control_record.h"
 #include "record/legacy_message.h"
@@ -408,7 +409,8 @@ Result<Offset> PartitionLog::append_as_follower(const Bytes& batches, WallTime n
 }
 
 Result<ReadResult> PartitionLog::read(Offset from, Offset bound, std::int32_t max_bytes,
-                                      bool at_least_one, Checks checks) const {
+                                      bool at_least_one, Checks checks,
+                                      const ReadAhead* ahead) const {
     const State& log = *state_;
     if (from < log.log_start || from > log.log_end) {
         return Error{ErrorCode::offset_out_of_range,
@@ -457,16 +459,45 @@ Result<ReadResult> PartitionLog::read(Offset from, Offset bound, std::int32_t ma
                 break;
             }
         }
-        if (checks == Checks::all ||
-            (checks == Checks::unless_recent && !segment.is_recent(place.position, end)))
-            PABAL_TRY(log.verify(segment, intact, from, place, end));
         const auto file = segment.file();
         if (!file.ok()) return log.read_error(segment, file.error());
+        if (ahead && ahead->has_verified(**file, log.truncations, place.position, end)) {
+            segment.mark_verified(place.position, end);
+        } else if (segment.must_verify(place.position, end, checks)) {
+            PABAL_TRY(log.verify(segment, intact, from, place, end));
+        }
         result.records.append((*file)->range(static_cast<std::uint64_t>(place.position),
                                              static_cast<std::uint32_t>(end - place.position)));
         break;
     }
     return result;
+}
+
+std::unique_ptr<ReadAhead> PartitionLog::plan_read_ahead(Offset from, std::int32_t max_bytes,
+                                                         bool at_least_one, Checks checks,
+                                                         std::int64_t turn_bytes) const {
+    const State& log = *state_;
+    if (from < log.log_start || from >= log.log_end) return nullptr;
+    const std::size_t index = log.segment_of(from);
+    const Segment& segment = *log.segments[index];
+    if (segment.is_quick_to_read(from, max_bytes, checks, turn_bytes)) return nullptr;
+    const auto intact = log.intact_extent(index, from);
+    const auto file = segment.file();
+    if (!intact.ok() || !file.ok()) return nullptr;  // The read reports it.
+    return std::make_unique<ReadAhead>(
+        ReadAhead::Plan{.from = from,
+                        .max_bytes = max_bytes,
+                        .at_least_one = at_least_one,
+                        .disk = &log.disk,
+                        .directory = log.directory,
+                        .base = segment.base(),
+                        .file = *file,
+                        .files = segment.written_files(),
+                        .are_indexes_loaded = segment.are_indexes_loaded(),
+                        .intact = *intact,
+                        .checksums = segment.checksums(),
+                        .epochs = log.epochs,
+                        .truncations = log.truncations});
 }
 
 Offset PartitionLog::last_stable_offset(Offset high_watermark) const {

@@ -214,6 +214,7 @@ struct ActiveProducer {
 
 class Compaction;
 struct CompactionMeans;
+class ReadAhead;
 
 // The part of a compacted log that can be cleaned: whole segments below the active segment whose
 // records are stable, replicated and old enough.
@@ -295,7 +296,13 @@ public:
     // so it may return less. Errors: offset_out_of_range, corrupt_message at known damage, and
     // kafka_storage_error, also at damage that this read is the first to meet.
     Result<ReadResult> read(Offset from, Offset bound, std::int32_t max_bytes, bool at_least_one,
-                            Checks checks = Checks::all) const;
+                            Checks checks = Checks::all, const ReadAhead* ahead = nullptr) const;
+    // Returns the work that should be done on the disk pool before that read, which then takes it
+    // as `ahead`. Returns null if the read would neither wait for the disk nor verify more than
+    // `turn_bytes`.
+    std::unique_ptr<ReadAhead> plan_read_ahead(Offset from, std::int32_t max_bytes,
+                                               bool at_least_one, Checks checks,
+                                               std::int64_t turn_bytes) const;
 
     // Like `read`, but says where each batch begins and ends.
     Result<BatchListing> list_batches(const BatchQuery& query) const;

@@ -315,6 +315,35 @@ IoResult<std::int64_t> Segment::last_indexed_position() const {
     return last.position;
 }
 
+bool Segment::is_quick_to_read(Offset offset, std::int64_t max_bytes, Checks checks,
+                               std::int64_t turn_bytes) const {
+    if (size_ == 0) return true;
+    const bool is_at_end = !recent_.empty() && offset >= recent_.front().base_offset;
+    if (!is_at_end && !indexes_loaded_) return false;
+    const auto position = is_at_end ? position_of(offset) : offset_index_->position_near(offset);
+    if (!position.ok()) return false;
+    const std::int64_t end = std::min(size_, *position + std::max<std::int64_t>(max_bytes, 1));
+    const bool verifies = must_verify(*position, end, checks);
+    // Such a read touches no file, and the network port sees to the page cache itself.
+    if (*position >= end || (is_at_end && !verifies)) return true;
+    if (verifies && end - *position > turn_bytes) return false;
+
+    const auto log = file();
+    std::uint8_t byte = 0;
+    return log.ok() &&
+           (*log)->read_if_in_memory(static_cast<std::uint64_t>(*position), {&byte, 1}) &&
+           (*log)->read_if_in_memory(static_cast<std::uint64_t>(end - 1), {&byte, 1});
+}
+
+bool Segment::must_verify(std::int64_t position, std::int64_t end, Checks checks) const {
+    return checks == Checks::all || (checks == Checks::unless_recent && !is_recent(position, end));
+}
+
+SegmentFiles Segment::written_files() const {
+    if (!indexes_loaded_) return {size_, files_.offset_index, files_.time_index};
+    return {size_, offset_index_->file().written_bytes(), time_index_->file().written_bytes()};
+}
+
 IoResult<TimestampOffset> Segment::max_timestamp() const {
     if (max_timestamp_) return *max_timestamp_;
     TimestampOffset largest{-1, base_};

@@ -30,6 +30,7 @@ namespace pabal::log {
 
 class LeaderEpochHistory;
 struct LogConfig;
+enum class Checks : std::uint8_t;
 
 // File sizes as listed by the directory.
 struct SegmentFiles {
@@ -99,6 +100,15 @@ public:
     IoResult<std::int64_t> boundary_at_or_below(std::int64_t position) const;
     // Returns the start of the last batch in the offset index. Later batches are found by scanning.
     IoResult<std::int64_t> last_indexed_position() const;
+    // Estimates whether a read from `offset` neither waits for the disk nor verifies more than
+    // `turn_bytes`.
+    bool is_quick_to_read(Offset offset, std::int64_t max_bytes, Checks checks,
+                          std::int64_t turn_bytes) const;
+    // Returns whether these bytes have to be verified before they are handed out.
+    bool must_verify(std::int64_t position, std::int64_t end, Checks checks) const;
+    bool are_indexes_loaded() const { return indexes_loaded_; }
+    // Returns how much of the `.log` and of the two indexes is written.
+    SegmentFiles written_files() const;
 
     // Returns the largest timestamp, and the last offset of the first batch that has it; -1 if
     // empty.
@@ -171,6 +181,7 @@ public:
     // Checks the batches from the start of `extent` up to `until`. They then count as recent.
     IoStatus verify(const Extent& extent, std::int64_t until,
                     const LeaderEpochHistory& epochs) const;
+    void mark_verified(std::int64_t position, std::int64_t end) const;
     // Whether these bytes were appended or verified since the last `forget_recent`.
     bool is_recent(std::int64_t position, std::int64_t end) const;
     void forget_recent();

@@ -7,12 +7,6 @@
 #include "log/segment.h"
 
 namespace pabal::log {
-namespace {
-
-// Small enough to stay in the processor's cache between the read and the checksum.
-constexpr std::int64_t verify_window_bytes = 128 << 10;
-
-}  // namespace
 
 void Segment::suspect() const {
     if (!std::exchange(suspected_, true) && suspicion_) suspicion_();
@@ -69,17 +63,22 @@ IoStatus Segment::verify(const Extent& extent, std::int64_t until,
                          const LeaderEpochHistory& epochs) const {
     if (extent.position >= until) return {};
     PABAL_TRY_ASSIGN(const auto log, file());
-    const auto wanted_bytes = until - extent.position + std::int64_t{record::header_size};
+    const auto wanted_bytes =
+        static_cast<std::size_t>(until - extent.position) + record::header_size;
     IntactBatches batches(*log, extent, checksums_, &epochs,
-                          static_cast<std::size_t>(std::min(wanted_bytes, verify_window_bytes)));
+                          std::min(wanted_bytes, BatchScanner::verify_window));
     while (batches.rest().position < until) {
         PABAL_TRY_ASSIGN(const bool is_intact, batches.next());
         if (!is_intact) return no_batch(batches.rest().position, batches.fault());
     }
-    const bool adjoins = extent.position <= verified_end_ && until >= verified_from_;
-    verified_from_ = adjoins ? std::min(verified_from_, extent.position) : extent.position;
-    verified_end_ = adjoins ? std::max(verified_end_, until) : until;
+    mark_verified(extent.position, until);
     return {};
+}
+
+void Segment::mark_verified(std::int64_t position, std::int64_t end) const {
+    const bool adjoins = position <= verified_end_ && end >= verified_from_;
+    verified_from_ = adjoins ? std::min(verified_from_, position) : position;
+    verified_end_ = adjoins ? std::max(verified_end_, end) : end;
 }
 
 bool Segment::is_recent(std::int64_t position, std::int64_t end) const {

@@ -191,17 +191,16 @@ IoResult<std::size_t> File::read(std::uint64_t position, MutableByteView into) c
     return total;
 }
 
-bool File::read_if_in_memory([[maybe_unused]] std::uint64_t position,
-                             [[maybe_unused]] MutableByteView into) const {
+bool File::read_if_in_memory(std::uint64_t position, MutableByteView into) const {
 #if defined(__linux__) && defined(RWF_NOWAIT)
     const auto pin = file_.pin();
     if (!pin.ok()) return false;
     iovec vector{into.data(), into.size()};
-    return preadv2(pin->descriptor(), &vector, 1, static_cast<off_t>(position), RWF_NOWAIT) ==
-           static_cast<ssize_t>(into.size());
-#else
-    return false;
+    const ssize_t count =
+        preadv2(pin->descriptor(), &vector, 1, static_cast<off_t>(position), RWF_NOWAIT);
+    if (count >= 0 || errno == EAGAIN) return count == static_cast<ssize_t>(into.size());
 #endif
+    return read_exactly(position, into);
 }
 
 IoStatus File::sync() {

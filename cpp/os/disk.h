@@ -22,6 +22,7 @@ public:
 
     IoStatus write(std::uint64_t position, std::span<const ByteView> pieces) override;
     IoResult<std::size_t> read(std::uint64_t position, MutableByteView into) const override;
+    bool read_if_in_memory(std::uint64_t position, MutableByteView into) const override;
     IoStatus sync() override;
     IoStatus truncate(std::uint64_t size) override;
     IoResult<std::uint64_t> size() const override;
@@ -32,8 +33,6 @@ public:
     // Returns a descriptor for the Network port. It stays open as long as the pin and this file
     // exist.
     IoResult<NamedFile::Pin> pin() const { return file_.pin(); }
-    // Returns false unless all bytes are in the page cache, or if the system cannot tell.
-    bool read_if_in_memory(std::uint64_t position, MutableByteView into) const;
     // Grows after each write and truncation.
     std::uint64_t write_count() const { return write_count_; }
 

@@ -98,6 +98,14 @@ public:
         return static_cast<std::size_t>(count);
     }
 
+    // Only the end of a file is certain to be in the page cache.
+    bool read_if_in_memory(std::uint64_t position, MutableByteView into) const override {
+        constexpr std::uint64_t cached_bytes = 4096;
+        const bool may_be_evicted = position + cached_bytes < inode_->content.size();
+        if (may_be_evicted && disk_.pool_random_.chance(1, 2)) return false;
+        return read_exactly(position, into);
+    }
+
     IoStatus sync() override {
         if (!*alive_) return killed_error("sync", path());
         disk_.note("disk-sync", {inode_->id});

@@ -1,7 +1,8 @@
 // A library for LD_PRELOAD that blocks a thread in its calls on some files, as a sick disk does.
 // While the symbolic link $PABAL_SLOW_DISK reads "KIND MILLISECONDS PATTERN", each sync, write or
 // read of a file whose path matches that glob takes so long. If the kind begins with "one ", only
-// the call that creates the link $PABAL_SLOW_DISK.held waits, until that link is removed.
+// the call that creates the link $PABAL_SLOW_DISK.held waits, until that link is removed. The kind
+// "one uncached" holds a read like "one read", but a read that must not wait fails with EAGAIN.
 #include <dlfcn.h>
 #include <fnmatch.h>
 #include <unistd.h>
@@ -49,6 +50,18 @@ void hold(const char* kind, long descriptor) {
     errno = error;
 }
 
+// Returns true if the call has to fail. pabal uses preadv2 only with RWF_NOWAIT.
+bool miss_page_cache(const char* function, const char* kind, long descriptor) {
+    if (std::strcmp(kind, "read") != 0) return false;
+    if (std::strcmp(function, "preadv2") != 0) {
+        hold("one uncached", descriptor);
+        return false;
+    }
+    if (delay_of("one uncached", static_cast<int>(descriptor)) == 0) return false;
+    errno = EAGAIN;
+    return true;
+}
+
 }  // namespace
 
 // Each of these functions takes at most five integers or pointers, which are passed in registers.
@@ -58,6 +71,7 @@ void hold(const char* kind, long descriptor) {
         static void* const next = dlsym(RTLD_NEXT, #function);                    \
         block(kind, descriptor);                                                  \
         hold("one " kind, descriptor);                                            \
+        if (miss_page_cache(#function, kind, descriptor)) return -1;              \
         return reinterpret_cast<decltype(&slow_##function)>(next)(a, b, c, d, e); \
     }
 

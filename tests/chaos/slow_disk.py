@@ -29,8 +29,11 @@ class SlowDisk:
         """Lets each such call on a file in the folder, which may be a glob, take so long."""
         self._rule.symlink_to(f"{kind} {seconds * 1000:.0f} {folder.resolve()}")
 
-    def hold_one(self, kind: Literal["sync", "write", "read"], folder: Path) -> None:
-        """Blocks the next such call. Other calls pass while that one is held."""
+    def hold_one(self, kind: Literal["sync", "write", "read", "uncached"], folder: Path) -> None:
+        """Blocks the next such call. Other calls pass while that one is held.
+
+        "uncached" is a read of files that seem not to be in the page cache.
+        """
         self._rule.symlink_to(f"one {kind} 1 {folder.resolve()}")
 
     def is_holding(self) -> bool:

@@ -13,6 +13,9 @@
 // offset, and waits for appends. Its wait also ends when the follower sends another request. If the
 // follower knows a newer leader epoch than this broker, the fetch waits until this broker learns of
 // it; Kafka's leader rejects such a fetch at once.
+//
+// The disk pool loads and verifies the records of a backlog before they are read. A fetch waits for
+// that, unless it continues a follower's session: there, producers wait for the other partitions.
 #include <algorithm>
 
 #include "base/probe.h"
@@ -34,6 +37,10 @@ using replication::Isolation;
 
 // How often a fetch whose records the replication quota holds back tries again.
 constexpr Duration quota_check = Duration::milliseconds(50);
+
+// For how many partitions of a follower's session a shard reads ahead. Other readers queue behind
+// them.
+constexpr int most_reads_ahead = 4;
 
 constexpr std::int32_t final_epoch = -1;
 constexpr std::int32_t initial_epoch = 0;
@@ -165,6 +172,7 @@ private:
         partition->sent_last_stable_offset = outcome.last_stable_offset;
         partition->sent_is_lasting = found.lasting && !resend;
         if (has_records) {
+            partition->read_ahead.reset();
             session_->move_to_end(partition);
             request_->peer->affinity.used(partition->shard);
         } else if (!failed && !more && !FetchSession::has_changed(partition)) {
@@ -217,7 +225,13 @@ private:
         if (access_->is_restricted()) authorize_found();
         if (!std::ranges::all_of(found_, is_here)) return false;
         std::int64_t bytes = 0;
-        for (Found& found : found_) read_one(*context_, &found, &bytes);
+        for (Found& found : found_) {
+            read_one(*context_, &found, &bytes);
+            if (!found.outcome.awaits_disk) continue;
+            // Starts over, so that one count of bytes covers all partitions.
+            for (Found& each : found_) each.elsewhere = true;
+            return false;
+        }
         return std::ranges::none_of(found_, &Found::elsewhere);
     }
 
@@ -258,8 +272,18 @@ private:
     // Runs on the shard of `owner`, as do `read_one`, `is_urgent`, `resolve` and `read`.
     io::Task<void> read_on(const Context* owner, std::span<Found*> partitions) const {
         std::int64_t bytes = 0;
-        for (Found* found : partitions) read_one(*owner, found, &bytes);
-        co_return;
+        int skipped_count = 0;
+        for (Found* found : partitions) {
+            read_one(*owner, found, &bytes);
+            if (!found->outcome.awaits_disk) continue;
+            const FetchedPartition& fetched = *found->partition;
+            if (full_ || !is_follower()) {
+                co_await fetched.partition->read_ahead(fetched.read_ahead);
+                read_one(*owner, found, &bytes);
+            } else if (++skipped_count <= most_reads_ahead) {
+                io::detach(fetched.partition->read_ahead(fetched.read_ahead));
+            }
+        }
     }
 
     // `bytes` counts what this shard has read for the response.
@@ -270,8 +294,8 @@ private:
             found->outcome = read(owner, *found->partition, left, *bytes == 0);
             // A partition reports neither that a nearer replica has caught up, nor that it is a
             // follower with damage. A follower's fetch must reach it each time.
-            found->lasting =
-                !is_follower() && rack_.empty() && found->partition->partition->leads();
+            found->lasting = !is_follower() && rack_.empty() && !found->outcome.awaits_disk &&
+                             found->partition->partition->leads();
         }
         found->urgent = is_urgent(*found->partition, found->outcome);
         *bytes += static_cast<std::int64_t>(found->outcome.records.size());
@@ -337,6 +361,7 @@ private:
                                            fetched.last_fetched_epoch};
         limit_bytes = std::min(fetched.max_bytes, limit_bytes);
         auto* partition = fetched.partition.get();
+        auto* ahead = &fetched.read_ahead;
         if (is_follower()) {
             replication::FollowerFetch follower = follower_;
             follower.offset = fetched.fetch_offset;
@@ -344,7 +369,7 @@ private:
             follower.eligible =
                 owner.partitions.is_eligible(follower.follower, follower.broker_epoch);
             outcome = partition->read_as_follower(place, follower, fetched.position_is_new,
-                                                  limit_bytes, at_least_one);
+                                                  limit_bytes, at_least_one, ahead);
             if (outcome.error == ErrorCode::none && !outcome.diverging)
                 fetched.position_is_new = false;
             return outcome;
@@ -358,9 +383,11 @@ private:
             }
         }
         // kafka-go (version 10) and kafka-python 2.0 (version 4) take control records for data.
-        if (request_->version < 11)
-            return partition->read_without_resets(place, isolation_, limit_bytes, at_least_one);
-        return partition->read(place, isolation_, limit_bytes, at_least_one, reader_);
+        if (request_->version < 11) {
+            return partition->read_without_resets(place, isolation_, limit_bytes, at_least_one,
+                                                  ahead);
+        }
+        return partition->read(place, isolation_, limit_bytes, at_least_one, reader_, ahead);
     }
 
     void write(FetchedPartition* fetched, runtime::ReadOutcome* outcome,

@@ -6,6 +6,7 @@
 #include "base/probe.h"
 #include "io/gate.h"
 #include "io/ports.h"
+#include "log/read_ahead.h"
 #include "runtime/partitions/partition_context.h"
 #include "runtime/storage/partition_directory.h"
 
@@ -183,8 +184,8 @@ io::Task<ErrorCode> Partition::wait_for(Waiter waiter, std::uint32_t reign, Inst
 }
 
 ReadOutcome Partition::read(const replication::ReadPlace& place, replication::Isolation isolation,
-                            std::int32_t max_bytes, bool at_least_one,
-                            replication::Reader reader) const {
+                            std::int32_t max_bytes, bool at_least_one, replication::Reader reader,
+                            std::shared_ptr<log::ReadAhead>* ahead) const {
     ReadOutcome outcome;
     outcome.error = unavailable();
     if (outcome.error != ErrorCode::none) return outcome;
@@ -197,7 +198,7 @@ ReadOutcome Partition::read(const replication::ReadPlace& place, replication::Is
     if (!leads() && (log_->is_damaged() || is_incomplete()))
         readable.error = ErrorCode::not_leader_or_follower;
     if (is_superseded_) readable.error = ErrorCode::not_leader_or_follower;
-    return read_up_to(readable, place.offset, isolation, max_bytes, at_least_one);
+    return read_up_to(readable, place.offset, isolation, max_bytes, at_least_one, ahead);
 }
 
 bool Partition::throttled_as_follower() const {
@@ -206,7 +207,8 @@ bool Partition::throttled_as_follower() const {
 
 ReadOutcome Partition::read_as_follower(const replication::ReadPlace& place,
                                         const replication::FollowerFetch& fetch, bool is_new,
-                                        std::int32_t max_bytes, bool at_least_one) {
+                                        std::int32_t max_bytes, bool at_least_one,
+                                        std::shared_ptr<log::ReadAhead>* ahead) {
     ReadOutcome outcome;
     outcome.error = unavailable();
     if (outcome.error != ErrorCode::none) return outcome;
@@ -226,7 +228,9 @@ ReadOutcome Partition::read_as_follower(const replication::ReadPlace& place,
     // A follower may have fallen behind because it refuses a damaged batch.
     const bool keeps_up = place.offset >= high_watermark() &&
                           std::ranges::count(leadership_.in_sync, fetch.follower) > 0;
-    outcome = read_up_to(readable, place.offset, isolation, max_bytes, at_least_one,
+    // Producers wait for one that keeps up, so its reads must not queue behind those of a backlog.
+    if (keeps_up) ahead = nullptr;
+    outcome = read_up_to(readable, place.offset, isolation, max_bytes, at_least_one, ahead,
                          keeps_up ? log::Checks::unless_recent : log::Checks::all);
     outcome.throttled = throttled;
     outcome.held_back = held_back;
@@ -237,7 +241,8 @@ ReadOutcome Partition::read_as_follower(const replication::ReadPlace& place,
 
 ReadOutcome Partition::read_up_to(const replication::Readable& readable, Offset from,
                                   replication::Isolation isolation, std::int32_t max_bytes,
-                                  bool at_least_one, log::Checks checks) const {
+                                  bool at_least_one, std::shared_ptr<log::ReadAhead>* ahead,
+                                  log::Checks checks) const {
     ReadOutcome outcome;
     outcome.error = readable.error;
     if (outcome.error != ErrorCode::none) return outcome;
@@ -248,7 +253,15 @@ ReadOutcome Partition::read_up_to(const replication::Readable& readable, Offset 
     outcome.diverging = readable.diverging;
     if (outcome.diverging || from >= outcome.readable_end) return outcome;
 
-    auto found = log_->read(from, outcome.readable_end, max_bytes, at_least_one, checks);
+    if (ahead && !(*ahead && (*ahead)->is_for(from, max_bytes))) {
+        *ahead = log_->plan_read_ahead(from, max_bytes, at_least_one, checks,
+                                       static_cast<std::int64_t>(context_->turn.bytes()));
+    }
+    const log::ReadAhead* prepared = ahead ? ahead->get() : nullptr;
+    outcome.awaits_disk = prepared && prepared->stage != log::ReadAhead::Stage::finished;
+    if (outcome.awaits_disk) return outcome;
+
+    auto found = log_->read(from, outcome.readable_end, max_bytes, at_least_one, checks, prepared);
     if (!found.ok()) {
         ReadOutcome failed;
         failed.error = found.error().code;
@@ -271,6 +284,21 @@ ReadOutcome Partition::read_up_to(const replication::Readable& readable, Offset 
         outcome.aborted_transactions = std::move(*aborted);
     }
     return outcome;
+}
+
+io::Task<void> Partition::read_ahead(std::shared_ptr<log::ReadAhead> ahead) {
+    using Stage = log::ReadAhead::Stage;
+    if (ahead->stage != Stage::planned) co_return;
+    REACHED("backlog-is-read-ahead");
+    ahead->stage = Stage::started;
+    const BackgroundWork::Running task(&storage_->background);
+    const auto self = shared_from_this();
+    io::Turnstile::Pass pass(&context_->reads_ahead, &storage_->ports->clock);
+    co_await pass.admitted();
+    const std::function<void()> work = [&ahead] { ahead->run(); };
+    co_await storage_->ports->disk.run(work);
+    ahead->stage = Stage::finished;
+    changed(PartitionObserver::Interest::appended_records);
 }
 
 ErrorCode Partition::note_follower(const replication::FollowerFetch& fetch) {

@@ -70,8 +70,9 @@ struct ReadOutcome {
     std::optional<replication::EpochEnd> diverging;
     // The replica that the consumer should fetch from (KIP-392).
     BrokerId preferred_read_replica = no_broker;
-    bool throttled = false;  // The records count for the leaders' replication quota.
-    bool held_back = false;  // There are records, but that quota is used up.
+    bool throttled = false;    // The records count for the leaders' replication quota.
+    bool held_back = false;    // There are records, but that quota is used up.
+    bool awaits_disk = false;  // There are records, but the reader's ReadAhead has not finished.
     Rope records;
     // Only for reads with read_committed.
     std::vector<log::AbortedTransaction> aborted_transactions;
@@ -185,21 +186,29 @@ public:
                                      replication::RequiredAcks acks, Instant deadline);
     std::uint32_t reign() const { return reign_; }
 
-    // The records for a consumer at `place`, as ranges of files that are not read yet.
+    // The records for a consumer at `place`, as ranges of files that are not read yet. A reader
+    // that passes `ahead`, and keeps it between its reads, does not make the shard wait for the
+    // disk: such a read sets `awaits_disk` instead, and is to be repeated after `read_ahead`.
     ReadOutcome read(const replication::ReadPlace& place, replication::Isolation isolation,
                      std::int32_t max_bytes, bool at_least_one,
-                     replication::Reader reader = replication::Reader::consumer) const;
+                     replication::Reader reader = replication::Reader::consumer,
+                     std::shared_ptr<log::ReadAhead>* ahead = nullptr) const;
     // The same without the control record of a fail-over, for a consumer that may not know control
     // records and hand it to its application.
     ReadOutcome read_without_resets(const replication::ReadPlace& place,
                                     replication::Isolation isolation, std::int32_t max_bytes,
-                                    bool at_least_one) const;
+                                    bool at_least_one,
+                                    std::shared_ptr<log::ReadAhead>* ahead = nullptr) const;
     // The same for a follower, up to the log end offset. With `is_new`, the leader takes over from
     // `fetch` what the follower holds, unless their logs diverge. Returns no records while the
     // leaders' replication quota is exceeded.
     ReadOutcome read_as_follower(const replication::ReadPlace& place,
                                  const replication::FollowerFetch& fetch, bool is_new,
-                                 std::int32_t max_bytes, bool at_least_one);
+                                 std::int32_t max_bytes, bool at_least_one,
+                                 std::shared_ptr<log::ReadAhead>* ahead = nullptr);
+    // Runs `ahead` on the disk pool, and then wakes the followers' fetches. Does nothing if it has
+    // been started before.
+    io::Task<void> read_ahead(std::shared_ptr<log::ReadAhead> ahead);
     // Whether this follower's fetches count for the followers' replication quota.
     bool throttled_as_follower() const;
     // The best in-sync replica for a consumer in `rack` (KIP-392); -1 for the leader.
@@ -416,7 +425,7 @@ private:
     bool is_eligible(const replication::Follower& follower) const;
     ReadOutcome read_up_to(const replication::Readable& readable, Offset from,
                            replication::Isolation isolation, std::int32_t max_bytes,
-                           bool at_least_one,
+                           bool at_least_one, std::shared_ptr<log::ReadAhead>* ahead,
                            log::Checks checks = log::Checks::unless_recent) const;
     io::Task<ErrorCode> wait_for(Waiter waiter, std::uint32_t reign, Instant deadline);
     ErrorCode note_follower(const replication::FollowerFetch& fetch);

@@ -12,6 +12,7 @@
 #include "base/time.h"
 #include "io/condition.h"
 #include "io/mailbox.h"
+#include "io/turnstile.h"
 #include "metadata/cluster_image.h"
 #include "record/compression.h"
 #include "runtime/partitions/replication_quota.h"
@@ -56,6 +57,8 @@ struct PartitionContext {
     std::size_t open_write_count = 0;
     bool writes_awaited = false;
     io::Condition writes_ended;
+    // Admits one ReadAhead at a time, so that backlogs cannot occupy all threads of the disk pool.
+    io::Turnstile reads_ahead;
 
     // Set before the first partition is made.
     // The partition may have a change of its in-sync replicas for the controller.

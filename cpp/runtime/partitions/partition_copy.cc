@@ -102,8 +102,12 @@ ReplicateOutcome Partition::append_copied(const Bytes& batches, replication::Lea
 // empty batch in their place would not do: at the end of a log, it sends kafka-go back to offset 1.
 ReadOutcome Partition::read_without_resets(const replication::ReadPlace& place,
                                            replication::Isolation isolation, std::int32_t max_bytes,
-                                           bool at_least_one) const {
-    if (!config_->log.linked) return read(place, isolation, max_bytes, at_least_one);
+                                           bool at_least_one,
+                                           std::shared_ptr<log::ReadAhead>* ahead) const {
+    if (!config_->log.linked) {
+        return read(place, isolation, max_bytes, at_least_one, replication::Reader::consumer,
+                    ahead);
+    }
     ReadOutcome nothing = read(place, isolation, 0, false);
     if (nothing.error != ErrorCode::none || nothing.diverging) return nothing;
     replication::Readable readable;
@@ -130,7 +134,7 @@ ReadOutcome Partition::read_without_resets(const replication::ReadPlace& place,
             readable.bound = std::min(readable.bound, end->end_offset);
         break;
     }
-    return read_up_to(readable, from, isolation, max_bytes, at_least_one);
+    return read_up_to(readable, from, isolation, max_bytes, at_least_one, ahead);
 }
 
 bool Partition::lacks_reset() const {

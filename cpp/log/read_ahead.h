@@ -1,0 +1,61 @@
+// The slow part of one read of a log: it brings the batches and their index entries into the page
+// cache, and verifies the batches. PartitionLog plans it on the shard, `run` is for the disk pool,
+// and the read itself follows on the shard. It reports no errors, because that read repeats
+// whatever is not done here.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "log/leader_epoch_history.h"
+#include "log/offset_index.h"
+#include "log/segment.h"
+
+namespace pabal::log {
+
+class ReadAhead {
+public:
+    struct Plan {
+        Offset from;
+        std::int32_t max_bytes = 0;
+        bool at_least_one = false;
+
+        io::Disk* disk = nullptr;
+        std::string directory;
+        Offset base;  // Of the segment.
+        std::shared_ptr<io::File> file;
+        SegmentFiles files;  // How much of each file is written.
+        bool are_indexes_loaded = false;
+        Extent intact;  // The part between two known damages that has `from`.
+        OffsetChecksums checksums;
+        LeaderEpochHistory epochs;
+        std::uint32_t truncations = 0;  // The log's count.
+    };
+    enum class Stage : std::uint8_t { planned, started, finished };
+
+    explicit ReadAhead(Plan plan) : plan_(std::move(plan)) {}
+
+    // Blocks.
+    void run() { (void)load_and_verify(); }
+
+    [[nodiscard]] bool is_for(Offset from, std::int32_t max_bytes) const {
+        return from == plan_.from && max_bytes <= plan_.max_bytes;
+    }
+    // Returns whether these bytes were found intact, and the log has not changed them since.
+    [[nodiscard]] bool has_verified(const io::File& file, std::uint32_t truncations,
+                                    std::int64_t position, std::int64_t end) const;
+
+    Stage stage = Stage::planned;  // Only the shard uses it.
+
+private:
+    IoStatus load_and_verify();
+    [[nodiscard]] IoStatus load_ends_of_indexes(const OffsetIndex& index) const;
+    IoStatus verify(std::int64_t position, std::int64_t end);
+
+    Plan plan_;
+    std::int64_t verified_from_ = 0;
+    std::int64_t verified_end_ = 0;
+};
+
+}  // namespace pabal::log

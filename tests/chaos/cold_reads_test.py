@@ -1,0 +1,91 @@
+"""While the disk has not answered a read of a backlog, the same shard serves other partitions."""
+
+from __future__ import annotations
+
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+import pabal
+from chaos.slow_disk import SlowDisk
+from support.clients_world import PATIENCE, eventually
+from support.server_processes import Servers, start
+
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reason="needs /proc")]
+
+# More batches than a segment keeps positions of.
+BACKLOG = [b"%05d" % number * 1000 for number in range(100)]
+
+
+@pytest.fixture
+def disk(tmp_path, monkeypatch):
+    disk = SlowDisk(tmp_path)
+    for name, value in disk.environment.items():
+        monkeypatch.setenv(name, value)
+    return disk
+
+
+@pytest.fixture
+def leader(tmp_path, disk):
+    """Broker 0 of two, with one shard. It leads `live`, which both brokers acknowledge."""
+    with Servers(tmp_path) as servers:
+        first, second = servers.cluster("broker,controller", "broker")
+        start(first, second)
+        with pabal.Admin(first.address) as admin:
+            admin.create_topic("live", replicas=[[0, 1]], config={"min.insync.replicas": 2})
+        send(first, "live", [b"before"])
+        yield first
+
+
+def send(server, topic, values):
+    with pabal.Producer(server.address) as producer:
+        for value in values:
+            producer.send(topic, value).result(PATIENCE)
+
+
+def read(server, topic):
+    with pabal.Consumer(server.address, topic) as consumer:
+        return [record.value for record in consumer.read()]
+
+
+def fill_backlog(server, segment_bytes=1 << 30):
+    with pabal.Admin(server.address) as admin:
+        admin.create_topic("backlog", replicas=[[0]], config={"segment.bytes": segment_bytes})
+    send(server, "backlog", BACKLOG * 3)
+
+
+def assert_live_topic_works(server):
+    send(server, "live", [b"meanwhile"])
+    assert read(server, "live") == [b"before", b"meanwhile"]
+
+
+@pytest.mark.parametrize("files", ["*.log", "*.index"])
+@pytest.mark.parametrize("segment_bytes", [1 << 20, 1 << 30], ids=["closed", "active"])
+def test_a_consumer_of_a_backlog_delays_no_other_client(
+    tmp_path, disk, leader, segment_bytes, files
+):
+    fill_backlog(leader, segment_bytes)
+    disk.hold_one("uncached", tmp_path / "0" / "backlog-0" / files)
+    with ThreadPoolExecutor() as pool:
+        try:
+            backlog = pool.submit(read, leader, "backlog")
+            eventually(disk.is_holding)
+            assert_live_topic_works(leader)
+            assert not backlog.done()
+        finally:
+            disk.heal()
+        assert backlog.result() == BACKLOG * 3
+
+
+def test_a_new_replica_delays_no_other_partition_of_its_broker(tmp_path, disk, leader):
+    fill_backlog(leader)
+    disk.hold_one("uncached", tmp_path / "0" / "backlog-0")
+    with pabal.Admin(leader.address) as admin:
+        admin.alter_partition_reassignments({("backlog", 0): [1]})
+        eventually(disk.is_holding)
+        assert_live_topic_works(leader)
+        assert admin.list_partition_reassignments()
+        disk.heal()
+        eventually(lambda: not admin.list_partition_reassignments())
+    assert read(leader, "backlog") == BACKLOG * 3
