@@ -24,7 +24,8 @@ public:
         io::Disk* disk = nullptr;
         std::string directory;
         Offset base;  // Of the segment.
-        std::shared_ptr<io::File> file;
+        // An idle fetch session may keep this plan, which must not keep a deleted file on the disk.
+        std::weak_ptr<io::File> file;
         SegmentFiles files;  // How much of each file is written.
         bool are_indexes_loaded = false;
         Extent intact;  // The part between two known damages that has `from`.
@@ -37,7 +38,7 @@ public:
     explicit ReadAhead(Plan plan) : plan_(std::move(plan)) {}
 
     // Blocks.
-    void run() { (void)load_and_verify(); }
+    void run();
 
     [[nodiscard]] bool is_for(Offset from, std::int32_t max_bytes) const {
         return from == plan_.from && max_bytes <= plan_.max_bytes;
@@ -49,9 +50,10 @@ public:
     Stage stage = Stage::planned;  // Only the shard uses it.
 
 private:
-    IoStatus load_and_verify();
-    [[nodiscard]] IoStatus load_ends_of_indexes(const OffsetIndex& index) const;
-    IoStatus verify(std::int64_t position, std::int64_t end);
+    IoStatus load_and_verify(const io::File& file);
+    [[nodiscard]] IoStatus load_ends_of_indexes(const io::File& file,
+                                                const OffsetIndex& index) const;
+    IoStatus verify(const io::File& file, std::int64_t position, std::int64_t end);
 
     Plan plan_;
     std::int64_t verified_from_ = 0;

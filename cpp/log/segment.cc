@@ -202,7 +202,10 @@ IoStatus Segment::load_indexes() const {
     PABAL_TRY(offset_index_->truncate_to_position(size_));
     const auto right = last_entry_is_right();
     if (!right.ok() && right.error().errno_value != 0) return right.error();
-    if (!right.ok() || !*right) PABAL_TRY(rebuild_indexes());
+    if (!right.ok() || !*right) {
+        PABAL_TRY(rebuild_indexes());
+        (void)write_indexes();  // A ReadAhead sees only the entries that are in the file.
+    }
     indexes_loaded_ = true;
     return {};
 }
@@ -424,7 +427,7 @@ IoStatus Segment::forget_indexes_from(std::int64_t position, Offset offset) {
     return time_index_->truncate_to_offset(offset);
 }
 
-IoStatus Segment::write_indexes() {
+IoStatus Segment::write_indexes() const {
     if (!offset_index_) return {};
     PABAL_TRY(offset_index_->file().write());
     return time_index_->file().write();

@@ -126,7 +126,7 @@ public:
     IoStatus truncate(std::int64_t position, Offset offset);
     // Ends appends to this segment: completes the time index and writes the indexes.
     IoStatus close_for_appends();
-    IoStatus write_indexes();
+    IoStatus write_indexes() const;
     // Leaves the index files as Kafka expects them after a clean shutdown. Returns whether a file
     // has changed. Invariant: no-file-misleads-kafka.
     IoResult<bool> complete_indexes(bool is_active);

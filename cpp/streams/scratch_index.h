@@ -1,4 +1,4 @@
-// Where the entries of a scratch file lie, by the hashes of their keys. It takes 10 to 13 bytes an
+// Where the entries of a scratch file lie, by the hashes of their keys. It takes 9 to 13 bytes an
 // entry, because it keeps only a part of the hash: the place that it returns may be that of another
 // key, and two such keys replace each other. It may forget any entry, but never returns a place
 // that was replaced.

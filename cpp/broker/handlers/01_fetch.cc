@@ -38,8 +38,10 @@ using replication::Isolation;
 // How often a fetch whose records the replication quota holds back tries again.
 constexpr Duration quota_check = Duration::milliseconds(50);
 
-// For how many partitions of a follower's session a shard reads ahead. Other readers queue behind
-// them.
+// For how long a fetch that has records goes on waiting for the disk, to fill its response.
+constexpr Duration disk_patience = Duration::milliseconds(500);
+
+// How many partitions a shard loads for the next fetch. Other readers queue behind them.
 constexpr int most_reads_ahead = 4;
 
 constexpr std::int32_t final_epoch = -1;
@@ -273,11 +275,13 @@ private:
     io::Task<void> read_on(const Context* owner, std::span<Found*> partitions) const {
         std::int64_t bytes = 0;
         int skipped_count = 0;
+        const Instant deadline = owner->clock.now() + disk_patience;
         for (Found* found : partitions) {
             read_one(*owner, found, &bytes);
             if (!found->outcome.awaits_disk) continue;
             const FetchedPartition& fetched = *found->partition;
-            if (full_ || !is_follower()) {
+            const bool has_time = bytes == 0 || owner->clock.now() < deadline;
+            if (has_time && (full_ || !is_follower())) {
                 co_await fetched.partition->read_ahead(fetched.read_ahead);
                 read_one(*owner, found, &bytes);
             } else if (++skipped_count <= most_reads_ahead) {
@@ -289,8 +293,10 @@ private:
     // `bytes` counts what this shard has read for the response.
     void read_one(const Context& owner, Found* found, std::int64_t* bytes) const {
         const auto left = static_cast<std::int32_t>(std::max<std::int64_t>(max_bytes_ - *bytes, 0));
-        found->outcome.error = resolve(owner, found);
-        if (found->outcome.error == ErrorCode::none) {
+        if (const ErrorCode error = resolve(owner, found); error != ErrorCode::none) {
+            found->outcome = {};  // An earlier read may have left records.
+            found->outcome.error = error;
+        } else {
             found->outcome = read(owner, *found->partition, left, *bytes == 0);
             // A partition reports neither that a nearer replica has caught up, nor that it is a
             // follower with damage. A follower's fetch must reach it each time.

@@ -220,16 +220,16 @@ ReadOutcome Partition::read_as_follower(const replication::ReadPlace& place,
         readable.error = note_follower(fetch);
     // Producers wait for every follower that the high watermark waits for, so it is not throttled.
     auto& clock = storage_->ports->clock;
-    const bool throttled = config_->throttled_leaders.holds(id_.partition, context_->broker_id) &&
-                           !leader_->waits_for(fetch.follower, clock.now());
+    const bool is_awaited = leader_->waits_for(fetch.follower, clock.now());
+    const bool throttled =
+        !is_awaited && config_->throttled_leaders.holds(id_.partition, context_->broker_id);
     const bool held_back = throttled && place.offset < readable.bound &&
                            context_->quotas->leader.exceeded(clock.now());
     if (held_back) readable.bound = place.offset;
     // A follower may have fallen behind because it refuses a damaged batch.
     const bool keeps_up = place.offset >= high_watermark() &&
                           std::ranges::count(leadership_.in_sync, fetch.follower) > 0;
-    // Producers wait for one that keeps up, so its reads must not queue behind those of a backlog.
-    if (keeps_up) ahead = nullptr;
+    if (is_awaited) ahead = nullptr;  // Its reads must not queue behind those of a backlog.
     outcome = read_up_to(readable, place.offset, isolation, max_bytes, at_least_one, ahead,
                          keeps_up ? log::Checks::unless_recent : log::Checks::all);
     outcome.throttled = throttled;
@@ -253,6 +253,7 @@ ReadOutcome Partition::read_up_to(const replication::Readable& readable, Offset 
     outcome.diverging = readable.diverging;
     if (outcome.diverging || from >= outcome.readable_end) return outcome;
 
+    if (ahead && max_bytes <= 0 && !at_least_one) return outcome;  // The response is full.
     if (ahead && !(*ahead && (*ahead)->is_for(from, max_bytes))) {
         *ahead = log_->plan_read_ahead(from, max_bytes, at_least_one, checks,
                                        static_cast<std::int64_t>(context_->turn.bytes()));

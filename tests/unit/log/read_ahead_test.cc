@@ -84,6 +84,34 @@ TEST(ReadAhead, is_void_after_a_truncation) {
     EXPECT_FALSE(log->read(Offset(0), Offset(30), 1000, true, Checks::all, ahead.get()).ok());
 }
 
+TEST(ReadAhead, keeps_no_file_of_a_closed_log_open) {
+    MemoryDisk disk;
+    auto log = make_backlog(disk);
+    const auto content = disk.files.at(first_segment);
+    const auto ahead = finished_read_ahead(*log, Offset(0), 1000);
+    log.reset();
+    disk.files.erase(first_segment);
+    EXPECT_EQ(content.use_count(), 1);
+    ahead->run();
+}
+
+TEST(ReadAhead, finds_a_rebuilt_index_in_its_file) {
+    MemoryDisk disk;
+    auto log = make_backlog(disk);
+    ASSERT_TRUE(log->close(noon).ok());
+    auto checkpoint = log->checkpoint();
+    checkpoint.clean_shutdown = true;
+    const std::string index = directory + "/00000000000000000000.index";
+    const auto entries = disk.bytes(index);
+    disk.files.erase(index);
+    LogConfig config;
+    config.index_interval_bytes = 300;
+    log = open_log(disk, config, checkpoint);
+    ASSERT_TRUE(log->read(Offset(30), Offset(100), 1000, true).ok());
+    ASSERT_TRUE(disk.has(index));
+    EXPECT_EQ(disk.bytes(index).size(), entries.size());
+}
+
 TEST(ReadAhead, is_not_needed_for_the_newest_batches_nor_for_a_few_cached_ones) {
     MemoryDisk disk;
     const auto log = make_backlog(disk);
