@@ -1,6 +1,7 @@
 #include "bin/outside_settings.h"
 
 #include <cstdlib>
+#include <sstream>
 
 #include "embedded/security.h"
 #include "metadata/properties.h"
@@ -92,13 +93,17 @@ Result<ReadProvided> resolve_providers(std::map<std::string, std::string>* prope
 
 void apply_java_options(std::map<std::string, std::string>* properties) {
     const char* variable = std::getenv("KAFKA_OPTS");
-    const std::string options = variable ? variable : "";
-    for (std::string_view each : security::split(options, ' ')) {
-        if (security::skip(&each, "-Djava.security.krb5.conf="))
-            setenv("KRB5_CONFIG", std::string(security::trim(each)).c_str(), 1);
-        if (!security::skip(&each, "-Djava.security.auth.login.config=")) continue;
+    std::istringstream options(variable ? variable : "");
+    for (std::string option; options >> option;) {
+        std::string_view each = option;
+        const bool is_krb5_conf = security::skip(&each, "-Djava.security.krb5.conf=");
+        if (!is_krb5_conf && !security::skip(&each, "-Djava.security.auth.login.config=")) continue;
         security::skip(&each, "file:");
-        properties->emplace("pabal.jaas.file", each);
+        if (is_krb5_conf) {
+            setenv("KRB5_CONFIG", std::string(each).c_str(), 1);
+        } else {
+            properties->emplace("pabal.jaas.file", each);
+        }
     }
 }
 

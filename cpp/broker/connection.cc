@@ -439,7 +439,7 @@ void Connection::take_frame(Bytes frame, std::size_t reserved_bytes, Bytes buffe
     work->buffer = std::move(buffer);
     work->reserved_bytes = reserved_bytes;
     std::string close_because;
-    work->is_bare_message = !logged_in_ && login_->expects_bare_message();
+    work->is_bare_message = !logged_in_ && login_->is_bare_message(frame.view());
     if (work->is_bare_message) {
         work->call.frame = std::move(frame);
     } else if (!shared_.dispatch->open(std::move(frame), &peer_, last_active_, &work->call,

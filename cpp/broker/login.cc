@@ -159,7 +159,22 @@ io::Task<wire::SaslAuthenticateResponse> Login::step(Context* context, Bytes mes
     co_return response;
 }
 
+bool Login::is_bare_message(ByteView frame) const {
+    if (state_ != State::choosing) return state_ == State::exchanging && is_bare_;
+    // Kafka 3 accepts GSSAPI without a handshake, and sarama relies on that. No API's key begins
+    // with this byte.
+    constexpr std::uint8_t first_byte_of_token = 0x60;
+    return !frame.empty() && frame[0] == first_byte_of_token &&
+           listener_->mechanisms.contains("GSSAPI");
+}
+
 io::Task<Rope> Login::bare_step(Context* context, Bytes message) {
+    if (state_ == State::choosing) {
+        mechanism_name_ = "GSSAPI";
+        mechanism_ = listener_->mechanisms.at(mechanism_name_);
+        is_bare_ = true;
+        state_ = State::exchanging;
+    }
     const auto on_first = std::bind_front(&Login::step, this);
     auto response = co_await context->siblings.call(io::first_shard, on_first, message);
     // As in Kafka, the last message of GSSAPI gets no answer, not even an empty one.

@@ -20,8 +20,9 @@ public:
     const ListenerSecurity& listener() const { return *listener_; }
     bool is_complete() const { return state_ == State::complete; }
     bool has_failed() const { return state_ == State::failed; }
-    // After SaslHandshake version 0, the messages of SASL come in frames without a header.
-    bool expects_bare_message() const { return state_ == State::exchanging && is_bare_; }
+    // Whether `frame` is a message of SASL without a request's header. Such frames follow
+    // SaslHandshake version 0, and some clients begin GSSAPI with one.
+    bool is_bare_message(ByteView frame) const;
 
     // Does the TLS handshake, if the listener has one.
     io::Task<void> begin(Context* context, io::Stream* stream);

@@ -16,6 +16,11 @@ Error silent_kdc() {
     return {ErrorCode::network_exception, "the KDC has not answered in time"};
 }
 
+template <class Value>
+bool is_unanswered(const Result<Value>& result) {
+    return !result.ok() && result.error().code == ErrorCode::network_exception;
+}
+
 }  // namespace
 
 Result<std::shared_ptr<Client>> Client::make(const security::Settings& settings,
@@ -40,17 +45,19 @@ io::Task<Result<Client::Exchange>> Client::begin(const io::Ports* ports, std::st
     if (is_due) renew_at_ = now + renewal_interval;
     lock.unlock();
 
+    std::string renewal_refusal;
     if (kept && is_due) {
         const Duration half_left = Duration::nanoseconds((deadline - now).to_nanoseconds() / 2);
         const Instant limit = now + std::min(renewal_patience, half_left);
         auto renewed = co_await begin_with(ports, nullptr, host, limit);
         if (renewed.ok()) co_return renewed;
+        if (!is_unanswered(renewed)) renewal_refusal = renewed.error().message;
     }
     if (kept) {
         auto exchange = co_await begin_with(ports, kept, host, deadline);
+        if (exchange.ok()) exchange->renewal_refusal = renewal_refusal;
         // Kept tickets can expire early, for example while a laptop sleeps.
-        if (exchange.ok() || exchange.error().code == ErrorCode::network_exception)
-            co_return exchange;
+        if (exchange.ok() || is_unanswered(exchange)) co_return exchange;
     }
     co_return co_await begin_with(ports, nullptr, host, deadline);
 }
@@ -62,9 +69,11 @@ void Client::renew_next_time() {
 
 io::Task<Result<Client::Exchange>> Client::begin_with(const io::Ports* ports, Kept kept,
                                                       std::string host, Instant deadline) {
+    // Renewals that hang must not keep out the logins with kept tickets, which may need no KDC.
+    const CallKind kind(host, kept != nullptr);
     std::unique_lock lock(mutex_);
     std::erase_if(abandoned_, [](const auto& call) { return call.second.expired(); });
-    if (abandoned_.count(host) >= most_abandoned_calls) co_return silent_kdc();
+    if (abandoned_.count(kind) >= most_abandoned_calls) co_return silent_kdc();
     lock.unlock();
 
     const auto result = std::make_shared<Result<Exchange>>(Error());
@@ -77,7 +86,7 @@ io::Task<Result<Client::Exchange>> Client::begin_with(const io::Ports* ports, Ke
     if (ended.error().errno_value != ETIMEDOUT)
         co_return Error{ErrorCode::network_exception, ended.error().message};
     lock.lock();
-    abandoned_.emplace(host, result);
+    abandoned_.emplace(kind, result);
     co_return silent_kdc();
 }
 
@@ -90,7 +99,7 @@ Result<Client::Exchange> Client::first_step(Kept kept, const std::string& host, 
         kept_ = std::make_shared<const Tickets>(tickets);
         renew_at_ = now + Duration::milliseconds(tickets.lifetime.to_milliseconds() / 2);
     }
-    return Exchange{std::move(sasl), kept != nullptr};
+    return Exchange{std::move(sasl), kept != nullptr, {}};
 }
 
 // Java's clients mostly take the host name as it is given, while librdkafka lets krb5.conf resolve
@@ -108,8 +117,9 @@ Result<security::SaslClient> Client::find_service(const Tickets& tickets, const 
     const bool was_alias = aliases_.contains(host);
     lock.unlock();
     auto first = attempt(was_alias);
-    if (first.ok() || first.error().code == ErrorCode::network_exception) return first;
+    if (first.ok() || is_unanswered(first)) return first;
     auto second = attempt(!was_alias);
+    if (is_unanswered(second)) return second;
     if (!second.ok()) return first;
     lock.lock();
     if (aliases_.erase(host) == 0) aliases_.insert(host);

@@ -21,6 +21,7 @@ public:
         security::SaslClient sasl;
         // Its tickets were kept from an earlier login, so they may predate a change of keys.
         bool has_kept_tickets = false;
+        std::string renewal_refusal;  // Why this login got no new tickets, if it was refused them.
     };
 
     // Checks the settings and the keytab, but does not ask the KDC. Blocks.
@@ -36,6 +37,7 @@ public:
 
 private:
     using Kept = std::shared_ptr<const Tickets>;
+    using CallKind = std::pair<std::string, bool>;  // The host, and whether tickets were kept.
 
     // Both get new tickets if `kept` is null. The second blocks.
     io::Task<Result<Exchange>> begin_with(const io::Ports* ports, Kept kept, std::string host,
@@ -48,8 +50,8 @@ private:
     Kept kept_;  // Null without a keytab.
     Instant renew_at_;
     std::set<std::string> aliases_;  // The hosts whose principals have their canonical names.
-    // By host, the calls for which no login waits any longer. An entry expires when its call ends.
-    std::multimap<std::string, std::weak_ptr<void>> abandoned_;
+    // The calls for which no login waits any longer. An entry expires when its call ends.
+    std::multimap<CallKind, std::weak_ptr<void>> abandoned_;
 };
 
 }  // namespace pabal::kerberos

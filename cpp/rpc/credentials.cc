@@ -62,7 +62,7 @@ Result<std::shared_ptr<const Credentials::Profile>> Credentials::Profile::make(
     }
     if (settings.uses_sasl()) {
         PABAL_TRY(check_mechanism(settings));
-        made.mechanism = settings.text("sasl.mechanism");
+        made.mechanism = settings.text("sasl.mechanism", "GSSAPI");
         PABAL_TRY_ASSIGN(made.jaas, jaas_options(settings));
         // Keeps surrounding spaces, which belong to a password.
         const auto either = [&](const char* setting, const char* option) {

@@ -99,7 +99,8 @@ class ClientSecurity:
                 "%s is ignored: it needs a security_protocol with SASL, and the mechanism GSSAPI",
                 _KEYTAB,
             )
-        if settings.get("sasl_mechanism") == "GSSAPI" and _KEYTAB not in settings:
+        has_identity = settings.keys() & {_KEYTAB, "sasl_jaas_config"}
+        if settings.get("sasl_mechanism") == "GSSAPI" and not has_identity:
             settings["pabal_jaas_file"] = java_option(JAAS_FILE, os.environ) or ""
         is_read_only = given.get("read_only")
         if not (settings or is_read_only):
@@ -191,6 +192,8 @@ def _add_missing(settings: _Settings, more: _Settings) -> None:
     settled = {name for ways in _ALTERNATIVES if settings.keys() & ways for name in ways}
     if mechanism := settings.get("sasl_mechanism", "").strip().upper():
         settled.update(("sasl_username", "sasl_password") if mechanism == "GSSAPI" else _KERBEROS)
+    if "sasl_jaas_config" in settings:  # The core would prefer these two to the entry.
+        settled.update((_KEYTAB, "sasl_kerberos_principal"))
     for name in more.keys() - settled:
         settings.setdefault(name, more[name])
 

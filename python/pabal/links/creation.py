@@ -10,6 +10,7 @@ from typing import Any
 
 from pabal import _core
 from pabal._base.arguments import GroupName, TopicName, items, text
+from pabal._base.notices import log_once
 from pabal._base.real_time import monotonic
 from pabal._client.client_config import bootstrap_text
 from pabal._client.client_security import broker_settings
@@ -120,6 +121,12 @@ def source_settings(client: Mapping[str, Any]) -> dict[str, str]:
     """The settings of a link for a source that a client reaches with these keyword arguments."""
     servers = client["bootstrap_servers"]
     settings = broker_settings(servers, client)
+    has_identity = settings.keys() & {"sasl.kerberos.keytab", "sasl.jaas.config"}
+    if settings.get("sasl.mechanism") == "GSSAPI" and not has_identity:
+        log_once(
+            "the link has no keytab, so each broker logs in with the ticket that kinit has left "
+            "on its own host, until that expires: give sasl_kerberos_keytab or sasl_jaas_config"
+        )
     for location in settings.keys() & _TEXT_OF_FILE:
         path = Path(settings[location])
         content = path.read_bytes() if path.is_file() else b""

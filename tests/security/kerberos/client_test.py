@@ -112,6 +112,16 @@ def test_every_spelling_of_a_login_gives_its_principal(serve, realm, tmp_path, m
 
 
 @exhaustive
+def test_a_given_entry_counts_before_the_environment(serve, realm, monkeypatch):
+    server = serve(TOKENS)
+    monkeypatch.setenv("PABAL_SASL_KERBEROS_KEYTAB", str(realm.keytab("alice")))
+    monkeypatch.setenv("PABAL_SASL_KERBEROS_PRINCIPAL", "alice")
+    monkeypatch.setenv("KAFKA_OPTS", "-Djava.security.auth.login.config=missing")
+    assert user_of(server.address, **FROM_KINIT) == "alice"
+    assert user_of(server.address, **FROM_KINIT, sasl_jaas_config=realm.jaas("bob")) == "bob"
+
+
+@exhaustive
 def test_many_threads_keep_their_principals_apart(serve, realm):
     server = serve(TOKENS)
     logins = {f"user-{number}": realm.login(f"user-{number}") for number in range(10)}
@@ -287,6 +297,15 @@ def test_links_backups_streams_and_workers_log_in(server, realm, tmp_path, clust
     done = command("connect", "run", worker, sink, "--once")
     assert done.returncode == 0, done.stderr
     assert (tmp_path / "lines.txt").read_text().count("tea") == 2
+
+
+@exhaustive
+def test_a_link_without_a_keytab_warns_that_its_ticket_will_expire(server, realm, cluster, caplog):
+    realm.kinit("alice")
+    with pabal.Cluster.connect(server.address, **FROM_KINIT) as source:
+        source.create_topic("orders")
+        cluster.link(source, topics=["orders"]).wait_until_in_sync()
+    assert "the link has no keytab" in caplog.text
 
 
 @exhaustive

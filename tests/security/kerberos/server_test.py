@@ -123,12 +123,14 @@ def test_a_client_cannot_act_as_another_or_ask_for_encryption(serve, realm):
 
 
 @exhaustive
-def test_old_clients_get_no_answer_to_their_last_message(serve, realm):
+@pytest.mark.parametrize("has_handshake", [True, False])
+def test_old_clients_get_no_answer_to_their_last_message(serve, realm, has_handshake):
     server = serve(TOKENS)
     realm.kinit("alice")
     initiator = Initiator()
     with Wire(server.port) as wire:
-        wire.ask("sasl_handshake", 0, mechanism="GSSAPI")
+        if has_handshake:
+            wire.ask("sasl_handshake", 0, mechanism="GSSAPI")
         wire.send_frame(initiator.step())
         wire.send_frame(initiator.step(wire.receive_frame()))
         assert wire.receive_frame()
@@ -183,6 +185,16 @@ def test_a_replaced_keytab_needs_no_restart_of_server_or_client(server, realm):
         # This call opens a further connection, at first with a ticket for the old key.
         assert kept.describe_configs("broker", "1")
         assert realm.first_ticket_count("alice") == count + 1
+
+
+@exhaustive
+def test_a_refused_ticket_that_cannot_be_renewed_ends_the_login(server, realm):
+    with pabal.Admin(server.address, **realm.login("alice")) as admin:
+        assert admin.list_topics() == []
+        realm.change_key(SERVICE).replace(realm.keytab(SERVICE))
+        realm.change_key("alice")
+        with pytest.raises(SaslAuthenticationFailedError, match="Renewing the ticket failed"):
+            admin.describe_configs("broker", "1")
 
 
 @exhaustive

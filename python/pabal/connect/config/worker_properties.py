@@ -132,14 +132,19 @@ def _take_client(config: KafkaConnectConfig) -> dict[str, object]:
             if prefix + key in _FIXED:
                 config.take_choice(prefix + key, *_FIXED[prefix + key])
                 continue
-            is_kerberos = str(client.get("sasl_mechanism", "GSSAPI")).upper() == "GSSAPI"
-            if key.startswith("sasl.kerberos.") and (setting.kind == "unused" or not is_kerberos):
+            is_unused = setting.kind == "unused" or not _uses_kerberos(client)
+            if key.startswith("sasl.kerberos.") and is_unused:
                 continue
             text = _take_shared(config, key) if name in SECURITY else config.take(prefix + key)
             # An empty text counts as not set, except where Java gives it a meaning.
             if text is not None and (text or "" in setting.choices):
                 client.setdefault(name, _value(text.strip(), setting))
     return client
+
+
+def _uses_kerberos(client: Mapping[str, object]) -> bool:
+    uses_sasl = str(client.get("security_protocol", "")).upper().startswith("SASL")
+    return uses_sasl and str(client.get("sasl_mechanism", "GSSAPI")).upper() == "GSSAPI"
 
 
 def _take_shared(config: KafkaConnectConfig, name: str) -> str | None:
