@@ -7,8 +7,7 @@
 
 namespace pabal::security {
 
-inline constexpr auto sasl_mechanisms =
-    std::to_array<std::string_view>(
+inline constexpr auto sasl_mechanisms = std::to_array<std::string_view>(
     {"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER", "GSSAPI"});
 inline constexpr auto key_store_types = std::to_array<std::string_view>({"JKS", "PKCS12", "PEM"});
 
