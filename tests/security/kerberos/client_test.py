@@ -300,11 +300,11 @@ def test_links_backups_streams_and_workers_log_in(server, realm, tmp_path, clust
 
 
 @exhaustive
-def test_a_link_without_a_keytab_warns_that_its_ticket_will_expire(server, realm, cluster, caplog):
+def test_a_link_without_a_keytab_warns_that_its_ticket_will_expire(server, realm, caplog):
     realm.kinit("alice")
-    with pabal.Cluster.connect(server.address, **FROM_KINIT) as source:
+    with pabal.Cluster.connect(server.address, **FROM_KINIT) as source, pabal.Cluster() as copy:
         source.create_topic("orders")
-        cluster.link(source, topics=["orders"]).wait_until_in_sync()
+        copy.link(source, topics=["orders"]).wait_until_in_sync()
     assert "the link has no keytab" in caplog.text
 
 
