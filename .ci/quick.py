@@ -40,6 +40,7 @@ ALSO_TESTED_IN = {
     "descriptions": ("admin",),
     "display": ("client/record_tables_test.py", "explore"),
     "group": ("admin", "broker/groups_test.py", "client/classic_groups_test.py"),
+    "kerberos": ("security/kerberos",),
     "partitioning": ("explore",),
     "producer": ("client",),
     "pytest_plugin": ("fixtures",),

@@ -35,9 +35,9 @@ io::Task<Status> Session::log_in(Calls calls, Instant deadline) {
     Status done = co_await exchange(std::move(calls), std::move(begun->sasl), attempt);
     if (done.ok() || !begun->has_kept_tickets || !is_login_failure(done.error().code))
         co_return done;
-    if (!begun->renewal_refusal.empty())
+    if (const std::string& refusal = begun->renewal_refusal; !refusal.empty())
         co_return Error{done.error().code,
-                        done.error().message + ". Renewing the ticket failed: " + begun->renewal_refusal};
+                        done.error().message + ". Renewing the ticket failed: " + refusal};
     // The broker's key may have changed. Only a refusal of new tickets is final.
     profile->kerberos->renew_next_time();
     co_return Error{ErrorCode::network_exception, done.error().message};

@@ -375,7 +375,7 @@ def test_documents_name_files_that_exist() -> None:
     wrong = []
     for page in tracked("*.md"):
         text = re.sub(r"```.*?```", "", page.read_text(encoding="utf-8"), flags=re.DOTALL)
-        links = re.findall(r"\]\((?!https?:)([^)#]+)", text)
+        links = re.findall(r"\]\((?!https?:)([^)#]+)", re.sub(r"`[^`\n]*`", "", text))
         paths = re.findall(r"`((?:cpp|docs|python|tests)/[a-z0-9_./-]+)`", text)
         wrong += [
             f"{page.relative_to(ROOT)}: {name}"
