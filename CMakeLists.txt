@@ -19,6 +19,7 @@ option(PABAL_PYTHON "Build the Python extension module" OFF)
 option(PABAL_SHARED "Link the extension and the server to a shared libpabal.so" OFF)
 option(PABAL_SIMULATOR "Build pabal-sim" ON)
 option(PABAL_SANITIZE "Build with AddressSanitizer and UndefinedBehaviorSanitizer" OFF)
+set(PABAL_SANITIZE_EXCEPT "" CACHE STRING "The checks that PABAL_SANITIZE omits, with commas")
 option(PABAL_THREAD_SANITIZE "Build with ThreadSanitizer" OFF)
 # See docs/decisions/0017-files-are-compiled-in-batches.md.
 option(CMAKE_UNITY_BUILD "Compile several files as one, which halves the time" ON)

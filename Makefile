@@ -128,8 +128,11 @@ sanitize check-compilers: export ASAN_OPTIONS = $(SYMBOLIZER)
 sanitize: sanitize-build
 	$(CTEST) build/sanitize -L short
 
+# These checks guard every use of a pointer, which makes the build much slower. AddressSanitizer
+# reports most of the same bugs, and `make check-compilers` has all checks.
 sanitize-build: build/.system-clang
-	CXX=clang++-19 $(CONFIGURE_SANITIZED) -B build/sanitize -DPABAL_SANITIZE=ON
+	CXX=clang++-19 $(CONFIGURE_SANITIZED) -B build/sanitize -DPABAL_SANITIZE=ON \
+	    -DPABAL_SANITIZE_EXCEPT=null,alignment,vptr,object-size,function
 	cmake --build build/sanitize -j $(JOBS) --target tests/all pabal-sim
 
 check-all: demo lint wheel test-all sanitize check-seeds check-wheels check-databases check-aarch64 \
