@@ -24,7 +24,8 @@ public:
 
 // Blocks that were read only once cannot take `reserved_share` of the cache from the others, which
 // include all indexes and filters.
-std::shared_ptr<rocksdb::TableFactory> tables_with(std::size_t cache_bytes, double reserved_share) {
+std::shared_ptr<rocksdb::TableFactory> tables_with(std::size_t cache_bytes, double reserved_share,
+                                                   std::size_t index_block_bytes) {
     rocksdb::BlockBasedTableOptions table;
     table.block_cache = rocksdb::NewLRUCache(cache_bytes, 2, false, reserved_share);
     table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
@@ -32,6 +33,7 @@ std::shared_ptr<rocksdb::TableFactory> tables_with(std::size_t cache_bytes, doub
     // Indexes and filters are read in small blocks, so a large store works with the same cache.
     table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
     table.partition_filters = true;
+    table.metadata_block_size = index_block_bytes;
     table.format_version = 5;
     return std::shared_ptr<rocksdb::TableFactory>(rocksdb::NewBlockBasedTableFactory(table));
 }
@@ -66,7 +68,7 @@ rocksdb::Options make_options() {
     options.target_file_size_base = 8 << 20;
     options.max_bytes_for_level_base = 32 << 20;
     options.write_buffer_manager = std::make_shared<rocksdb::WriteBufferManager>(32 << 20);
-    options.table_factory = tables_with(8 << 20, 0.5);
+    options.table_factory = tables_with(8 << 20, 0.5, 4 << 10);
     return options;
 }
 
@@ -92,8 +94,13 @@ rocksdb::Options options_within(std::size_t memory_bytes) {
     // A restart replays the write buffers from the write-ahead log, so they stay small.
     options.write_buffer_size = std::min<std::size_t>(memory_bytes / 8, 16 << 20);
     options.write_buffer_manager = nullptr;
-    // A search checks the filters of many files, but reads the values of only one.
-    options.table_factory = tables_with(memory_bytes - 2 * options.write_buffer_size, 0.9);
+    // Most keys that are searched are in a file, and a filter lets them skip the write buffers.
+    options.memtable_prefix_bloom_size_ratio = 0.02;
+    options.memtable_whole_key_filtering = true;
+    // A search checks the filters of many files, but reads the values of only one. If a filter has
+    // few blocks, the keys of one search share the work of finding them.
+    options.table_factory =
+        tables_with(memory_bytes - 2 * options.write_buffer_size, 0.9, 16 << 10);
     options.max_open_files = 256;
     options.target_file_size_base = 64 << 20;
     // Each save adds a file for each partition of each store, and those do not overlap. Each merge
