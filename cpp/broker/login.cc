@@ -122,11 +122,16 @@ wire::SaslHandshakeResponse Login::choose(Context* context, const std::string& m
              "the client cannot use the SASL mechanism '" + mechanism.substr(0, 32) + "' here");
         return response;
     }
-    mechanism_name_ = mechanism;
-    mechanism_ = found->second;
-    is_bare_ = version == 0;
-    state_ = State::exchanging;
+    begin_exchange(mechanism, found->second, version == 0);
     return response;
+}
+
+void Login::begin_exchange(const std::string& name, const ListenerSecurity::Mechanism& mechanism,
+                           bool is_bare) {
+    mechanism_name_ = name;
+    mechanism_ = mechanism;
+    is_bare_ = is_bare;
+    state_ = State::exchanging;
 }
 
 io::Task<wire::SaslAuthenticateResponse> Login::step(Context* context, Bytes message) {
@@ -169,12 +174,8 @@ bool Login::is_bare_message(ByteView frame) const {
 }
 
 io::Task<Rope> Login::bare_step(Context* context, Bytes message) {
-    if (state_ == State::choosing) {
-        mechanism_name_ = "GSSAPI";
-        mechanism_ = listener_->mechanisms.at(mechanism_name_);
-        is_bare_ = true;
-        state_ = State::exchanging;
-    }
+    if (state_ == State::choosing)
+        begin_exchange("GSSAPI", listener_->mechanisms.at("GSSAPI"), true);
     const auto on_first = std::bind_front(&Login::step, this);
     auto response = co_await context->siblings.call(io::first_shard, on_first, message);
     // As in Kafka, the last message of GSSAPI gets no answer, not even an empty one.

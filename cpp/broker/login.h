@@ -39,6 +39,8 @@ public:
 private:
     enum class State { choosing, exchanging, complete, failed };
 
+    void begin_exchange(const std::string& name, const ListenerSecurity::Mechanism& mechanism,
+                        bool is_bare);
     // Returns the lifetime of the session in milliseconds; 0 for no limit.
     std::int64_t accept(Context* context, const security::SaslStep& step);
     void fail(Context* context, std::string_view user, std::string_view reason);
