@@ -297,7 +297,7 @@ check-bare:
 	sh cmake/check_bare_system.sh trixie
 
 # Both write build/performance.md. The first takes hours, the second about ten minutes.
-# `make bench-summary` writes docs/reference/performance.md and its picture, in about an hour.
+# `make bench-summary` writes docs/reference/performance.md and its picture, in up to two hours.
 bench: $(VENV)/.test $(VENV)/.installed
 	$(BIN)/python -m benchmarks $(BENCH_FLAGS)
 

@@ -105,6 +105,11 @@ class Backlog:
     topic: str
     count: int
 
+    @property
+    def gigabytes(self) -> float:
+        """The size of the records' values."""
+        return self.count * RECORD_BYTES / 1e9
+
     def drop_from_page_cache(self) -> None:
         """Also drops the indexes."""
         _drop_from_page_cache(_files(self.side.brokers.log_dirs[0], self.topic))
@@ -165,9 +170,8 @@ def _measure(backlog: Backlog, bystander: Side, read: Callable[[], None]) -> Run
             read()
             ended = time.monotonic()
     probe_share = (alone.cpu_seconds - alone.compiler_seconds) / ALONE_SECONDS
-    gigabytes = backlog.count * RECORD_BYTES / 1e9
     run.rate = backlog.count / (ended - began)
-    run.cost = (run.cpu_seconds - probe_share * (ended - began)) / gigabytes
+    run.cost = (run.cpu_seconds - probe_share * (ended - began)) / backlog.gigabytes
     run.p99 = delays.p99(began, ended)
     run.details[ALONE] = delays.p99(alone_began, alone_began + ALONE_SECONDS)
     run.details[BYSTANDER] = control.p99(began, ended)
@@ -192,6 +196,9 @@ def new_replica(stage: Stage, count: int) -> Sides:
 
     def measure(backlog: Backlog) -> Run:
         run = _measure(backlog, bystander, partial(backlog.reassign, [0, 1]))
+        # Delayed clients send fewer and larger requests, which cost less than they do alone.
+        # Subtracting what they cost alone would give Kafka a negative time.
+        run.cost = run.cpu_seconds / backlog.gigabytes
         backlog.reassign([0])
         folder = backlog.side.brokers.log_dirs[1]
         wait_until(lambda: not any(folder.glob(f"{backlog.topic}-*")), "the copy still exists")
