@@ -95,6 +95,7 @@ rocksdb::Options options_within(std::size_t memory_bytes) {
     options.write_buffer_size = std::min<std::size_t>(memory_bytes / 8, 16 << 20);
     options.write_buffer_manager = nullptr;
     // Most keys that are searched are in a file, and a filter lets them skip the write buffers.
+    // Before RocksDB 7, that filter also hid removed ranges from MultiGet.
     options.memtable_prefix_bloom_size_ratio = 0.02;
     options.memtable_whole_key_filtering = true;
     // A search checks the filters of many files, but reads the values of only one. If a filter has

@@ -105,6 +105,27 @@ TEST_F(RocksStoreTest, a_large_batch_keeps_its_order_and_survives_a_kill) {
     EXPECT_EQ(file_ending_in(".batch"), "");
 }
 
+TEST_F(RocksStoreTest, a_removed_range_hides_the_keys_of_older_files) {
+    const auto found_in = [](Store& store) {
+        const std::vector<std::string_view> keys = {"a", "b", "c"};
+        std::string found;
+        const auto note = [&](std::size_t index, std::string_view) { found += keys[index]; };
+        EXPECT_TRUE(store.get_many(keys, note).ok());
+        return found;
+    };
+    {
+        const auto store = open_large_store(path(), 8 << 20).value();
+        for (const char* key : {"a", "b", "c"}) put(*store, key, "old", Durability::rebuildable);
+        ASSERT_TRUE(store->flush().ok());
+        ASSERT_NE(file_ending_in(".sst"), "");
+        StoreBatch batch;
+        batch.remove_range("b", "c");
+        ASSERT_TRUE(store->write(batch, Durability::logged).ok());
+        EXPECT_EQ(found_in(*store), "ac");
+    }
+    EXPECT_EQ(found_in(*open_large_store(path(), 8 << 20).value()), "ac");
+}
+
 TEST_F(RocksStoreTest, a_newer_format_is_rejected_with_both_versions) {
     open().reset();
     {
