@@ -116,7 +116,7 @@ def test_a_restore_hides_no_kept_copy(restored):
 @pytest.mark.parametrize("names", [("orders", "other"), ("other", "orders")])
 def test_the_original_and_its_restored_topic_are_kept_apart(restored, names):
     restored.delete_topic("orders")
-    restored.wait_until(lambda: len([*restored.data_dir.rglob("*-deleted-stray")]) == 6)
+    restored.wait_until(lambda: len([*restored.data_dir.glob("broker-*/*-deleted-stray")]) == 6)
     with restored.admin() as admin:
         restored.wait_until(lambda: len(admin.list_deleted_topics()) == 2)
         with pytest.raises(pabal.errors.InvalidRequestError, match="deleted 2 times"):
