@@ -157,7 +157,10 @@ def _filled(stage: Stage, side: Side, count: int) -> Backlog:
     return backlog
 
 
-def _measure(backlog: Backlog, bystander: Side, read: Callable[[], None]) -> Run:
+def _measure(
+    backlog: Backlog, bystander: Side, read: Callable[[], None], *, subtract_probe: bool
+) -> Run:
+    """With `subtract_probe`, the cost leaves out what the other clients cost alone."""
     pids = backlog.side.brokers.pids
     with _probing(backlog.side) as delays, _probing(bystander) as control:
         time.sleep(SETTLING_SECONDS)
@@ -170,8 +173,9 @@ def _measure(backlog: Backlog, bystander: Side, read: Callable[[], None]) -> Run
             read()
             ended = time.monotonic()
     probe_share = (alone.cpu_seconds - alone.compiler_seconds) / ALONE_SECONDS
+    probe_seconds = probe_share * (ended - began) if subtract_probe else 0
     run.rate = backlog.count / (ended - began)
-    run.cost = (run.cpu_seconds - probe_share * (ended - began)) / backlog.gigabytes
+    run.cost = (run.cpu_seconds - probe_seconds) / backlog.gigabytes
     run.p99 = delays.p99(began, ended)
     run.details[ALONE] = delays.p99(alone_began, alone_began + ALONE_SECONDS)
     run.details[BYSTANDER] = control.p99(began, ended)
@@ -186,7 +190,8 @@ def late_consumer(stage: Stage, count: int, *, tls: bool = False) -> Sides:
         backlog = _filled(stage, side, count)
         if name == KAFKA:  # A usual run has too few requests for the JVM to compile their code.
             backlog.consume(tls=tls, fetch_bytes=SMALL_FETCH_BYTES)
-        sides[name] = partial(_measure, backlog, bystander, partial(backlog.consume, tls=tls))
+        read = partial(backlog.consume, tls=tls)
+        sides[name] = partial(_measure, backlog, bystander, read, subtract_probe=True)
     return sides
 
 
@@ -195,10 +200,9 @@ def new_replica(stage: Stage, count: int) -> Sides:
     bystander = start_three(stage.row, PABAL)
 
     def measure(backlog: Backlog) -> Run:
-        run = _measure(backlog, bystander, partial(backlog.reassign, [0, 1]))
         # Delayed clients send fewer and larger requests, which cost less than they do alone.
         # Subtracting what they cost alone would give Kafka a negative time.
-        run.cost = run.cpu_seconds / backlog.gigabytes
+        run = _measure(backlog, bystander, partial(backlog.reassign, [0, 1]), subtract_probe=False)
         backlog.reassign([0])
         folder = backlog.side.brokers.log_dirs[1]
         wait_until(lambda: not any(folder.glob(f"{backlog.topic}-*")), "the copy still exists")
