@@ -75,18 +75,20 @@ class Streams:
     Parameters
     ----------
     id : str
-        Names its consumer group, its internal topics and its state.
+        The program's name, after which its consumer group, internal topics and state are named.
     dead_letters : str, optional
         The topic for records that a step cannot handle, with the reason in their headers.
     on_error : {"skip", "stop"} or callable, optional
-        By default such a record is logged, counted and skipped. A callable gets the `Failure`, and
-        stops the program by returning False.
+        What to do with a record that a step cannot handle. By default it is logged, counted and
+        skipped. A callable gets the `Failure`, and stops the program by returning False.
     on_drop : {"skip", "stop"} or callable, optional
-        The same for rows that are late, outdated or lost. One `Failure` may stand for several.
+        Like `on_error`, for rows that are late, outdated or lost. One `Failure` may stand for
+        several rows.
     bootstrap_servers, servers : str or Cluster, optional
-        The default of `start`, `run` and `Flow.head`, and where sources without a type get theirs.
+        The cluster that `start`, `run` and `Flow.head` use by default. A source for which you name
+        no type also looks up its columns in this cluster.
     **settings
-        See `StreamsSettings`. Those of `start` and `run` take precedence.
+        See `StreamsSettings`. The settings that you pass to `start` or `run` take precedence.
 
     Examples
     --------
@@ -154,9 +156,9 @@ class Streams:
             When the event happened: a datetime, or milliseconds since 1970. By default the
             record's timestamp. ``record.processing_time`` is the time at which it is read.
         idle : timedelta or float, optional
-            When a partition has been silent for this long, its time follows the clock, so that
-            windows close without a further record. Rows that are delayed for longer are late. By
-            default windows wait for each partition that has ever had a record.
+            When a partition has been silent for this long, its time starts to advance at the speed
+            of the clock, so that windows close without a further record. Rows that are delayed for
+            longer may be late. By default windows wait for each partition that has had a record.
         value_deserializer, deserializer : str or callable, optional
             Turns the bytes of a value into a ``kind``, e.g. a `pabal.schemas.AvroDeserializer`.
         repartition : bool
@@ -207,7 +209,7 @@ class Streams:
         Parameters
         ----------
         everywhere : bool
-            Each instance keeps the whole table, so that a join needs no repartitioning.
+            Each thread keeps the whole table, so that a join needs no repartitioning.
         history : timedelta, float or None
             How long a replaced row is kept, for joins with rows of its time. With None, timestamps
             do not matter, and a join sees the newest row.

@@ -54,8 +54,9 @@ class StreamsSettings(ClientSettings, HttpSettings, total=False):
     metrics_listener : None
         ``host:port`` at which it serves only ``/metrics`` and ``/health``, without a login or TLS.
     replication_factor : None
-        Of the topics that are created; -1 for the brokers' default. With None, sinks get that
-        default, and internal topics 3 replicas, or one on each broker of a smaller cluster.
+        The number of replicas of the topics that the program creates; -1 for the brokers' default.
+        With None, output topics get that default. Internal topics then get 3 replicas, or one on
+        each broker of a smaller cluster.
     auto_offset_reset : "earliest"
         Where to start reading a stream without a committed offset: ``"earliest"``, ``"latest"``, or
         ``"none"`` to fail. Its short name is ``since``.
