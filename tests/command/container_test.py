@@ -203,6 +203,17 @@ def test_a_restriction_is_never_ignored(others, variable):
     assert SECRET not in str(refusal.value)
 
 
+def test_lost_rules_for_kerberos_matter_only_where_it_is_used():
+    variable = "KAFKA_CFG_SASL_KERBEROS_PRINCIPAL_TO_LOCAL_RULES"
+    open_broker = {variable: "DEFAULT", "KAFKA_LISTENERS": "PLAINTEXT://:9092"}
+    secured = open_broker | {"KAFKA_LISTENERS": "PLAINTEXT://:9092,SASL_PLAINTEXT://:9094"}
+    for variables in (open_broker, secured | {"KAFKA_SASL_ENABLED_MECHANISMS": "PLAIN"}):
+        assert f"ignoring {variable}" in " ".join(setup_from(variables, {}).warnings)
+    for variables in (secured, secured | {"KAFKA_SASL_ENABLED_MECHANISMS": "PLAIN,GSSAPI"}):
+        with pytest.raises(PabalError, match=variable):
+            setup_from(variables, {})
+
+
 def test_a_secured_broker_gets_no_open_controller():
     with pytest.raises(PabalError, match="all listeners are secured"):
         properties_of({"KAFKA_ADVERTISED_LISTENERS": "SASL_SSL://localhost:9092"})

@@ -46,6 +46,12 @@ def test_the_environment_is_enough_to_connect(security: str, protocol: str) -> N
     assert main(["run", *options.split(), "--", sys.executable, "-c", CLIENT, protocol]) == 6
 
 
+def test_the_command_keeps_its_own_file_for_kerberos() -> None:
+    files = {"KRB5_CONFIG": "own.conf", "KAFKA_OPTS": "-Djava.security.krb5.conf=java.conf"}
+    printed = subprocess.check_output([*RUN, "printenv", "KRB5_CONFIG"], env=os.environ | files)
+    assert printed == b"own.conf\n"
+
+
 def test_like_kafka(capfd: pytest.CaptureFixture[str]) -> None:
     delay = "-m pabal config get broker 0 group.initial.rebalance.delay.ms"
     assert main(["run", "--like-kafka", "--registry", sys.executable, *delay.split()]) == 0

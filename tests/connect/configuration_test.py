@@ -261,6 +261,16 @@ def test_a_worker_file_repeats_its_login_for_each_client(tmp_path: Path) -> None
     assert sink.values == [b"tea"]
 
 
+def test_a_worker_with_another_login_ignores_the_settings_of_kerberos(tmp_path: Path) -> None:
+    (file := tmp_path / "worker.properties").write_text(
+        "security.protocol=SASL_SSL\n"
+        'sasl.jaas.config=ScramLoginModule required username="ann" password="tea";\n'
+        "sasl.kerberos.service.name=kafka\n"
+        "producer.sasl.kerberos.service.name=other\n"
+    )
+    assert set(read_files([file]).client) == {"security_protocol", "sasl_jaas_config"}
+
+
 def test_all_connectors_are_imported_without_their_libraries() -> None:
     program = """
 import sys

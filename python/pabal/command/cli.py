@@ -82,7 +82,9 @@ def _run(words: list[str], *, owns_process: bool = False) -> int:
         if any("\ud800" <= letter <= "\udfff" for letter in word) and not os.path.exists(word):
             print(f"pabal: argument {word!a} is not valid UTF-8", file=sys.stderr)
             return 2
-    if owns_process and (kerberos_file := java_option(KERBEROS_FILE, os.environ)):
+    kerberos_file = java_option(KERBEROS_FILE, os.environ)
+    # `pabal run` passes its environment on to the user's command.
+    if owns_process and kerberos_file and words[:1] != ["run"]:
         os.environ["KRB5_CONFIG"] = kerberos_file
     if words and words[0].startswith("kafka-"):
         from pabal.command.kafka.tool import main as kafka_tool

@@ -28,6 +28,7 @@ _SECRET_FILES = {
     "ssl.keystore.credentials": "ssl.keystore.password",
     "ssl.truststore.credentials": "ssl.truststore.password",
 }
+_KERBEROS_RULES = "sasl.kerberos.principal.to.local.rules"
 # Without one of these, a server starts and admits more. Without a key or a user, it admits less.
 _RESTRICTIONS = (
     "advertised.listeners",
@@ -35,7 +36,7 @@ _RESTRICTIONS = (
     "connections.max.reauth.ms",
     "listeners",
     PROTOCOL_MAP,
-    "sasl.kerberos.principal.to.local.rules",
+    _KERBEROS_RULES,
     "sasl.oauthbearer.jwks.endpoint.url",
     "sasl.server.callback.handler.class",
     "ssl.cipher.suites",
@@ -160,6 +161,8 @@ def _refuse_lost_restriction(variable: str, value: str, properties: Mapping[str,
         for meant in get_close_matches(name, [*BROKER, *_SECRET_FILES, *_RESTRICTIONS], 1, 0.8):
             if meant not in _RESTRICTIONS:
                 continue
+            if meant == _KERBEROS_RULES and not _uses_kerberos(properties):
+                continue
             if start == 0 and properties.get(meant) == value:
                 return
             prefix = "KAFKA_LISTENER_NAME_<a name in KAFKA_LISTENERS>_" if start else "KAFKA_"
@@ -167,6 +170,16 @@ def _refuse_lost_restriction(variable: str, value: str, properties: Mapping[str,
                 f"{variable} is not a setting, and ignoring it could leave a listener open: "
                 f"write {prefix}{meant.upper().replace('.', '_')}, or remove it"
             )
+
+
+def _uses_kerberos(properties: Mapping[str, str]) -> bool:
+    """Kerberos is the default mechanism of a listener with SASL."""
+    enabled = [text for name, text in properties.items() if name.endswith(".enabled.mechanisms")]
+    if enabled:
+        return "GSSAPI" in ",".join(enabled).upper()
+    listeners = listeners_in(properties) + listeners_in(properties, "advertised.listeners")
+    protocols = protocols_of(properties)
+    return any(protocols.get(listener.name, "").startswith("SASL") for listener in listeners)
 
 
 def _secret(variable: str, file: str, provided: str) -> str:

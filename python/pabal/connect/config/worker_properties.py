@@ -144,7 +144,10 @@ def _take_client(config: KafkaConnectConfig) -> dict[str, object]:
 
 def _uses_kerberos(client: Mapping[str, object]) -> bool:
     uses_sasl = str(client.get("security_protocol", "")).upper().startswith("SASL")
-    return uses_sasl and str(client.get("sasl_mechanism", "GSSAPI")).upper() == "GSSAPI"
+    if "sasl_mechanism" in client:
+        return uses_sasl and str(client["sasl_mechanism"]).upper() == "GSSAPI"
+    login = str(client.get("sasl_jaas_config", ""))
+    return uses_sasl and (not login or "Krb5LoginModule" in login)
 
 
 def _take_shared(config: KafkaConnectConfig, name: str) -> str | None:
