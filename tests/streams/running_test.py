@@ -116,7 +116,8 @@ def test_the_http_interface(topics: Topics) -> None:
         assert 'kafka_streams_state{application_id="ledger",state="running"} 1' in text
         assert metric(text, "kafka_streams_task_dropped_records_total") == 1
         assert metric(text, "kafka_streams_thread_process_total") >= 31
-        assert "<td>0_2</td><td>active</td><td>entries</td>" in running._repr_html_()
+        # The tasks report their state every 100 ms, so they may still appear as paused.
+        eventually(lambda: "<td>0_2</td><td>active</td><td>entries</td>" in running._repr_html_())
         assert repr(running) == f"<pabal.streams.Running ledger: running, {url}>"
         with pytest.raises(TimeoutError, match="ledger is still running after 0 s"):
             running.wait(0)
