@@ -331,6 +331,11 @@ io::Task<Status> Node::Parts::dry_run() {
     const StoredMetadata stored(ports.disk, config, StoredMetadata::Scope::whole);
     Status understood = refuse_foreign_data(ports.disk, config, stored);
     if (!understood.ok()) co_return understood;
+    if (directories.holds_partitions && stored.image().offset() < Offset(0)) {
+        log.warning("this node has partitions but no metadata, so it starts only if another voter "
+                    "can send it a copy; check metadata.log.dir",
+                    {{"directory", stored.folder()}});
+    }
     security.apply(stored.image());
     co_await security.reload();
     log_unusable_settings(metadata::ClusterDelta::all_of(stored.image()), stored.image(), log);

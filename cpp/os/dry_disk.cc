@@ -59,7 +59,7 @@ IoResult<std::vector<io::DirectoryEntry>> DryDisk::list(const std::string& path)
 
 IoStatus DryDisk::make_directories(const std::string& path) {
     PABAL_TRY_ASSIGN(const bool is_there, real_->exists(path));
-    if (is_there) return {};
+    if (is_there) return real_->make_directories(path);  // Creates nothing, but refuses a file.
     PABAL_TRY(check_writable(path));
     made_directories_.insert(path);
     return {};

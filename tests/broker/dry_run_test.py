@@ -1,6 +1,7 @@
 """`pabal-server --dry-run` says what a start would do, and writes nothing."""
 
 import os
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -117,6 +118,23 @@ def test_metadata_that_the_user_may_not_read_is_refused(server, tmp_path):
     next(tmp_path.glob("0/__cluster_metadata-0/*.log")).chmod(0)
     launcher = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"]
     assert "would not start" in dry_run(server.properties, launcher=launcher).stderr
+
+
+def test_a_file_as_a_folder_is_refused_in_the_words_of_the_start(server):
+    server.properties["log.dirs"] = "node.pem"
+    with pytest.raises(PabalError) as failure:
+        start(server)
+    assert_agree(dry_run(server.properties), failure.value)
+
+
+def test_partitions_without_metadata_get_a_warning(server, tmp_path):
+    start(server)
+    with pabal.Cluster.connect(server.address) as cluster:
+        cluster.create_topic("orders").write(["tea"])
+    server.stop()
+    shutil.rmtree(tmp_path / "0" / "__cluster_metadata-0")
+    (warning,) = warnings_in(dry_run(server.properties))
+    assert "partitions but no metadata" in warning
 
 
 def test_a_certificate_for_another_host_gets_a_warning(server):

@@ -35,7 +35,9 @@ def dry_run(properties, *arguments, launcher=()):
 def assert_agree(dry, failure):
     """``failure`` is the error of the real start, or None if the server has become ready."""
     if dry.returncode == 0:
-        assert not failure or UNFORESEEABLE.search(str(failure)), f"the dry run missed: {failure}"
+        is_warned = "no other voter" in str(failure) and "but no metadata" in dry.stderr
+        is_excused = is_warned or UNFORESEEABLE.search(str(failure))
+        assert not failure or is_excused, f"the dry run missed: {failure}"
         return
     reason = re.sub(r"^pabal-server: (this node would not start: )?", "", _last_line(dry.stderr))
     assert failure, f"only the dry run refuses: {reason}"
