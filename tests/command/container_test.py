@@ -207,9 +207,11 @@ def test_lost_rules_for_kerberos_matter_only_where_it_is_used():
     variable = "KAFKA_CFG_SASL_KERBEROS_PRINCIPAL_TO_LOCAL_RULES"
     open_broker = {variable: "DEFAULT", "KAFKA_LISTENERS": "PLAINTEXT://:9092"}
     secured = open_broker | {"KAFKA_LISTENERS": "PLAINTEXT://:9092,SASL_PLAINTEXT://:9094"}
-    for variables in (open_broker, secured | {"KAFKA_SASL_ENABLED_MECHANISMS": "PLAIN"}):
+    common = "KAFKA_SASL_ENABLED_MECHANISMS"
+    own = "KAFKA_LISTENER_NAME_SASL_PLAINTEXT_SASL_ENABLED_MECHANISMS"
+    for variables in (open_broker, secured | {common: "PLAIN"}, secured | {own: "PLAIN"}):
         assert f"ignoring {variable}" in " ".join(setup_from(variables, {}).warnings)
-    for variables in (secured, secured | {"KAFKA_SASL_ENABLED_MECHANISMS": "PLAIN,GSSAPI"}):
+    for variables in (secured, secured | {common: "PLAIN", own: "PLAIN,GSSAPI"}):
         with pytest.raises(PabalError, match=variable):
             setup_from(variables, {})
 

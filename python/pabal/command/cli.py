@@ -83,8 +83,8 @@ def _run(words: list[str], *, owns_process: bool = False) -> int:
             print(f"pabal: argument {word!a} is not valid UTF-8", file=sys.stderr)
             return 2
     kerberos_file = java_option(KERBEROS_FILE, os.environ)
-    # `pabal run` passes its environment on to the user's command.
-    if owns_process and kerberos_file and words[:1] != ["run"]:
+    # The user's own programs inherit the variable, so a value that it already has must stay.
+    if owns_process and kerberos_file and not os.environ.get("KRB5_CONFIG"):
         os.environ["KRB5_CONFIG"] = kerberos_file
     if words and words[0].startswith("kafka-"):
         from pabal.command.kafka.tool import main as kafka_tool

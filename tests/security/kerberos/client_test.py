@@ -315,7 +315,7 @@ def test_the_command_line_takes_the_files_of_kafkas_tools(server, realm, tmp_pat
     jaas.write_text(f"KafkaClient {{\n  {realm.jaas('alice')}\n}};\n")
     client.write_text("security.protocol=SASL_PLAINTEXT\nsasl.kerberos.service.name=kafka\n")
     variables = {
-        "KRB5_CONFIG": str(tmp_path / "missing"),
+        "KRB5_CONFIG": "",
         "KAFKA_OPTS": f"-Djava.security.auth.login.config={jaas} "
         f"-Djava.security.krb5.conf={realm.file}",
     }

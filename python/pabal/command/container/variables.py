@@ -174,12 +174,14 @@ def _refuse_lost_restriction(variable: str, value: str, properties: Mapping[str,
 
 def _uses_kerberos(properties: Mapping[str, str]) -> bool:
     """Kerberos is the default mechanism of a listener with SASL."""
-    enabled = [text for name, text in properties.items() if name.endswith(".enabled.mechanisms")]
-    if enabled:
-        return "GSSAPI" in ",".join(enabled).upper()
-    listeners = listeners_in(properties) + listeners_in(properties, "advertised.listeners")
-    protocols = protocols_of(properties)
-    return any(protocols.get(listener.name, "").startswith("SASL") for listener in listeners)
+    protocols, setting = protocols_of(properties), "sasl.enabled.mechanisms"
+    dotted = {_dotted(name): value for name, value in properties.items()}
+    for listener in listeners_in(properties) + listeners_in(properties, "advertised.listeners"):
+        own = dotted.get(_dotted(f"listener.name.{listener.name.lower()}.{setting}"))
+        mechanisms = own or dotted.get(setting, "GSSAPI")
+        if protocols.get(listener.name, "").startswith("SASL") and "GSSAPI" in mechanisms.upper():
+            return True
+    return False
 
 
 def _secret(variable: str, file: str, provided: str) -> str:
