@@ -21,7 +21,7 @@ from changes import changes_since, has_commit
 from edits import Edits, text_of
 from excuses import MAY_FAIL, excuse_example, read_excuses
 
-LAST_RELEASE = "e792450d"
+LAST_RELEASE = "ca17f781"
 # These folders check the tree and the build, except for the files that run examples.
 NOT_PUBLIC = ("repo", "unit")
 EXAMPLE_RUNNERS = ("docs", "examples", "manual", "notebooks", "tutorial")
