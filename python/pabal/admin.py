@@ -671,7 +671,7 @@ class Admin:
         self,
         group_id: GroupName,
         *topics: TopicName,
-        to: Place,
+        to: Place | Group,
         partitions: Iterable[int] | None = None,
         dry_run: bool = False,
         share: bool = False,

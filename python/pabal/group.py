@@ -260,7 +260,7 @@ class Group(GroupHandle):
     def reset(
         self,
         *topics: TopicName,
-        to: Place,
+        to: Place | Group,
         partitions: Iterable[int] | None = None,
         dry_run: bool = False,
         share: bool = False,
@@ -275,7 +275,7 @@ class Group(GroupHandle):
         ----------
         *topics : str
             The topics to reset; by default those in which the group has committed an offset.
-        to : "earliest", "latest", "current", int, datetime, timedelta, str or pabal.reset.Shift
+        to : "earliest", "latest", "current", int, datetime, timedelta, str, Shift or Group
             Where the group continues in each partition:
 
             - ``"earliest"`` replays all records that the topic still has.
@@ -283,8 +283,10 @@ class Group(GroupHandle):
             - ``"1h"`` or a `timedelta` replays the last hour, or another duration.
             - ``"2026-11-21T10:00:00Z"`` or a `datetime` replays the records since that time.
             - ``100`` continues at offset 100.
-            - ``Shift(-10)`` goes back 10 offsets, and ``Shift(10)`` skips 10.
+            - ``pabal.reset.Shift(-10)`` goes back 10 offsets, and ``Shift(10)`` skips 10.
             - ``"current"`` keeps the committed offset.
+            - ``cluster.group("old")`` copies that group's offsets, by default in all its topics.
+              Partitions in which it has no offset stay as they are.
 
             An offset outside the log becomes the log start offset or the log end offset.
         partitions : iterable of int, optional
@@ -304,17 +306,24 @@ class Group(GroupHandle):
         ------
         pabal.errors.NonEmptyGroupError
             If there are offsets to reset, and the group has members.
+        ValueError
+            If ``to`` is a group that has no offset to copy.
 
         Examples
         --------
         >>> admin.create_topic("orders", partitions=2)
         >>> cluster.group("kitchen").reset("orders", to="earliest")
         {('orders', 0): 0, ('orders', 1): 0}
+        >>> cluster.group("bar").reset(to=cluster.group("kitchen"))
+        {('orders', 0): 0, ('orders', 1): 0}
         """
         limit = seconds(timeout, "timeout")
         admin = self._admin()
         committed: dict[str, dict[int, int]] = {}
-        stored = _requests.group_offsets.read(admin.within(limit), self._id)
+        source, place = (to, "current") if isinstance(to, Group) else (self, to)
+        stored = _requests.group_offsets.read(source._admin().within(limit), source.id)
+        if isinstance(to, Group) and not stored:
+            raise ValueError(f"group {to.id} has no committed offsets to copy: check its name")
         for (topic, partition), offset in stored.items():
             committed.setdefault(topic, {})[partition] = offset
         chosen = (
@@ -326,8 +335,13 @@ class Group(GroupHandle):
         for topic in [text(one, "a topic") for one in topics or committed]:
             stands = committed.get(topic, {})
             which = chosen if chosen is not None or topics else stands
+            if isinstance(to, Group):
+                which = [index for index in stands if chosen is None or index in chosen]
+                if not which:
+                    where = topic if chosen is None else f"partitions {chosen} of {topic}"
+                    raise ValueError(f"group {to.id} has no committed offset in {where} to copy")
             offsets = new_offsets(
-                admin, topic, to, partitions=which, committed=stands, timeout=limit
+                admin, topic, place, partitions=which, committed=stands, timeout=limit
             )
             places.update({(topic, partition): at for partition, at in offsets.items()})
         if not flag(dry_run, "dry_run"):

@@ -35,7 +35,7 @@ LOOKS = {
         partition(0).read(); describe(); leader(); offsets(); partition_for("a"); read(); head()
         tail(); count(group="billing"); to_polars(); scan_polars().collect(); to_pandas()
         to_arrow(); to_parquet(file); to_csv(file); wait_for(); assert_count(3); search("id > 0")
-        plot(group="billing"); live(); read(positions={}); config.items()
+        plot(group="billing"); live(); read(positions={}); config.items(); size_bytes(); groups()
     """,
     "group": """
         partitions(); summary(); wait_until_committed(); wait_until_listening()

@@ -12,12 +12,14 @@ from typing import NamedTuple
 
 from pabal import errors
 from pabal._base import real_time
+from pabal._base.notices import warn
 from pabal._base.plurals import counted
-from pabal._requests import group_offsets, offsets, shares, topics
+from pabal._requests import group_offsets, groups, offsets, shares, topics
 from pabal._requests.client import Client
 from pabal._requests.counting import Mark, Tally, count_thoroughly
 from pabal._requests.group_offsets import GroupOffset, GroupOffsets
 from pabal._requests.offsets import Span
+from pabal._requests.results import REFUSALS
 from pabal.descriptions import (
     GroupDescription,
     GroupMember,
@@ -27,7 +29,7 @@ from pabal.descriptions import (
     TopicPartition,
 )
 
-__all__ = ["Lag", "Position", "Unread", "has_any_records", "of_group", "total_lag"]
+__all__ = ["Lag", "Position", "Unread", "has_any_records", "of_group", "readers_of", "total_lag"]
 
 _NO_OFFSET = GroupOffset(-1)
 _BEYOND_THE_END = "the committed offset lies beyond the end of the log"
@@ -171,6 +173,32 @@ def of_group(
     if group.type == "share" and with_work:
         positions = unread.with_work(client, group, positions)
     return tuple(one.queue or _partition(group, one, one.span) for one in positions if one.span)
+
+
+def readers_of(client: Client, topic: str) -> list[str]:
+    """Return the groups that have an offset in a topic, or a member with one of its partitions."""
+    client = client.within()
+    topics.describe(client, topic)  # A deleted topic is an error.
+    types = {group.id: group.type or "classic" for group in groups.list_all(client)}
+    queues = {name for name in types if types[name] == "share"}
+    commits = group_offsets.committed_of_each(client, types.keys() - queues)
+    starts = group_offsets.starts_of_each(client, queues)
+    coordinators = commits.brokers | starts.brokers
+    known = {name: types[name] for name in coordinators}
+    described = groups.describe_each(client, known, coordinators)
+    readers = {
+        name
+        for name, stored in (commits.all(*REFUSALS) | starts.all(*REFUSALS)).items()
+        if any(partition.topic == topic and at.offset >= 0 for partition, at in stored.items())
+    }
+    for name, group in described.all(errors.GroupIdNotFoundError, *REFUSALS).items():
+        if topic in _topics(group, {}):
+            readers.add(name)
+    # The right to describe the cluster lists all groups, also those that this user may not see.
+    for name, error in (described.errors | commits.errors | starts.errors).items():
+        if name not in readers and type(error) in REFUSALS:
+            warn(f"cannot tell whether group {name} reads {topic}: {error}")
+    return sorted(readers)
 
 
 def has_any_records(client: Client) -> bool:

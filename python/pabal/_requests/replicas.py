@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime, timezone
 
 from pabal import errors
+from pabal._base.notices import warn
 from pabal._requests import cluster
 from pabal._requests.client import Client
 from pabal._requests.configs import RESTORE_LINK
@@ -20,6 +21,7 @@ from pabal.descriptions import (
     Reassignment,
     ReplicaLog,
     ReplicaSize,
+    TopicDescription,
     TopicPartition,
 )
 from pabal.errors import KafkaError
@@ -37,6 +39,7 @@ __all__ = [
     "reassignments",
     "require_logs",
     "restore_suffix",
+    "size_of_topic",
 ]
 
 Partitions = Iterable[tuple[str, int]]
@@ -135,6 +138,24 @@ def log_dirs(
     asked = cluster.running_brokers(client) if brokers is None else brokers
     results = log_dirs_of_each(client, asked, with_logs=with_logs)
     return results.some("log directories") if brokers is None else results.all()
+
+
+def size_of_topic(client: Client, topic: TopicDescription) -> int:
+    """Return the bytes in a topic's replicas, with a warning for those that cannot be measured."""
+    client = client.within()
+    holders = {broker for partition in topic.partitions for broker in partition.replicas}
+    running = holders.intersection(cluster.running_brokers(client))
+    found = log_dirs_of_each(client, running).all()
+    for broker in sorted(holders):
+        if broker not in found or any(directory.error for directory in found[broker]):
+            warn(f"the size of {topic.name} is incomplete: broker {broker} or its disk is down")
+    return sum(
+        replica.size
+        for directories in found.values()
+        for directory in directories
+        for partition, replica in directory.replicas.items()
+        if partition.topic == topic.name
+    )
 
 
 def log_dirs_of_each(
