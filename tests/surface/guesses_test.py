@@ -122,6 +122,13 @@ GUESSES = {
     "flow.group_by('value').sum": '.agg(col("cents").sum())',
     "program.wait_until_caught_up": "running = program.start(); running.wait_until_caught_up()",
     "program.stop": "running.stop()",
+    "topic.size": "topic.size_bytes()",
+    "topic.consumer_groups": "topic.groups()",
+    "topic.to_jsonl": "Only the values",
+    "topic.empty": "topic.count() == 0",
+    "group.copy": ".reset(to=group)",
+    "link.stop": "link.pause()",
+    "cluster.consumer(timeout='2s')": 'while records := consumer.poll("2s")',
     # Python would accept these, with a misleading result.
     "topic.retention_ms = 5": 'topic.config["retention.ms"]',
     "group.offset = 0": "group.reset(",

@@ -5,7 +5,7 @@ These are hints for error messages, not aliases. A test checks each line against
 
 from __future__ import annotations
 
-__all__ = ["LINES", "OPTIONS", "SYNONYMS"]
+__all__ = ["COMMANDS", "LINES", "OPTIONS", "SYNONYMS"]
 
 # A name of pabal, and other words for it. They apply wherever that name exists.
 SYNONYMS = {
@@ -42,10 +42,15 @@ SYNONYMS = {
 OPTIONS = {
     "--bootstrap-server HOST:PORT": "--broker --brokers --broker-list --server --servers",
     "--since earliest": "--from-beginning --beginning --earliest",
-    "--since POSITION": "--offset --start",
+    "--since POSITION": "--offset --start -o",
+    "--partition NUMBER": "-p",
     "--where FILTER": "--filter --grep",
-    "--limit COUNT": "--max-messages --count",
+    "--limit COUNT": "--max-messages --count -c",
+    "--header NAME=VALUE": "--headers",
 }
+
+# A subcommand, and other words for it.
+COMMANDS = {"clear": "empty purge truncate"}
 
 _ELSEWHERE = 'pabal.Cluster.connect("host:9092")'
 _SEND = 'producer.send("orders", b"tea", key="table-7")'
@@ -71,6 +76,7 @@ _DEPLOYING = {
 }
 _ADVISE = 'pabal.explore.advise(rows, keys=["shop", "guest"], partitions=[3, 6])'
 _SPREAD = 'pabal.explore.spread([row["guest"] for row in rows], partitions=6)'
+_RECORD_COUNT = "topic.partition(0).count()  # Records; topic.size_bytes() has a topic's bytes."
 _FRAMES = "collect to_polars to_pandas to_arrow"
 
 # By class or method: the right line, and the attributes or keywords that are guesses at it.
@@ -134,7 +140,7 @@ LINES = {
         "cluster.broker(0).address": "host port",
         "cluster.registry().url": "schema_registry schema_registry_url registry_url",
         'def test_app(pabal_application): pabal_application(["python", "app.py"])': "run spawn",
-        'cluster.lose_response("Produce")': "drop drop_response lose",
+        'cluster.lose_response("Produce")': "drop_response lose",
         'cluster.fail("Produce", error="NotEnoughReplicas")': "inject inject_fault fail_request",
     },
     "Applications": {
@@ -194,32 +200,39 @@ LINES = {
         ),
         "topic.read()": "consume poll records messages rows to_list to_dicts iter_rows",
         'topic.read("amount > 100")': "filter where query find",
-        "{row.key: row.value for row in topic.read(latest=True)}": "latest compact to_dict",
+        "{row.key: row.value for row in topic.read(latest=True)}": "latest to_dict",
         "topic.to_polars()": (
-            "df pl to_df to_frame to_dataframe collect select group_by sort columns"
+            "df pl to_df to_frame to_dataframe collect select group_by sort"
         ),
         "topic.scan_polars()": "lazy scan",
-        "topic.schema": "dtypes",
+        "topic.schema": "dtypes columns",
         'topic.write([None], keys=["ann"])': "delete_key delete_keys remove_key tombstone",
         'topic.to_parquet("orders.parquet")': "write_parquet export",
         'topic.to_csv("orders.csv")': "write_csv",
-        "topic.count()": "size height shape num_records",
+        "topic.count()": "height num_records",
+        "topic.count(), len(topic.schema)": "shape",
+        "topic.size_bytes()  # Or topic.count() for the number of records.": "size",
+        "topic.size_bytes()": "nbytes disk_usage estimated_size",
         "topic.tail(5)": "last show peek",
-        "topic.clear()": "empty truncate purge",
+        "topic.clear()": "truncate purge",
+        "topic.count() == 0  # To delete all records, write topic.clear().": "empty",
         _DELETE_BEFORE: "delete_records delete_before trim",
-        'topic.config.update(retention="7d")': "alter alter_config set_config configure retention",
+        'topic.config.update(retention="7d")': "alter alter_config set_config configure",
+        'topic.config["retention.ms"]': "retention retention_ms",
         "topic.add_partitions(total=6)": "resize repartition set_partitions create_partitions",
         "topic.offsets()": "watermarks",
         "[start for start, end in topic.offsets()]": "beginning_offsets start_offsets",
         "[end for start, end in topic.offsets()]": "end_offsets high_watermarks",
         "topic.partition(0).replicas": "replicas",
         "[partition.leader for partition in topic.describe()]": "leaders",
-        'topic.to_polars()["partition"].value_counts()': "skew counts distribution partition_sizes",
-        'topic.to_polars(metadata=False).write_ndjson("orders.jsonl")': (
-            "to_json to_jsonl write_ndjson"
-        ),
+        'topic.to_polars()["partition"].value_counts()': "counts distribution",
+        "pabal.explore.examine(topic).skew": "skew",
+        'topic.to_polars(metadata=False).write_ndjson("orders.jsonl")  # Only the values. '
+        "`pabal consume --json` also keeps keys and headers.": "to_json to_jsonl write_ndjson",
         'topic.write("orders.csv")': "from_csv from_parquet read_csv read_parquet write_file",
-        'cluster.topic("copy").write(topic)': "copy copy_to",
+        'cluster.topic("copy").write(topic)  # Pass the partitioner= of its producers.': (
+            "copy copy_to"
+        ),
         'topic.read()[0] or topic.tail(5) or topic.to_polars()["amount"]': "__getitem__",
         "topic.read().keys": "keys",
         "topic.read().values": "values",
@@ -232,13 +245,16 @@ LINES = {
         "topic.partition(0).isr": "isr",
         "cluster.wait_until_in_sync()": "wait_until_in_sync",
         "cluster.consumer(topic)": "consumer subscribe follow",
-        'topic.read(key="ann", latest=True)': "get lookup",
+        'topic.read(key="ann", latest=True) or topic.read(partition=0, since=7, limit=1)': (
+            "get lookup"
+        ),
         "topic.head(1)": "first take",
         "topic.to_polars().sample(5)": "sample",
-        "cluster.groups()": "groups consumers consumer_groups",
+        "topic.groups()": "consumers consumer_groups readers",
     },
     "TopicConfig": {
-        'topic.config["retention.ms"] = "7d"': "set alter retention_ms",
+        'topic.config["retention.ms"] = "7d"': "set alter",
+        'topic.config["retention.ms"]': "retention retention_ms",
         'del topic.config["retention.ms"]': "pop reset delete",
     },
     "Topic.clear": {_DELETE_BEFORE: "before until offset partition"},
@@ -252,14 +268,15 @@ LINES = {
     "PartitionState": {
         "topic.partition(0).read()": "read records messages head tail",
         "topic.partition(0).to_polars()": "to_polars to_pandas to_arrow",
-        "topic.partition(0).count()": "count size",
+        "topic.partition(0).count()": "count",
+        _RECORD_COUNT: "size",
         "start, end = topic.offsets()[0]": "offsets start end start_offset end_offset",
     },
     "Partition": {
         "topic.partition(0).read()": "records messages",
         'topic.to_parquet("orders.parquet", partition=0)': "to_parquet",
         'topic.to_csv("orders.csv", partition=0)': "to_csv",
-        "topic.partition(0).count()": "size",
+        _RECORD_COUNT: "size",
         "topic.write([1], partition=0)": "write send append",
         "start, end = topic.offsets()[0]": "offsets start end start_offset end_offset",
     },
@@ -269,11 +286,12 @@ LINES = {
     },
     "ReadOptions": {
         "topic.read(partition=0, since=3)": "offset start",
-        'cluster.consumer(topic, group="kitchen", since="earliest")': "follow",
+        'cluster.consumer(topic, since="earliest")': "follow",
         'topic.read(since="earliest")': "from_beginning",
         'topic.assert_count(0, after="kitchen")  # Once that group has handled its input.': (
-            "within during duration for_ wait quiet settle"
+            "within during duration for_ quiet settle"
         ),
+        'topic.wait_for(3) or topic.assert_count(0, after="kitchen")': "wait",
         "topic.tail(5)": "last newest reverse descending order",
         """topic.read('key in ["ann", "bob"]')""": "keys",
         """topic.read('headers["a"] == "b"') or topic.to_polars(columns=["headers"])""": "headers",
@@ -286,9 +304,11 @@ LINES = {
         'group.reset("orders", to="earliest")': "topic topics",
         "from pabal.reset import Shift; group.reset(to=Shift(-3))": "shift shift_by by",
     },
-    "Group.__setattr__": {'group.reset(to="earliest")': "offset offsets position"},
+    "Group.__setattr__": {"group.reset(to=42)": "offset offsets position"},
     "Group": {
-        'group.reset(to="earliest")': "reset_offsets rewind seek seek_to_beginning",
+        'group.reset(to="earliest")': "reset_offsets rewind seek_to_beginning",
+        "group.reset(to=42)": "seek",
+        'cluster.group("new").reset(to=group)': "copy copy_offsets copy_to clone rename",
         "group.partitions()": "offsets committed lags assignment assignments describe",
         "{(one.topic, one.partition): one.lag for one in group.partitions()}": (
             "lag_by_partition lag_per_partition partition_lag to_polars to_pandas"
@@ -296,7 +316,8 @@ LINES = {
         "group.lag": "total_lag",
         'cluster.rebalance("kitchen")': "rebalance trigger_rebalance force_rebalance",
         'cluster.expel("kitchen")': "expel kick evict",
-        'group.reset(to="latest")': "seek_to_end skip",
+        'group.reset(to="latest")': "seek_to_end",
+        'from pabal.reset import Shift; group.reset(to=Shift(3))  # Or to="latest".': "skip",
         "group.wait_until_committed()": (
             "wait wait_for wait_for_lag wait_for_commit wait_until_caught_up wait_caught_up"
         ),
@@ -309,7 +330,7 @@ LINES = {
         f"{_SEND}.result()": "send_and_wait",
         'producer.send_many("orders", [b"tea", b"coffee"])': "send_batch produce_batch",
         'cluster.producer(value_serializer="json")': "send_json",
-        "producer.flush()": "poll",
+        "producer.flush()  # Only at the end: callbacks run without poll().": "poll",
         "with producer.transaction(): ...": "init_transactions",
         "producer.send_offsets(consumer)": "send_offsets_to_transaction",
         # Topic.write passes the keywords that it does not know to its producer.
@@ -331,9 +352,11 @@ LINES = {
     },
     "Consumer": {
         'consumer.poll("1s", limit=100)': "consume getmany getone fetch",
-        "for record in consumer.read(): ...": (
-            "consumer_timeout_ms enable_partition_eof read_all idle_timeout timeout stop_at_end"
+        "for record in consumer.read(): ...": "enable_partition_eof read_all stop_at_end",
+        'while records := consumer.poll("2s"): ...  # Or consumer.read(), to stop at the end.': (
+            "consumer_timeout_ms idle_timeout timeout"
         ),
+        "consumer.run(function, batch_size=100, batch_wait=1)": "batches",
         'cluster.consumer("orders", since="earliest")': "from_beginning topic",
         'cluster.topic("orders").read(until="1h")': "until",
         'cluster.topic("orders").to_polars()': "to_polars to_pandas to_arrow",
@@ -341,7 +364,8 @@ LINES = {
         'consumer.subscribe("orders", "payments")': "topics",
         'consumer.subscribe(pattern="orders.*")': "pattern",
         "consumer.commit(wait=False)": "commit_async",
-        "consumer.end_offsets()": "get_watermark_offsets highwater",
+        "consumer.end_offsets()": "highwater",
+        "consumer.beginning_offsets(), consumer.end_offsets()": "get_watermark_offsets",
         "admin.list_topics()": "list_topics",
         'admin.describe_topic("orders").partitions': "partitions_for_topic",
         'async with cluster.aio.consumer("orders") as consumer: ...': "__aenter__ start",
@@ -389,12 +413,12 @@ LINES = {
     },
     "Link": {
         "link.promote()": "switchover switch_over cutover cut_over move",
-        "link.fail_over(); link.resume(truncate=True, discard=True)": "rehearse drill undo",
+        "link.fail_over(); link.resume(truncate=True, discard=True)": "rehearse drill",
         'link.reverse(save_to="lost")': "fail_back failback",
         'link.alter(groups="kitchen")': "move_group add_group sync_groups",
         "link.wait_until_in_sync()": "wait sync wait_until_caught_up",
         "link.status()": "lag state describe",
-        "link.delete()": "close stop",
+        "link.pause()  # Or link.delete(), to end it for good.": "close stop",
     },
     "FailOver": {"report.missing  # Or link.lost_records(), once the source is back.": "lost"},
     "Verification": {"assert link.verify()": "ok equal is_equal passed"},

@@ -25,7 +25,7 @@ _COMMANDS = {
     "lab": ("lab", "open the notebooks in JupyterLab"),
     "broker": ("broker", "run a broker in the foreground until SIGTERM"),
     "run": ("run", "run a command with a temporary cluster in its environment"),
-    "topic": ("topics", "create, list, describe, alter and delete topics"),
+    "topic": ("topics", "create, list, describe, alter, clear and delete topics"),
     "produce": ("produce", "send lines as records"),
     "consume": ("consume", "print the records of topics"),
     "queue": ("queues", "run a command for each job of a topic, and send dead letters back"),

@@ -70,8 +70,8 @@ def add_consumer_options(parser: CommandParser) -> None:
     start.add_argument(
         "--since",
         metavar="POSITION",
-        help="earliest (the default), latest, an offset, -N for the last N records, a time like "
-        "2026-11-21T10:00:00Z, or a duration before now like 1h",
+        help="earliest (the default), latest, an offset, -N for the last N records of each "
+        "partition, a time like 2026-11-21T10:00:00Z, or a duration before now like 1h",
     )
     start.add_argument(
         "--from",

@@ -154,7 +154,8 @@ def _deserialized_line(
 def _formatter(options: Namespace) -> Callable[[Record], bytes]:
     """The function that makes a line of a record. Keys and values keep their bytes."""
     if options.json or options.format == "json":
-        return lambda record: json.dumps(json_of_record(record)).encode()
+        is_piped = not sys.stdout.isatty()  # People want letters; a program may rely on ASCII.
+        return lambda record: json.dumps(json_of_record(record), ensure_ascii=is_piped).encode()
     if options.format is None:
         return lambda record: record.value or b""
     template = re.sub(r"\\([0nrt\\])", lambda match: _ESCAPES[match[1]], options.format)

@@ -24,6 +24,7 @@ EXAMPLES: dict[str, tuple[str, ...]] = {
     "pabal produce": (
         "echo '{\"cups\": 2}' | pabal produce orders",
         "echo 'tea:3.50' | pabal produce prices --key-separator :",
+        "echo '{\"id\": 7}' | pabal produce orders --key id -H source=till",
         "pabal produce orders orders.csv --format csv --key guest",
     ),
     "pabal consume": (
@@ -41,5 +42,6 @@ EXAMPLES: dict[str, tuple[str, ...]] = {
     "pabal config set": ("pabal config set topic orders retention.ms=1d max.message.bytes=5MB",),
     "pabal config get": ("pabal config get topic orders retention.ms",),
     "pabal cluster check": ("pabal cluster check --json",),
+    "pabal topic clear": ("pabal topic clear orders",),
     "pabal topic delete": ("pabal topic delete orders prices",),
 }

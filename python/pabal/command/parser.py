@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 from pabal._base.duration import duration_in
 from pabal._base.guesses import did_you_mean
-from pabal._base.habits import OPTIONS
+from pabal._base.habits import COMMANDS, OPTIONS
 from pabal._base.notices import warn
 from pabal._base.sizes import bytes_in
 from pabal.command.examples import EXAMPLES
@@ -36,6 +36,7 @@ _LONGEST = 1e8  # Three years, in seconds.
 _LATER_OPTIONS = {
     "pabal backup create": {"--force"},
     "pabal broker": {"--cluster-id", "--format", "--recover-quorum"},
+    "pabal produce": {"--header"},
     "pabal topic create": {"--retention"},
 }
 
@@ -161,7 +162,7 @@ class CommandParser(argparse.ArgumentParser):
                 action.prepare(args or ())
         options, left = super().parse_known_args(args, namespace or argparse.Namespace())
         if left and not self._add_to_last_positional(options, left):
-            names = [word.partition("=")[0] for word in left if word.startswith("--")]
+            names = [word.partition("=")[0] for word in left if word.startswith("-")]
             hint = next(filter(None, map(self._hint, names)), "")
             self.error(f"unrecognized arguments: {' '.join(left)}{hint}")
         return options, []
@@ -176,7 +177,8 @@ class CommandParser(argparse.ArgumentParser):
         for line, guesses in OPTIONS.items():
             if name in guesses.split() and line.split()[0] in known:
                 return f"; write {line}"
-        return did_you_mean(name, [one for one in known if one.startswith("--")])
+        long_options = [one for one in known if one.startswith("--")]
+        return did_you_mean(name, long_options) if name.startswith("--") else ""
 
     def _add_to_last_positional(self, options: argparse.Namespace, words: list[str]) -> bool:
         """Take words after an option, as in ``produce orders -K : FILE``; argparse leaves them."""
@@ -198,7 +200,9 @@ class CommandParser(argparse.ArgumentParser):
         try:
             super()._check_value(action, value)
         except argparse.ArgumentError as error:
-            error.message += did_you_mean(str(value), map(str, action.choices or ()))
+            choices = list(map(str, action.choices or ()))
+            meant = [name for name in choices if value in COMMANDS.get(name, "").split()]
+            error.message += did_you_mean(meant[0] if meant else str(value), choices)
             raise
 
     def _print_help(self, _options: argparse.Namespace) -> int:

@@ -5,9 +5,9 @@ from __future__ import annotations
 import shutil
 import sys
 import tempfile
-from argparse import Namespace
+from argparse import Action, ArgumentError, Namespace
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from io import BufferedReader
 from itertools import groupby
 from typing import TYPE_CHECKING, Any, cast
@@ -40,6 +40,22 @@ _MAX_LINE_BYTES = 128 << 20
 
 # The number of a line, and the arguments of `Producer.send` or why there are none.
 _Line = tuple[int, dict[str, Any] | Exception]
+
+
+class _AddHeader(Action):
+    """Collects headers. Before this option existed, ``--header 3`` meant ``--header-line 3``."""
+
+    def __call__(
+        self, parser: object, namespace: Namespace, value: Any, option: object = None
+    ) -> None:
+        with suppress(ValueError):
+            if option == "--header":
+                namespace.header_line = int(value)
+                return
+        name, equals, text = value.partition("=")
+        if not name or not equals:
+            raise ArgumentError(self, f"invalid header {value[:40]!r}: expected NAME=VALUE")
+        namespace.header = [*namespace.header, (name, text.encode())]
 
 
 def add_options(parser: CommandParser) -> None:
@@ -88,9 +104,19 @@ def add_options(parser: CommandParser) -> None:
     parser.add_argument(
         "--null-value", action="append", metavar="TEXT", help="csv: a cell that is null, e.g. NA"
     )
-    parser.add_argument("--key", metavar="NAME,...", help="csv: the column or columns of the key")
+    parser.add_argument(
+        "--key", metavar="NAME,...", help="the fields of JSON lines, or CSV columns, with the key"
+    )
     parser.add_argument(
         "-K", "--key-separator", metavar="TEXT", help="a line is a key, this text, and a value"
+    )
+    parser.add_argument(
+        "-H",
+        "--header",
+        action=_AddHeader,
+        default=[],
+        metavar="NAME=VALUE",
+        help="a header of every record; repeatable",
     )
     parser.add_argument(
         "--partition", type=partition, metavar="NUMBER", help="send all records to this partition"
@@ -106,8 +132,13 @@ def _produce(options: Namespace) -> int:
         raise PabalError('--key-separator is for plain lines; in JSON the key is the field "key"')
     if options.key_separator is not None and options.format == "csv":
         raise PabalError("--key-separator is for plain lines, not for CSV")
-    if options.key is not None and options.format != "csv":
-        raise PabalError("--key names a column of --format csv; for lines, use --key-separator")
+    if options.key is not None and options.key_separator is not None:
+        raise PabalError("use either --key, for JSON lines or CSV, or --key-separator")
+    if options.key is not None and options.format == "json":
+        raise PabalError(
+            'with --format json, the key is the field "key"; to send each line as a value, with '
+            f"the key in its field {options.key}, leave out --format json"
+        )
     form = _csv_format(options)
     with ExitStack() as stack:
         file = cast(BufferedReader, sys.stdin.buffer)
@@ -163,15 +194,36 @@ def _records(file: BufferedReader, form: CsvFormat, options: Namespace) -> Itera
             return
     except READ_ERRORS as error:
         raise PabalError(f"{name}: {error}") from None
+    values = map(reader.value, reader.lines())
+    if options.format == "json" or options.key is not None:
+        values = filter(bytes.strip, values)
+    if options.key is None:
+        records = (record_of(value, options.format, options.key_separator) for value in values)
+    else:
+        records = _keyed_json(values, options)
     try:
-        for line in reader.lines():
-            value = reader.value(line)
-            if options.format == "lines" or value.strip():
-                yield reader.line, record_of(value, options.format, options.key_separator)
+        for record in records:
+            yield reader.line, record
     except READ_ERRORS as error:
         yield reader.line + 1, error
     except ValueError as error:
         yield reader.line, error
+
+
+def _keyed_json(values: Iterable[bytes], options: Namespace) -> Iterator[dict[str, Any]]:
+    """Each JSON line as it is, with the key from its fields."""
+    recipe = None
+    for value in values:
+        if not value.lstrip().startswith(b"{"):
+            raise ValueError(
+                "--key needs a JSON object on each line, or --format csv; for lines such as "
+                "ann:tea, use --key-separator"
+            )
+        row = from_json(value, "the line")
+        recipe = recipe or _keyed(options, row)
+        if missing := [name for name in recipe.key_fields if name not in row]:
+            raise ValueError(f"--key: there is no field {missing[0]!r}")
+        yield {"value": value, "key": recipe.key_of(row)}
 
 
 def _csv_records(
@@ -245,6 +297,8 @@ def _send_lines(lines: Iterable[_Line], producer: Producer, options: Namespace) 
             break
         if options.partition is not None:
             record["partition"] = options.partition
+        if options.header:
+            record["headers"] = [*options.header, *record.get("headers", ())]
         sender.send(number, record)
         if failures:
             break

@@ -1,4 +1,4 @@
-"""``pabal topic``: creates, lists, describes, alters and deletes topics."""
+"""``pabal topic``: creates, lists, describes, alters, clears and deletes topics."""
 
 from __future__ import annotations
 
@@ -110,6 +110,9 @@ def add_options(parser: CommandParser) -> None:
         help="the new total; adding partitions moves keys",
     )
     _add_retention(alter)
+
+    clear = parser.add_request("clear", "delete all records of topics, and keep the topics", _clear)
+    clear.add_argument("names", nargs="+", metavar="TOPIC")
 
     delete = parser.add_request("delete", "delete topics and their records", _delete)
     delete.add_argument("names", nargs="+", metavar="TOPIC")
@@ -260,6 +263,20 @@ def _alter(parser: CommandParser, options: Namespace) -> int:
     if "partitions" in changes:
         print(f"{options.name} has {counted(options.partitions, 'partition')}")
     return 0
+
+
+def _clear(options: Namespace) -> int:
+    from pabal.tables.clearing import clear  # Slow to import.
+
+    with connected(options) as admin:
+        for name in options.names:  # With a misspelled name, no topic is cleared.
+            with nearest_topic(admin, name):
+                _requests.topics.describe(admin, name)
+        for name in options.names:
+            clear(admin, name, options.timeout)
+            if not options.json:
+                print(f"cleared {name}")
+    return print_json({"cleared": options.names}) if options.json else 0
 
 
 def _delete(options: Namespace) -> int:
