@@ -1,9 +1,14 @@
 #include "os/tls_session.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <openssl/ssl.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
+
+#include <array>
+#include <string_view>
 
 #include "os/socket.h"
 #include "os/system_error.h"
@@ -57,6 +62,21 @@ bool has_hung_up(int descriptor) {
     return ::poll(&watched, 1, 0) == 1 && (watched.revents & hung_up) != 0;
 }
 
+// Asks the kernel for its TLS layer, and returns whether the socket then has it. That the request
+// succeeds proves nothing: gVisor accepts all options of kernel TLS, and goes on in plain text.
+bool attach_kernel_tls([[maybe_unused]] int descriptor) {
+#ifdef TCP_ULP
+    constexpr std::string_view layer = "tls";
+    ::setsockopt(descriptor, IPPROTO_TCP, TCP_ULP, layer.data(), layer.size());
+    std::array<char, 16> attached{};
+    socklen_t size = attached.size() - 1;
+    return ::getsockopt(descriptor, IPPROTO_TCP, TCP_ULP, attached.data(), &size) == 0 &&
+           attached.data() == layer;
+#else
+    return false;
+#endif
+}
+
 }  // namespace
 
 TlsSession::TlsSession(int descriptor, io::TlsOptions options)
@@ -65,6 +85,9 @@ TlsSession::TlsSession(int descriptor, io::TlsOptions options)
       ssl_(SSL_new(options_.context->openssl.get())) {
     ASSERT(ssl_, "there is memory for a TLS session");
     SSL_set_fd(ssl_, descriptor);
+    // The system's openssl.cnf may have set the option too.
+    SSL_clear_options(ssl_, SSL_OP_ENABLE_KTLS);
+    if (attach_kernel_tls(descriptor)) SSL_set_options(ssl_, SSL_OP_ENABLE_KTLS);
     SSL_set_app_data(ssl_, &refused_subject_);
     SSL_set_msg_callback_arg(ssl_, this);
     SSL_set_msg_callback(ssl_,

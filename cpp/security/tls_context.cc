@@ -148,8 +148,8 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::make(TlsRole role, const S
     if (!context) return invalid_setting("OpenSSL offers no TLS: " + take_openssl_error());
     // Kafka's frames have a length, so a missing close_notify hides nothing. Sessions are not
     // resumed, so that every connection is checked against the current certificates.
-    SSL_CTX_set_options(context, SSL_OP_ENABLE_KTLS | SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET |
-                                     SSL_OP_IGNORE_UNEXPECTED_EOF);
+    SSL_CTX_set_options(context,
+                        SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET | SSL_OP_IGNORE_UNEXPECTED_EOF);
     SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_num_tickets(context, 0);
     SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
