@@ -33,6 +33,8 @@ public:
 
         // An entry that is larger than the ring overwrites its own start, and so counts as lost.
         const std::uint64_t position = end_.fetch_add(2 + size);
+        // A reader that sees one of these words must also see the end that overtakes it.
+        std::atomic_thread_fence(std::memory_order_release);
         word(position + 1).store(size_bytes, std::memory_order_relaxed);
         for (std::size_t index = 0; index < size; ++index)
             word(position + 2 + index).store(words[index], std::memory_order_relaxed);
