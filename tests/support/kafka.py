@@ -499,8 +499,10 @@ def consecutive_ports(count: int) -> list[int]:
         try:
             for port in range(first + 1, first + count):
                 _reservations.append(each := socket.socket())
-                each.bind(("127.0.0.1", port))  # With the option, it might share a reserved port.
+                with socket.socket() as probe:  # With the option, it might share a reserved port.
+                    probe.bind(("127.0.0.1", port))
                 each.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                each.bind(("127.0.0.1", port))
         except (OSError, OverflowError):
             continue
         return list(range(first, first + count))

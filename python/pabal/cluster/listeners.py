@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import errno
-import socket
 import weakref
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from pabal._base.forks import keep_from_children
+from pabal._base.ports import reserve_port
 from pabal.errors import PabalError
 
 __all__ = ["LOOPBACK_HOSTS", "Endpoint", "Listeners", "Port"]
@@ -26,12 +25,7 @@ class Endpoint(NamedTuple):
 
 
 class Port:
-    """A port that is held by one end of an idle connection.
-
-    The system gives it to no other program, the broker can listen on it, and while the broker is
-    down connections are refused. A socket that is only bound would do on Linux, but on macOS it
-    keeps the broker from binding, and lets connections time out.
-    """
+    """A port that stays reserved for a broker. While the broker is down, it refuses connections."""
 
     def __init__(self, endpoint: Endpoint) -> None:
         self.name = endpoint.name
@@ -45,7 +39,7 @@ class Port:
                 "close that cluster, or choose another port"
             )
         try:
-            self._socket, self._peer = _connection_from(self.host.strip("[]"), endpoint.port)
+            self._socket, self._peer = reserve_port(self.host.strip("[]"), endpoint.port)
         except OSError as error:
             reason = error.strerror
             if error.errno == errno.EADDRINUSE:
@@ -66,25 +60,6 @@ class Port:
 
 
 _reserved: weakref.WeakSet[Port] = weakref.WeakSet()
-
-
-def _connection_from(host: str, port: int) -> tuple[socket.socket, socket.socket]:
-    """Return both ends of a connection from a port, or a free one for 0, to this process."""
-    family = socket.AF_INET6 if ":" in host else socket.AF_INET
-    own = keep_from_children(socket.socket(family))
-    try:
-        # With this option, macOS would count the ports of connections as free.
-        own.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, port != 0)
-        own.bind((host, port))
-        own.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, True)
-        with keep_from_children(socket.socket(family)) as listener:
-            listener.bind((host, 0))
-            listener.listen()
-            own.connect(listener.getsockname())
-            return own, keep_from_children(listener.accept()[0])
-    except BaseException:
-        own.close()
-        raise
 
 
 class Listeners:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import re
-import socket
 import sys
 import tempfile
 from collections.abc import Mapping, Sequence
@@ -13,6 +12,7 @@ from typing import IO, NamedTuple, NoReturn
 
 from pabal import _core
 from pabal._base.java_options import JAAS_FILE, KERBEROS_FILE, java_option
+from pabal._base.ports import free_port
 from pabal._base.programs import native_program
 from pabal._base.properties import properties_text, read_properties
 from pabal.command.container.defaults import QUORUM_SETTINGS, check_single_broker, with_defaults
@@ -120,9 +120,8 @@ def _remark(variable: str, value: str) -> str:
 
 def _free_address() -> str:
     """A fixed port would collide between containers that share their host's network."""
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return f"127.0.0.1:{probe.getsockname()[1]}"
+    with free_port() as port:
+        return f"127.0.0.1:{port}"
 
 
 def _nameless_file() -> IO[bytes]:
