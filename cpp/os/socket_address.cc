@@ -67,6 +67,14 @@ std::vector<SocketAddress> parse_address(const io::Address& address, Purpose pur
 IoResult<std::vector<SocketAddress>> resolve(const io::Address& address, Purpose purpose) {
     int error = 0;
     auto addresses = look_up(address, purpose, 0, &error);
+    // Local clusters listen on 127.0.0.1, which some hosts files do not list for this name. It is
+    // the loopback address whatever they say (RFC 6761).
+    const auto is_ipv4 = [](const SocketAddress& found) { return found.family() == AF_INET; };
+    if (purpose == Purpose::connect && address.host == "localhost" &&
+        std::ranges::none_of(addresses, is_ipv4)) {
+        for (const SocketAddress& loopback : parse_address({"127.0.0.1", address.port}, purpose))
+            addresses.push_back(loopback);
+    }
     if (!addresses.empty()) return addresses;
     if (error == EAI_SYSTEM) return IoError{errno, describe(errno)};
     return IoError{error == EAI_AGAIN ? EAGAIN : EHOSTUNREACH,

@@ -19,7 +19,7 @@ def native_program(name: str) -> Path:
     Raises
     ------
     pabal.errors.PabalError
-        If the program is not installed.
+        If the program is not installed, or cannot start without ``/proc``.
 
     Examples
     --------
@@ -30,10 +30,25 @@ def native_program(name: str) -> Path:
     programs = [Path(folder, "bin", name) for folder in sys.modules["pabal"].__path__]
     for program in programs:
         if program.exists():
+            if sys.platform == "linux" and not os.path.exists("/proc/self"):
+                _check_loading(program)
             return program
     from pabal.errors import PabalError
 
     raise PabalError(f"{programs[0]} is missing: run make build, or install pabal again")
+
+
+def _check_loading(program: Path) -> None:
+    """The system's loader finds a program's libraries by its path, which it reads from /proc."""
+    import subprocess
+
+    from pabal.errors import PabalError
+
+    if subprocess.run([program, "--version"], capture_output=True, check=False).returncode != 0:
+        raise PabalError(
+            f"{program.name} cannot find its libraries, because /proc is not mounted: run "
+            '`mount -t proc proc /proc`; a pabal.Cluster with isolation="thread" works without it'
+        )
 
 
 def run_server() -> NoReturn:

@@ -9,9 +9,9 @@ from pathlib import Path
 
 from pabal._base import watchdog
 from pabal._base.ids import id_text
-from pabal._base.properties import read_properties
+from pabal._base.properties import list_items, read_properties
 
-__all__ = ["ClusterDirectory", "new_cluster_id"]
+__all__ = ["ClusterDirectory", "check_parent_of_logs", "new_cluster_id"]
 
 
 class ClusterDirectory:
@@ -64,6 +64,44 @@ class ClusterDirectory:
         """Remove the directory if it is temporary."""
         if self.is_temporary:
             watchdog.remove_directory(self.path)
+
+
+def check_parent_of_logs(path: Path, source: str) -> None:
+    """Refuse a folder for log directories if ``log.dirs`` cannot name them.
+
+    ``source`` is the argument or variable that has chosen the folder.
+
+    Examples
+    --------
+    >>> check_parent_of_logs(Path("/srv/tea, coffee"), "data_dir")
+    Traceback (most recent call last):
+    ValueError: cannot keep brokers' data in '/srv/tea, coffee': the path has a comma, ...
+    """
+    refusal = f"cannot keep brokers' data in {str(path)!r}"
+    if "," in str(path):
+        raise ValueError(
+            f"{refusal}: the path has a comma, which separates the folders in log.dirs; set "
+            f"{source} to a path without one{_misplaced_data(path)}"
+        )
+    if os.fsencode(path) != str(path).encode(errors="replace"):
+        raise ValueError(
+            f"{refusal}: brokers need a path in UTF-8, and Python does not read this one so; set "
+            f"{source} to a path in ASCII, or try PYTHONUTF8=1"
+        )
+
+
+def _misplaced_data(path: Path) -> str:
+    """A sentence about the data that releases up to 0.6.0 stored in the parts of such a path."""
+    # Only the first broker could start, because all had the first part in common.
+    log_dirs = f"{path}/broker-0"
+    parts = [Path(part).absolute() for part in list_items(log_dirs)]
+    found = [repr(str(part)) for part in parts if os.path.exists(part / "meta.properties")]
+    if not found:
+        return ""
+    text = f". An earlier pabal split the path at the comma, and left data in {' and '.join(found)}"
+    if len(found) < len(parts):
+        return f"{text}; the parts after a comma were relative to its working directory"
+    return f"{text}; to open that data from here, set the broker property log.dirs to {log_dirs!r}"
 
 
 def _names_voters(path: Path) -> bool:

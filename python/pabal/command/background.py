@@ -12,7 +12,6 @@ import json
 import os
 import shutil
 import signal
-import socket
 import subprocess
 from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass, field
@@ -20,7 +19,9 @@ from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from pabal._base.ports import free_port
 from pabal._base.real_time import is_readable_by, is_true_by, monotonic
+from pabal._base.state import make_state_directory, state_directory
 from pabal._base.watchdog import start_time
 from pabal._requests import Client
 from pabal.command.background_registry import BackgroundRegistry
@@ -35,18 +36,6 @@ if TYPE_CHECKING:
 __all__ = ["BackgroundBroker", "BackgroundCluster", "clusters", "locked", "state_directory"]
 
 _FILE = "cluster.json"
-
-
-def state_directory() -> Path:
-    """The directory with a folder for each cluster: ``$XDG_STATE_HOME/pabal``.
-
-    Examples
-    --------
-    >>> state_directory().name
-    'pabal'
-    """
-    home = os.environ.get("XDG_STATE_HOME")
-    return (Path(home) if home else Path.home() / ".local" / "state") / "pabal"
 
 
 def clusters() -> list[str]:
@@ -304,10 +293,10 @@ class BackgroundCluster:
                 made.brokers.append(
                     BackgroundBroker(
                         index,
-                        held.enter_context(_free_port(port + index if port else 0)),
-                        held.enter_context(_free_port(0)),
+                        _choose_port(held, port + index if port else 0),
+                        _choose_port(held),
                         str(folder / f"broker-{index}"),
-                        internal_port=held.enter_context(_free_port(0)) if tls or passwords else 0,
+                        internal_port=_choose_port(held) if tls or passwords else 0,
                     )
                 )
         return made
@@ -322,6 +311,7 @@ class BackgroundCluster:
         PabalError, TimeoutError
             If one cannot start; those that were started are killed.
         """
+        self._check_directory()
         self.folder.mkdir(parents=True, exist_ok=True)
         deadline = monotonic() + timeout
         begun = [broker for broker in brokers or self.brokers if not broker.is_running]
@@ -345,6 +335,16 @@ class BackgroundCluster:
             for _, reader in processes:
                 os.close(reader)
         return begun
+
+    def _check_directory(self) -> None:
+        from pabal.cluster.directory import check_parent_of_logs
+
+        if "log.dirs" not in self.config:
+            parent = Path(self.brokers[0].directory).parent
+            with user_errors():
+                check_parent_of_logs(
+                    parent, "XDG_STATE_HOME" if parent == self.folder else "--data-dir"
+                )
 
     def _begin(self, broker: BackgroundBroker) -> tuple[subprocess.Popen[bytes], int]:
         from pabal.cluster.process import properties_text, start_server
@@ -453,32 +453,19 @@ class BackgroundCluster:
 @contextlib.contextmanager
 def locked() -> Iterator[None]:
     """A lock that lets only one command at a time start or stop clusters."""
-    directory = state_directory()
-    directory.mkdir(parents=True, exist_ok=True)
-    with open(directory / ".lock", "w") as lock:
+    with open(make_state_directory() / ".lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         yield
 
 
-@contextlib.contextmanager
-def _free_port(wanted: int) -> Iterator[int]:
-    """A port that is not in use: ``wanted``, or any for 0."""
-    with socket.socket() as probe:
-        # With this option, macOS would count the ports of connections as free.
-        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, wanted != 0)
-        try:
-            probe.bind(("127.0.0.1", wanted))
-        except OverflowError:
-            raise PabalError(f"invalid port {wanted}: the highest is 65535") from None
-        except OSError as error:
-            raise PabalError(
-                f"port {wanted} is taken ({error.strerror}): choose another one with --port, "
-                "or any free one with --port 0"
-            ) from error
-        if wanted == 0:
-            # In TIME_WAIT, the port goes to no other program before the broker has started.
-            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, True)
-            probe.listen()
-            with socket.create_connection(probe.getsockname()):
-                probe.accept()[0].close()
-        yield probe.getsockname()[1]
+def _choose_port(held: contextlib.ExitStack, wanted: int = 0) -> int:
+    """A port that is not in use, and stays reserved by ``held``: ``wanted``, or any for 0."""
+    try:
+        return held.enter_context(free_port(wanted))
+    except OverflowError:
+        raise PabalError(f"invalid port {wanted}: the highest is 65535") from None
+    except OSError as error:
+        raise PabalError(
+            f"port {wanted} is taken ({error.strerror}): choose another one with --port, "
+            "or any free one with --port 0"
+        ) from error

@@ -5,12 +5,12 @@ from __future__ import annotations
 import contextlib
 import fcntl
 import itertools
-import os
 from collections.abc import Iterable
 from pathlib import Path
 from urllib.parse import quote
 
 from pabal import _requests, errors
+from pabal._base.state import make_state_directory, state_directory
 from pabal.admin import client_of
 from pabal.streams.live.clients import Clients
 
@@ -20,6 +20,8 @@ def candidate_folders(clients: Clients, program_id: str) -> Iterable[Path]:
     home = _home(clients, program_id)
     if clients.settings["state_dir"] is not None:
         return [home]
+    if clients.local_cluster is None:
+        make_state_directory("streams")  # Its error says what to do without a home folder.
     return (home / f"instance-{number}" for number in itertools.count())
 
 
@@ -64,9 +66,8 @@ def _home(clients: Clients, program_id: str) -> Path:
         return Path(given, program_id).expanduser().absolute()
     if (cluster := clients.local_cluster) is not None:
         return cluster.data_dir / "pabal-streams" / program_id
-    root = os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state"
     cluster_name = "cluster-" + quote(clients.cluster_id, safe="")
-    return Path(root, "pabal", "streams", cluster_name, program_id).absolute()
+    return (state_directory() / "streams" / cluster_name / program_id).absolute()
 
 
 def _owner(folder: Path) -> str | None:

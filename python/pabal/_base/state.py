@@ -1,0 +1,42 @@
+"""The user's directory for background clusters and for the state of stream programs."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+from pabal.errors import PabalError
+
+__all__ = ["make_state_directory", "state_directory"]
+
+_REMEDY = "set XDG_STATE_HOME to a folder that this user can write to"
+
+
+def state_directory() -> Path:
+    """Return ``$XDG_STATE_HOME/pabal``, by default ``~/.local/state/pabal``.
+
+    Examples
+    --------
+    >>> state_directory().name
+    'pabal'
+    """
+    if given := os.environ.get("XDG_STATE_HOME"):
+        return Path(given, "pabal")
+    try:
+        return Path.home() / ".local" / "state" / "pabal"
+    except RuntimeError:
+        message = f"user {os.getuid()} has no home folder for pabal's state: {_REMEDY}"
+        raise PabalError(message) from None
+
+
+def make_state_directory(name: str = "") -> Path:
+    """Create the state directory, or a folder in it, and return it if it is writable."""
+    path = state_directory() / name
+    try:
+        path.mkdir(parents=True, exist_ok=True)
+    except OSError as error:
+        message = f"cannot create {path} ({error.strerror}): {_REMEDY}"
+        raise PabalError(message) from None
+    if not os.access(path, os.W_OK):
+        raise PabalError(f"cannot write to {path}: {_REMEDY}")
+    return path
