@@ -143,6 +143,7 @@ void bind_faults(py::module_& module) {
         .def("faults", &list_faults)
         .def("counted", &FaultFile::counted)
         .def("confirmed", &FaultFile::confirmed)
+        .def("skip_syncs", &FaultFile::skip_syncs)
         .def("log_end", &FaultFile::log_end)
         .def("log_start", &FaultFile::log_start)
         .def("start_log", &FaultFile::start_log)

@@ -8,6 +8,7 @@
 #include <cstdlib>
 #include <deque>
 #include <mutex>
+#include <system_error>
 
 #include "base/mistake.h"
 #include "client/task_group.h"
@@ -81,6 +82,38 @@ bool has_replicated_partitions(const metadata::ClusterImage& image, BrokerId bro
     });
 }
 
+std::size_t shard_count_of(const metadata::BrokerConfig& config, const BrokerOptions& options) {
+    if (!config.is_broker()) return 1;
+    const auto count = static_cast<std::size_t>(config.integer("pabal.shards"));
+    if (count > 0) return count;
+    return options.is_server ? os::core_count() : 1;
+}
+
+// On a machine with many cores, the shards alone can use up a limit of the process.
+std::string fewer_shards_hint(std::size_t shard_count) {
+    return fmt::format(
+        "set pabal.shards to less than {}, since each shard takes a thread and three open files",
+        shard_count);
+}
+
+void add_shards(os::NodePorts& ports, std::size_t count) try {
+    while (ports.shard_count() < count) ports.add_shard();
+} catch (const std::system_error& refused) {
+    const char* limit = refused.code().value() == EAGAIN
+                            ? "threads (ulimit -u, TasksMax or the container's limit of processes)"
+                            : "open files (ulimit -n or LimitNOFILE)";
+    throw std::system_error(refused.code(),
+                            fmt::format("cannot start shard {}; raise the limit of {}, or {}",
+                                        ports.shard_count() + 1, limit, fewer_shards_hint(count)));
+}
+
+IoStatus check_descriptors(std::size_t shard_count) {
+    IoStatus room = os::check_descriptors_for_clients();
+    if (room.ok() || shard_count == 1) return room;
+    return IoError{room.error().errno_value,
+                   room.error().message + ", or " + fewer_shards_hint(shard_count)};
+}
+
 }  // namespace
 
 struct Broker::Parts {
@@ -89,10 +122,11 @@ struct Broker::Parts {
         : ports("pabal-" + std::to_string(config.node_id().value()),
                 options.policy_time ? options.policy_time : std::make_shared<os::PolicyTime>(),
                 options.temporary ? kv::open_temporary_store : kv::open_store),
-          id(config.node_id()) {
-        auto count = static_cast<std::size_t>(config.integer("pabal.shards"));
-        if (count == 0 && options.is_server) count = os::core_count();
-        while (config.is_broker() && ports.shard_count() < count) ports.add_shard();
+          id(config.node_id()),
+          faults(options.faults) {
+        const std::size_t count = shard_count_of(config, options);
+        add_shards(ports, count);
+        node_options.check_descriptors = std::bind_front(check_descriptors, count);
         std::vector<io::Ports> all;
         if (options.faults) wires = std::make_shared<Wires>(options.faults);
         networks.resize(ports.shard_count());
@@ -167,7 +201,8 @@ struct Broker::Parts {
 
     os::NodePorts ports;
     const BrokerId id;
-    std::shared_ptr<Wires> wires;  // Null without faults.
+    const std::shared_ptr<FaultFile> faults;  // May be null.
+    std::shared_ptr<Wires> wires;             // Null without faults.
     // Each is used on its shard only, the node on the first.
     std::vector<std::unique_ptr<WiredNetwork>> networks;
     std::deque<SyncDelay> sync_delays;  // Empty without faults.
@@ -201,7 +236,6 @@ node::NodeOptions node_options_of(const BrokerOptions& options) {
     node_options.compares_clocks = !options.policy_time;
     node_options.host_name = os::host_name();
     node_options.find_canonical_host_name = os::find_canonical_host_name;
-    node_options.check_descriptors = os::check_descriptors_for_clients;
     node_options.on_failure = options.on_failure;
     node_options.read_provided = options.read_provided;
     node_options.faults = options.faults;
@@ -388,6 +422,7 @@ void Broker::resume() {
 
 void Broker::apply_faults() {
     if (!parts_->running || !parts_->wires) return;
+    if (parts_->faults->skips_syncs()) parts_->ports.skip_syncs();
     parts_->wires->refresh();
     parts_->tell_sync_delays(&SyncDelay::faults_changed);
     parts_->ports.shard().post([node = parts_->node.get()] { io::detach(node->apply_faults()); });

@@ -49,6 +49,7 @@ struct FaultFile::Content {
 
     std::uint64_t format;
     std::int32_t last_id;
+    std::atomic<bool> skips_syncs;
     // Selects one of the two tables. The writer fills the other one, so that a writer that is
     // killed leaves a valid table behind.
     std::atomic<std::uint64_t> version;
@@ -119,6 +120,8 @@ bool FaultFile::write(const std::vector<Fault>& faults) {
     const Bytes bytes = encode_faults(faults);
     if (bytes.size() > table_bytes) return false;
     Content::Table& table = content_->tables[(version() + 1) % 2];
+    // A reader that sees these bytes must also see the version that has retired their table.
+    std::atomic_thread_fence(std::memory_order_release);
     std::memcpy(table.bytes, bytes.data(), bytes.size());
     table.size_bytes = static_cast<std::uint32_t>(bytes.size());
     ++content_->version;
@@ -165,6 +168,14 @@ std::int64_t FaultFile::counted(std::int32_t fault) const {
 
 std::int64_t FaultFile::confirmed(std::int32_t fault) const {
     return content_->counts_of(fault).confirmed;
+}
+
+void FaultFile::skip_syncs() {
+    content_->skips_syncs = true;
+}
+
+bool FaultFile::skips_syncs() const {
+    return content_->skips_syncs;
 }
 
 // --- the log

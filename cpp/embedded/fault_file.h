@@ -43,6 +43,11 @@ public:
     std::int64_t counted(std::int32_t fault) const override;
     std::int64_t confirmed(std::int32_t fault) const;
 
+    // Says that the brokers' files are about to be deleted. Like a change of the table, it takes
+    // effect when a broker applies its faults.
+    void skip_syncs();
+    bool skips_syncs() const;
+
     // --- the log, which overwrites its oldest entries
 
     const broker::Subjects& subjects_of(std::int16_t api) const override;

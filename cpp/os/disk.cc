@@ -206,6 +206,7 @@ bool File::read_if_in_memory(std::uint64_t position, MutableByteView into) const
 IoStatus File::sync() {
     ++thread_sync_count;
     if (power_->is_off()) return killed_error("cannot sync " + path());
+    if (power_->skips_syncs()) return {};
     const auto pin = file_.pin();
     // Only so many removed files keep a descriptor, and none has anything left to keep safe.
     if (!pin.ok()) return file_.is_removed() ? IoStatus() : IoStatus(pin.error());
@@ -364,6 +365,7 @@ IoStatus Disk::remove(const std::string& path) {
 IoStatus Disk::sync_directory(const std::string& path) {
     ++thread_sync_count;
     if (power_->is_off()) return killed_error("cannot sync the directory " + path);
+    if (power_->skips_syncs()) return {};
     const int descriptor = machine_->open_files.open_descriptor(path, O_RDONLY | O_DIRECTORY);
     if (descriptor < 0) return system_error(errno, "cannot open the directory " + path);
     const int result = sync_to_medium(descriptor, true);
@@ -377,6 +379,7 @@ IoStatus Disk::sync_file_system(const std::string& path) {
     ++thread_sync_count;
 #ifdef __linux__
     if (power_->is_off()) return killed_error("cannot sync the file system of " + path);
+    if (power_->skips_syncs()) return {};
     if (!syncfs_reports_errors()) return io::Disk::sync_file_system(path);
     const int descriptor = machine_->open_files.open_descriptor(path, O_RDONLY | O_DIRECTORY);
     if (descriptor < 0) return system_error(errno, "cannot open the directory " + path);

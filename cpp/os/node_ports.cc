@@ -19,6 +19,8 @@ public:
     }
     IoStatus write(const io::StoreBatch& batch, io::Durability durability) override {
         if (power_->is_off()) return killed_error("cannot write to the store");
+        if (durability == io::Durability::synced && power_->skips_syncs())
+            durability = io::Durability::logged;
         return store_->write(batch, durability);
     }
     IoStatus scan(std::string_view prefix,
@@ -28,6 +30,7 @@ public:
     }
     IoStatus flush() override {
         if (power_->is_off()) return killed_error("cannot flush the store");
+        if (power_->skips_syncs()) return {};
         return store_->flush();
     }
     IoStatus get_many(std::span<const std::string_view> keys, const Found& found) override {

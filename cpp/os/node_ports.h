@@ -49,6 +49,9 @@ public:
     // says so. Before it returns, all connections are reset and the listeners closed. May be called
     // from any thread and more than once.
     void kill();
+    // Makes all later syncs and flushes succeed at once, for files that are about to be deleted.
+    // May be called from any thread.
+    void skip_syncs() { power_->skip_syncs(); }
 
     // Returns a seed from the operating system.
     static std::uint64_t random_seed();

@@ -98,7 +98,11 @@ def property_text(name: str, value: object) -> str:
     if isinstance(value, timedelta):
         return str(value // timedelta(milliseconds=1))
     if isinstance(value, list | tuple):
-        return ",".join(property_text(name, item) for item in value)
+        texts = [property_text(name, item) for item in value]
+        split = [item for item in texts if "," in item]
+        if split and name in ("log.dirs", "log.dir", "cordoned.log.dirs"):
+            raise ValueError(f"{name} cannot list {split[0]!r}: a comma separates its folders")
+        return ",".join(texts)
     raise TypeError(
         f"the value of {name} must be a str, number, bool, timedelta or list, "
         f"not {type(value).__name__}"

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import os
+import tempfile
 import threading
 import warnings
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from pabal import _core, _requests
@@ -22,7 +24,7 @@ from pabal.cluster.broker import Broker, BrokerRun, Isolation, raise_crashes, st
 from pabal.cluster.broker_changes import Roster
 from pabal.cluster.clock import Clock
 from pabal.cluster.defaults import default_properties, operating_client_id
-from pabal.cluster.directory import ClusterDirectory, new_cluster_id
+from pabal.cluster.directory import ClusterDirectory, check_parent_of_logs, new_cluster_id
 from pabal.cluster.disk_faults import DiskFaults
 from pabal.cluster.fetch_counters import FetchCounters
 from pabal.cluster.keyring import Keyring
@@ -40,8 +42,6 @@ from pabal.faults.table import FaultTable, nameless_file
 from pabal.faults.target import known_broker
 
 if TYPE_CHECKING:
-    from pathlib import Path
-
     from pabal.admin import Admin
     from pabal.balancing.plan import Plan
     from pabal.balancing.scope import Factors, Topics
@@ -97,6 +97,9 @@ class LocalBackend(Backend):
             Keyring.check_arguments(security, properties)
         self.layout = Layout(brokers, port, properties, security)
         properties = self.layout.properties
+        if self.layout.directory is None:
+            parent = Path(tempfile.gettempdir() if data_dir is None else data_dir).absolute()
+            check_parent_of_logs(parent, "TMPDIR" if data_dir is None else "data_dir")
         super().__init__(owner)
         self.created_topics: set[str] = set()  # By `Cluster.create_topic`, for the plugin.
         self._pid = os.getpid()
@@ -410,6 +413,7 @@ class LocalBackend(Backend):
         self.is_closed = True
         open_clusters.discard(self)
         try:
+            self._skip_needless_syncs()
             self.clock._release_producers()
             self._close_admin()
             self.close_services()
@@ -420,6 +424,13 @@ class LocalBackend(Backend):
             if self.timeline is not None:
                 self.timeline._close()  # It reads the directory.
             self._remove_files()
+
+    def _skip_needless_syncs(self) -> None:
+        """Let the brokers shut down without syncs, if their files are removed afterwards."""
+        has_other_directory = self.properties.keys() & {"log.dirs", "metadata.log.dir"}
+        if self._directory.is_temporary and not has_other_directory:
+            self.fault_table.file.skip_syncs()
+            self.wake_brokers()
 
     def _abandon(self) -> None:
         """Kill all brokers instead of stopping them."""

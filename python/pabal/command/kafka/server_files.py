@@ -21,15 +21,18 @@ class ServerFile:
 
     def items(self, name: str) -> list[str]:
         """The parts of a setting between its commas; none if it is not set."""
+        return list_items(self._value(name))
+
+    def _value(self, name: str) -> str:
         value = self._properties.get(name, "")
         if "${" in value and self._properties.get("config.providers"):
             raise PabalError(f"{self.path}: {name} uses a config provider; write its value instead")
-        return list_items(value)
+        return value.strip()
 
     @property
     def metadata_directory(self) -> Path:
         """The directory with the metadata log."""
-        return Path((self.items("metadata.log.dir") or self._log_dirs())[0])
+        return Path(self._value("metadata.log.dir") or self._log_dirs()[0])
 
     @property
     def directories(self) -> list[Path]:
