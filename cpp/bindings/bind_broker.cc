@@ -198,6 +198,9 @@ void bind_broker(py::module_& module) {
     });
     module.def("begin_interpreter_end", &begin_interpreter_end);
     module.def("is_left_behind", &is_left_behind);
+    module.def("steady_now", [] {
+        return static_cast<double>(embedded::Producer::now().to_nanoseconds()) / 1e9;
+    });
     py::class_<os::PolicyTime, std::shared_ptr<os::PolicyTime>>(module, "PolicyTime")
         .def_property_readonly("ahead", [](const os::PolicyTime& time) {
             const Instant link = embedded::Producer::now();

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any
 from pabal import _core
 from pabal._base.arguments import Connected
 from pabal._base.plurals import counted
-from pabal._base.real_time import monotonic, since_1970
+from pabal._base.real_time import since_1970
 from pabal.cluster.broker import Broker
 from pabal.cluster.clock import Clock
 from pabal.cluster.events import (
@@ -74,7 +74,7 @@ class Timeline(Connected):
         self._deliveries: _core.DeliveryLog | None = None
         self._acknowledgements: list[Acknowledgement] = []
         self._begin = since_1970()
-        self._begin_monotonic = monotonic()
+        self._begin_steady = _core.steady_now()  # The core's clock differs from Python's on macOS.
         self._events: tuple[Event, ...] | None = None  # Once the block has ended.
         self._end = 0.0
         # Events from before the clock was set back. Their timestamps may lie in the future.
@@ -143,7 +143,7 @@ class Timeline(Connected):
             return
         self._acknowledgements.append(
             Acknowledgement(
-                monotonic() - self._begin_monotonic,
+                _core.steady_now() - self._begin_steady,
                 topic,
                 message.partition(),
                 1,
@@ -169,7 +169,7 @@ class Timeline(Connected):
     def __enter__(self) -> Self:
         from pabal import producer
 
-        self._begin, self._begin_monotonic = since_1970(), monotonic()
+        self._begin, self._begin_steady = since_1970(), _core.steady_now()
         self._deliveries = _core.DeliveryLog()
         producer.add_watch(self._watch_producer)
         return self
@@ -204,7 +204,7 @@ class Timeline(Connected):
             return
         for topic, partition, records, began, ended, failed in self._deliveries.take():
             if not self._topics or topic in self._topics:
-                at = ended - self._begin_monotonic
+                at = ended - self._begin_steady
                 self._acknowledgements.append(
                     Acknowledgement(at, topic, partition, records, ended - began, failed)
                 )
