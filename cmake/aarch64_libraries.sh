@@ -1,31 +1,16 @@
 #!/bin/sh
-# Unpacks Debian's arm64 packages of the libraries that pabal needs into the folder that is named as
-# the argument. They cannot be installed, because some conflict with this machine's own. It needs no
-# root, and leaves the system's lists of packages alone.
+# Unpacks Debian's arm64 packages of Python and of the libraries that pabal needs into the folder
+# that is named as the argument.
 set -eu
 
 root=$(realpath -m "$1")
-table=$(dirname "$0")/packages.txt
-apt=$(mktemp -d)
-trap 'rm -rf "$apt"' EXIT
-mkdir -p "$apt/lists/partial" "$apt/archives/partial"
-touch "$apt/status"
+here=$(dirname "$0")
 
-arm64_apt() {
-    apt-get -qq -y -o APT::Architecture=arm64 -o APT::Architectures=arm64 \
-        -o Dir::State="$apt" -o Dir::State::status="$apt/status" -o Dir::Cache="$apt" \
-        -o APT::Sandbox::User="$(id -un)" -o Debug::NoLocking=true "$@"
-}
+echo "Downloading Python and the libraries for aarch64"
+sh "$here/unpack_packages.sh" "$root" arm64 "$(. /etc/os-release && echo "$VERSION_CODENAME")" \
+    libstdc++6 libc6-dev python3 libpython3-dev \
+    $(awk '$3 ~ /-dev$/ && $1 != "python" { print $3 }' "$here/packages.txt")
 
-echo "Downloading the libraries for aarch64"
-arm64_apt update
-arm64_apt install --download-only --no-install-recommends \
-    libstdc++6 libc6-dev $(awk '$3 ~ /-dev$/ && $1 != "python" { print $3 }' "$table")
-
-mkdir -p "$root"
-for package in "$apt"/archives/*.deb; do
-    dpkg-deb --extract "$package" "$root"
-done
 # An absolute link would lead out of the folder.
 find "$root" -type l -lname '/*' | while read -r link; do
     ln -sfnr "$root$(readlink "$link")" "$link"
