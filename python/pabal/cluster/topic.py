@@ -217,6 +217,38 @@ class Topic(TopicHandle):
         ends = _requests.offsets.of_topic(admin, self._name, LOG_END, starts)
         return tuple(zip(starts.values(), ends.values(), strict=True))
 
+    def size_bytes(self, *, timeout: Duration = 30.0) -> int:
+        """The disk space of the topic's records on all brokers, after compression.
+
+        Each replica counts. The replicas of a broker that is down are left out, with a warning.
+        It needs the permission to describe the cluster.
+
+        Examples
+        --------
+        >>> orders = cluster.create_topic("orders")
+        >>> _ = orders.write([bytes(1000)])
+        >>> orders.size_bytes() > 1000
+        True
+        """
+        admin = self._admin().within(seconds(timeout, "timeout"))
+        return _requests.replicas.size_of_topic(admin, _requests.topics.describe(admin, self._name))
+
+    def groups(self, *, timeout: Duration = 30.0) -> dict[str, Group]:
+        """The groups that have an offset in the topic, or a member that reads it, by id.
+
+        It includes the groups of queues, but only groups that the user may describe.
+
+        Examples
+        --------
+        >>> orders = cluster.create_topic("orders")
+        >>> _ = cluster.group("kitchen").reset(orders, to="earliest")
+        >>> orders.groups()
+        {'kitchen': <pabal.Group 'kitchen'>}
+        """
+        admin = self._admin().within(seconds(timeout, "timeout"))
+        readers = _requests.lag.readers_of(admin, self._name)
+        return {name: group_of(self._admin, name) for name in readers}
+
     @overload
     def partition_for(self, key: str | bytes | int) -> int: ...
     @overload
