@@ -7,7 +7,7 @@ extra:
 
 theme:
   font: false
-  features: [content.code.copy, navigation.prune, navigation.sections, navigation.tabs, toc.follow]
+  features: [content.code.copy, navigation.footer, navigation.prune, navigation.tabs, toc.follow]
   palette:
     - {media: "(prefers-color-scheme: light)", scheme: default}
     - {media: "(prefers-color-scheme: dark)", scheme: slate}

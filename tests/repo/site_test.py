@@ -36,7 +36,7 @@ QUESTIONS = {
     "consume one message": "reading.html#consume-one-message",
     "FastAPI": "web-servers.html#fastapi",
     "commit offset": "consuming.html#commit-offsets-manually",
-    "read from beginning": "reading.html#reset-offsets-to-read-from-the-beginning",
+    "read from beginning": "admin.html#reset-a-groups-offsets",
     "delete topic": "Cluster.html#pabal.Cluster.delete_topic",
     "check connection": "troubleshooting.html#check-the-connection",
     "custom partitioner": "partitioning.html#write-a-custom-partitioner",
@@ -74,6 +74,10 @@ QUESTIONS = {
     "same message forever": "troubleshooting.html#the-consumer-gets-the-same-message",
     "send while server down": "troubleshooting.html#what-do-send-and-poll-do",
     "fetch interval": "questions.html#how-often-does-a-consumer-fetch",
+    "consumer groups of topic": "admin.html#list-the-consumer-groups-of-a-topic",
+    "rename consumer group": "admin.html#copy-a-groups-offsets",
+    "dump topic to file and load": "cli.html#dump-a-topic",
+    "consumer idle timeout": "reading.html#stop-when-the-consumer-is-idle",
     "global table": "streams-joins.html#give-every-instance",
 }
 
@@ -154,6 +158,16 @@ def test_the_search_box_shows_and_marks_the_answer(address: str, tab) -> None:  
     expect(first.locator("mark").first).to_have_text("Purge")
     first.click()
     expect(tab).to_have_url(re.compile("/guides/admin.html#purge"))
+
+
+def test_the_menu_of_the_guides_fits_on_a_laptops_screen(address: str, tab) -> None:  # noqa: F811
+    tab.set_viewport_size({"width": 1366, "height": 850})
+    menu = tab.locator(".md-sidebar--primary")
+    for guide in ("install", "partitioning", "testing", "servers"):
+        tab.goto(f"{address}/guides/{guide}.html")
+        for group in ("Scripts", "Partitioning and notebooks", "Testing", "Operations"):
+            entry = menu.get_by_text(group, exact=True).locator("visible=true")
+            expect(entry).to_be_in_viewport()
 
 
 def test_the_pages_for_contributors_are_built_but_not_searched(site: Path) -> None:
