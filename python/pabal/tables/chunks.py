@@ -90,6 +90,17 @@ class Recipe:
                 "these rows come from a topic, copy its records with write(topic.read()), or "
                 "read the rows with metadata=False and name their key=..."
             )
+        elif "offset" in names and tuple(names)[:6] == ("topic", *METADATA, "value"):
+            self.warn_once(
+                "these rows look like the records that `pabal consume --json` saves, but each is "
+                f"written to {self.topic} as one value. To restore their keys, values and "
+                f"headers, run `pabal produce {self.topic} FILE --format json`"
+            )
+        elif "_offset" in names and "_key" in names and self.key is None:
+            self.warn_once(
+                "the columns that a sink adds, such as _key and _offset, are written as fields of "
+                f'each value in {self.topic}. To give the records their keys, pass key="_key"'
+            )
 
     def check_nan(self, index: int, row: object, data: object) -> None:
         """Warn of the first NaN that `as_data` has replaced. Refuse one that is a whole value."""
