@@ -38,6 +38,12 @@ def test_without_a_home_a_stream_program_names_the_variable(cluster, tmp_path):
     assert "set XDG_STATE_HOME" in done.stdout.splitlines()[-1]
 
 
+def test_without_a_writable_folder_a_cluster_names_the_variable(tmp_path):
+    program = [sys.executable, "-c", "import os, pabal; os.chdir('/'); pabal.Cluster()"]
+    done = run([*no_home(tmp_path), "TMPDIR=/", *program], tmp_path)
+    assert "set TMPDIR" in done.stdout.splitlines()[-1]
+
+
 @pytest.mark.parametrize(
     "words",
     [

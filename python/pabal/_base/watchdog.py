@@ -28,6 +28,7 @@ __all__ = [
     "make_directory",
     "remove_directory",
     "start_time",
+    "temporary_root",
     "watch_process",
     "watch_process_group",
 ]
@@ -49,6 +50,15 @@ def watch_process_group(pid: int) -> None:
     _ledger.add("started group", pid, start_time(pid))
 
 
+def temporary_root() -> Path:
+    """The folder for temporary files: ``$TMPDIR``, or the first usual one that is writable."""
+    try:
+        return Path(tempfile.gettempdir()).absolute()
+    except FileNotFoundError as error:
+        message = f"{error.strerror}: set TMPDIR to a folder that this user can write to"
+        raise FileNotFoundError(error.errno, message) from None
+
+
 def make_directory() -> Path:
     """Create a temporary directory that does not outlive this process.
 
@@ -59,7 +69,7 @@ def make_directory() -> Path:
     >>> directory.exists()
     False
     """
-    path = Path(tempfile.gettempdir(), f"pabal-{os.urandom(8).hex()}").absolute()
+    path = temporary_root() / f"pabal-{os.urandom(8).hex()}"
     _ledger.add("created", str(path))  # First, so that the directory is never unlisted.
     path.mkdir(mode=0o700)
     return path

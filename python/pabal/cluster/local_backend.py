@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import tempfile
 import threading
 import warnings
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
@@ -11,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from pabal import _core, _requests
-from pabal._base import ending
+from pabal._base import ending, watchdog
 from pabal._base.arguments import INT32, BrokerId, id_of, mapping_of
 from pabal._base.crashes import report_crashes
 from pabal._base.like_kafka import checked_like_kafka
@@ -98,7 +97,7 @@ class LocalBackend(Backend):
         self.layout = Layout(brokers, port, properties, security)
         properties = self.layout.properties
         if self.layout.directory is None:
-            parent = Path(tempfile.gettempdir() if data_dir is None else data_dir).absolute()
+            parent = watchdog.temporary_root() if data_dir is None else Path(data_dir).absolute()
             check_parent_of_logs(parent, "TMPDIR" if data_dir is None else "data_dir")
         super().__init__(owner)
         self.created_topics: set[str] = set()  # By `Cluster.create_topic`, for the plugin.
