@@ -1,4 +1,5 @@
-# Runs the README's two commands and the linters on each push. The full gate, .ci/run, takes an hour.
+# Runs the README's two commands and the linters on each push, and tries the two commands on aarch64
+# and macOS. The full gate, .ci/run, takes an hour.
 name: Check
 
 on:
@@ -49,3 +50,55 @@ jobs:
           key: ${{ steps.ccache.outputs.cache-primary-key }}
       - run: make test
       - run: make lint
+
+  # pabal has never run on these machines, so their failures block nothing. The logs say what is
+  # missing.
+  trial:
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { name: aarch64, runner: ubuntu-24.04-arm }
+          - { name: macos, runner: macos-15 }
+    name: ${{ matrix.name }}
+    runs-on: ${{ matrix.runner }}
+    continue-on-error: true
+    timeout-minutes: 120
+    defaults:
+      run:
+        shell: bash # With pipefail, so that tee hides no failure.
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.12"
+      - run: mkdir -p build/logs
+      # On Linux, make installs the libraries itself. On a Mac, the compiler is Apple's.
+      - name: Install Homebrew's libraries
+        if: runner.os == 'macOS'
+        run: |
+          awk '$1 == "core" && $2 != "c++" { print $6 }' cmake/packages.txt |
+            xargs brew install 2>&1 | tee build/logs/brew.log
+          echo "CMAKE_PREFIX_PATH=$(brew --prefix)" >>"$GITHUB_ENV"
+      # Each step has a time limit, so that the logs of one that hangs are still uploaded.
+      - name: Build
+        id: build
+        timeout-minutes: 50
+        run: make .venv/.product 2>&1 | tee build/logs/build.log
+      - name: Run the demo
+        timeout-minutes: 10
+        run: make demo 2>&1 | tee build/logs/demo.log
+      - name: Run the short suite
+        if: ${{ !cancelled() && steps.build.outcome == 'success' }}
+        timeout-minutes: 45
+        run: make test PYTEST_FLAGS=--verbose 2>&1 | tee build/logs/test.log
+      - uses: actions/upload-artifact@v7
+        if: ${{ always() }}
+        with:
+          name: logs-${{ matrix.name }}
+          path: |
+            build/logs
+            build/install.log
+            build/release/CMakeCache.txt
