@@ -10,9 +10,11 @@ from random import Random
 from pabal._base.arguments import TopicName, whole
 from pabal._base.guesses import checking_keywords
 from pabal._base.plurals import counted
-from pabal.partitioning.key_counts import key_list, key_text
+from pabal.partitioning.drawn import with_fillings
+from pabal.partitioning.filling import Bar, Filling, bar_of
+from pabal.partitioning.key_counts import key_list, key_text, tally
 from pabal.partitioning.keys import partitions_for
-from pabal.partitioning.lanes import NEWEST_OFFSETS, Lane, fullest
+from pabal.partitioning.lanes import NEWEST_OFFSETS, Lane, fullest, is_crowded
 from pabal.partitioning.picture import Picture
 from pabal.serializers import Format, Serializer
 from pabal.settings import Partitioner, PartitionerName
@@ -74,7 +76,7 @@ def sketch(
         Lane(index, 0, len(log), len(log), _newest(log) if index in shown else {})
         for index, log in enumerate(logs)
     ]
-    return Picture(
+    picture = Picture(
         partitioner_name(partitioner),
         tuple(_shared(lanes, names, read) if names else lanes),
         shown,
@@ -82,11 +84,23 @@ def sketch(
         idle_members=tuple(names[count:]),
         notes=tuple(_notes(partitioner, places.count(None))),
     )
+    if not is_crowded(picture.counts, len(shown)):
+        return picture
+    drawn = sorted(shown, key=lambda index: -len(logs[index]))
+    bars = tuple(_bar(index, logs[index], key_serializer, topic) for index in drawn)
+    return with_fillings(picture, Filling(picture.counts, bars))
 
 
 def partitioner_name(partitioner: PartitionerName | Partitioner) -> str:
     """Return the label of a partitioner."""
     return getattr(partitioner, "__name__", str(partitioner))
+
+
+def _bar(
+    partition: int, log: list[object], key_serializer: Serializer | Format | None, topic: TopicName
+) -> Bar:
+    own = tally(log, key_serializer, topic)
+    return bar_of(partition, list(zip(own.keys, own.serialized, own.counts, strict=True)))
 
 
 def _sticky(partition_count: int) -> Iterator[int]:

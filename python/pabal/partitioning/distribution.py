@@ -12,7 +12,11 @@ from pabal._base.guesses import checking_keywords, guiding
 from pabal._base.plurals import counted
 from pabal._client.partitioners import MAX_COUNT
 from pabal.display import COLORS, WARNING_COLOR, html_table, legend_below, plot_axes, rich_table
+from pabal.partitioning.drawn import Drawn, above_table, with_fillings
+from pabal.partitioning.filling import Filling, filling_from, filling_of
 from pabal.partitioning.key_counts import Tally, key_text, tally
+from pabal.partitioning.key_drawing import draw_keys
+from pabal.partitioning.skew import HOT, is_hot_key, skew_of
 from pabal.serializers import Format, Serializer
 from pabal.settings import Partitioner, PartitionerName
 
@@ -24,14 +28,14 @@ __all__ = ["HOT", "Spread", "is_hot_key", "skew_of", "spread", "spread_of"]
 
 _HOTTEST_SHOWN = 5
 _BAR_CHARACTERS = 30
-# A partition with this multiple of the mean is drawn as hot.
-HOT = 1.5
 
 
 @guiding()
 @dataclass(frozen=True, repr=False)
-class Spread:
+class Spread(Drawn):
     """The distribution of records over partitions by their keys.
+
+    A notebook draws which keys fill which partition, and `print` shows a table.
 
     Attributes
     ----------
@@ -71,6 +75,12 @@ class Spread:
         """Number of partitions without records."""
         return max(self.counts.count(0) - self.scattered, 0)
 
+    @property
+    def svg(self) -> str:
+        """The drawing as SVG."""
+        keys = counted(sum(self.keys), "key", commas=True)
+        return draw_keys(keys, self._filling())
+
     def plot(self, ax: Axes | None = None) -> Axes:
         """Plot `counts` and their mean, with hot partitions in red. Needs matplotlib."""
         axes = plot_axes(ax)
@@ -109,7 +119,19 @@ class Spread:
 
     def _repr_html_(self) -> str:
         columns = ("partition", "records", "keys")
-        return html_table(self._headline(), columns, self._rows(), self._lengths())
+        table = html_table(self._headline(), columns, self._rows(), self._lengths())
+        return above_table(self.svg, table)
+
+    def _repr_svg_(self) -> str:
+        return self.svg
+
+    def _filling(self) -> Filling:
+        if self._fillings:
+            return self._fillings[0]
+        hottest = [(key, str(key), count, index) for key, count, index in self.hottest]
+        return filling_from(self.counts, self.keys, hottest)._replace(
+            scattered_count=self.scattered
+        )
 
     def _rows(self) -> list[tuple[str, ...]]:
         return [
@@ -162,20 +184,6 @@ def spread(
     return spread_of(tallied, tallied.places(count, partitioner), count)
 
 
-def is_hot_key(records: int, total: int, partitions: int) -> bool:
-    """Return whether a key has more than a partition's even share, kept between 1% and 25%.
-
-    Without these bounds, no key would be hot in one partition, and every key in very many.
-    """
-    return records > 1 and records * min(max(partitions, 4), 100) > total
-
-
-def skew_of(counts: Sequence[int], scattered: int = 0) -> float:
-    """Divide the largest count by the mean. ``scattered`` further records are spread evenly."""
-    records = sum(counts) + scattered
-    return (max(counts) * len(counts) + scattered) / records if records else 1.0
-
-
 def spread_of(tallied: Tally, places: Sequence[int | None], partitions: int) -> Spread:
     """Return the distribution of keys that have these partitions."""
     counts = [0] * partitions
@@ -189,4 +197,6 @@ def spread_of(tallied: Tally, places: Sequence[int | None], partitions: int) -> 
         (tallied.keys[index], tallied.counts[index], places[index] or 0)
         for index in heapq.nlargest(_HOTTEST_SHOWN, placed, key=tallied.counts.__getitem__)
     )
-    return Spread(tuple(counts), tuple(distinct), hottest, sum(tallied.counts) - sum(counts))
+    found = Spread(tuple(counts), tuple(distinct), hottest, sum(tallied.counts) - sum(counts))
+    entries = zip(tallied.keys, tallied.serialized, tallied.counts, strict=True)
+    return with_fillings(found, filling_of(entries, places, counts))

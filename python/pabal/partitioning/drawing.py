@@ -5,25 +5,24 @@ A drawing is at most 600 pixels wide, so that a narrow window does not shrink it
 
 from __future__ import annotations
 
-import textwrap
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import chain
 
 from pabal.display import WARNING_COLOR, text_width
-from pabal.partitioning.distribution import HOT
 from pabal.partitioning.key_counts import key_text
 from pabal.partitioning.labels import is_wide, label_lines, shortened
 from pabal.partitioning.lanes import NEWEST_OFFSETS, Lane, Mark, Replica
 from pabal.partitioning.legend import MEANINGS
+from pabal.partitioning.sheet import MARGIN, SMALL, Sheet
+from pabal.partitioning.skew import HOT
 from pabal.partitioning.svg import (
     BLUE,
     INK,
     box,
     caption,
     centered,
-    document,
     escaped,
     key_color,
     label,
@@ -31,11 +30,9 @@ from pabal.partitioning.svg import (
     moved,
 )
 
-__all__ = ["LANE_HEIGHT", "MARGIN", "SMALL", "Logs", "Sheet", "draw", "lane_title", "reader_of"]
+__all__ = ["LANE_HEIGHT", "Logs", "Sizes", "add_lanes", "lane_title", "reader_of"]
 
 # Lengths are in pixels.
-MARGIN = 16
-SMALL = 11  # The size of the smallest text.
 _LEAST_LOG_WIDTH, _MOST_LOG_WIDTH = 440, 552
 _BAR_X, _BAR_WIDTH = 108, 56
 LANE_HEIGHT, _TITLE_HEIGHT, _CELL_HEIGHT, _GAP = 76, 23, 26, 4
@@ -50,57 +47,14 @@ _DASHED: tuple[Mark, ...] = ("uncommitted", "unconfirmed", "open")
 _CROSSED: tuple[Mark, ...] = ("aborted", "diverged")
 
 
-class Sheet:
-    """A drawing that grows downwards. It begins with the title and an overview of all lanes."""
-
-    def __init__(
-        self,
-        title: str,
-        summary: str,
-        lanes: Sequence[Lane],
-        shown: Sequence[int],
-        group: str | None,
-    ) -> None:
-        self.group = group
-        self.logs = Logs([lanes[index] for index in shown])
-        self.bars = _Bars([lane.records for lane in lanes])
-        self.width = round(self.logs.width) + 2 * MARGIN
-        self._description = f"{title}: {summary}"
-        title = shortened(title, 36)
-        is_long = 9 * text_width(title) + 7 * len(summary) > self.logs.width
-        place = f'x="{MARGIN}" dy="18"' if is_long else 'dx="10"'
-        self._y = 54 if is_long else 36
-        self._parts = [
-            f'<text x="{MARGIN}" y="22" font-size="13"><tspan font-size="15" font-weight="600">'
-            f"{escaped(title)}</tspan><tspan {place}>{summary}</tspan></text>"
-        ]
-        if len(shown) < len(lanes):
-            self.add(_OVERVIEW_HEIGHT + 26, *self.bars.overview(self.logs.width))
-
-    def add(self, height: int, *parts: str) -> None:
-        """Append a row."""
-        self._parts.append(moved(self._y, *parts))
-        self._y += height
-
-    def finished(self, notes: Sequence[str], legend: Sequence[str] = ()) -> str:
-        """Append the notes and the legend, and return the SVG document."""
-        columns = int(self.logs.width / _PROSE_LETTER_WIDTH)
-        marks = [*self.logs.legend(self.group), *legend]
-        if "skew" in self._description:
-            marks.append("Skew is the size of the largest partition divided by the mean.")
-        for note in [*notes, *marks]:
-            for text in textwrap.wrap(note, columns):
-                self.add(15, caption(MARGIN, 10, text, SMALL))
-        return document(self.width, self._y + 6, self._description, self._parts)
-
-
-def draw(sheet: Sheet, lanes: Sequence[Lane], notes: Sequence[str]) -> str:
-    """Return the SVG document with one log for each of these lanes."""
+def add_lanes(
+    sheet: Sheet, logs: Logs, sizes: Sizes | None, lanes: Sequence[Lane], *, has_group: bool
+) -> None:
+    """Add one log for each of these lanes."""
     for lane in lanes:
-        reader = "" if sheet.group is None else reader_of(lane, sheet.width - MARGIN, 11)
-        bar = sheet.bars.draw(lane)
-        sheet.add(LANE_HEIGHT, lane_title(lane), *bar, reader, sheet.logs.draw(lane))
-    return sheet.finished(notes, [*sheet.bars.legend()])
+        reader = reader_of(lane, sheet.width - MARGIN, 11) if has_group else ""
+        bar = sizes.draw(lane) if sizes else ()
+        sheet.add(LANE_HEIGHT, lane_title(lane), *bar, reader, logs.draw(lane))
 
 
 class Logs:
@@ -237,7 +191,7 @@ def _aligned(lane: Lane, replica: Replica | None) -> Lane:
     return replace(lane, start=start, end=end, keys=replica.keys, marks=replica.marks)
 
 
-class _Bars:
+class Sizes:
     """Draws the sizes of partitions on one scale."""
 
     def __init__(self, counts: Sequence[int]) -> None:
@@ -246,13 +200,18 @@ class _Bars:
         self._hot = HOT * sum(counts) / len(counts)
 
     def draw(self, lane: Lane) -> Iterator[str]:
+        """Draw a small bar beside the title of a lane."""
         yield box(_BAR_X, 3, _BAR_WIDTH, 8, INK, 0.08)
         if lane.records:
             length = max(2, _BAR_WIDTH * lane.records / self._most)
             yield box(_BAR_X, 3, length, 8, self._color(lane.records), 1)
         yield label(_BAR_X + _BAR_WIDTH + 6, 11, lane.records_text, 12)
 
-    def overview(self, width: float) -> Iterator[str]:
+    def add_overview(self, sheet: Sheet) -> None:
+        """Add a row with all partitions."""
+        sheet.add(_OVERVIEW_HEIGHT + 26, *self._overview(sheet.width - 2 * MARGIN))
+
+    def _overview(self, width: float) -> Iterator[str]:
         """Draws all partitions side by side. Of those that share a bar, the largest counts."""
         counts, below = self._counts, _OVERVIEW_HEIGHT + 13
         sharing = -(-len(counts) // _OVERVIEW_BARS)
@@ -266,6 +225,7 @@ class _Bars:
         yield caption(MARGIN + width, below, len(counts) - 1, SMALL, text_anchor="end")
 
     def legend(self) -> Iterator[str]:
+        """Explain the bars."""
         hot = f"; an orange one is over {HOT} times the mean" * (max(self._counts) > self._hot)
         yield f"A bar counts a partition's records{hot}."
 

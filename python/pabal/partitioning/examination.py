@@ -17,9 +17,13 @@ from pabal._client.placement import Rule, explain
 from pabal._requests import Client
 from pabal.display import percent, text_table
 from pabal.partitioning.backlogs import Backlog, backlogs_of, positions_of
-from pabal.partitioning.distribution import is_hot_key, skew_of
+from pabal.partitioning.drawn import Drawn, with_fillings
+from pabal.partitioning.filling import Filling, filling_of
 from pabal.partitioning.key_counts import key_text
+from pabal.partitioning.key_drawing import draw_keys, summary_of
 from pabal.partitioning.sampling import newest_share, offset_count
+from pabal.partitioning.skew import is_hot_key, skew_of
+from pabal.partitioning.svg import in_page
 from pabal.settings import PartitionerName
 from pabal.tables.scan import Scan
 
@@ -33,8 +37,8 @@ _KEYS_SHOWN = 5
 
 @guiding()
 @dataclass(frozen=True, repr=False)
-class Examination:
-    """The result of `examine`, which prints as a report.
+class Examination(Drawn):
+    """The result of `examine`, which prints as a report. A notebook draws its keys above that.
 
     Attributes
     ----------
@@ -83,6 +87,13 @@ class Examination:
         """Records of the busiest partition divided by the mean; 1 is perfectly even."""
         return skew_of(self.counts)
 
+    @property
+    def svg(self) -> str:
+        """The drawing as SVG."""
+        filling = self._fillings[0] if self._fillings else Filling(self.counts, ())
+        summary = f"{'a sample of ' * self.is_sampled}{summary_of(filling)}"
+        return draw_keys(self.topic, filling, summary)
+
     def __repr__(self) -> str:
         headline = (
             f"{self.topic}: {'a sample of ' * self.is_sampled}"
@@ -99,7 +110,8 @@ class Examination:
         )
 
     def _repr_html_(self) -> str:
-        return f'<pre style="white-space:pre-wrap">{html.escape(repr(self))}</pre>'
+        report = f'<pre style="white-space:pre-wrap">{html.escape(repr(self))}</pre>'
+        return in_page(self.svg + report)
 
     def _heat(self) -> list[str]:
         if not self.hot_keys:
@@ -179,13 +191,24 @@ def examination_of(
         _located(split, pairs),
         hot_keys=_located(hot, pairs),
     )
+    filling = _filling(pairs, found.counts)
     if total is None:
-        return found
+        return with_fillings(found, filling)
     name = partitioner or placement.likeliest
     old, new = (partitions_for(list(keys), size, partitioner=name) for size in (count, total))
     moving = sum(before != after for before, after in zip(old, new, strict=True))
     backlogs, _ = backlogs_of(scan, positions_of(client, scan), Rule(name, total), limit, math.inf)
-    return replace(found, after=(name, total), moving_keys=moving, backlogs=backlogs)
+    found = replace(found, after=(name, total), moving_keys=moving, backlogs=backlogs)
+    return with_fillings(found, filling)
+
+
+def _filling(pairs: Counter[tuple[bytes, int]], counts: tuple[int, ...]) -> Filling:
+    keyless = list(counts)
+    for (_, index), records in pairs.items():
+        keyless[index] -= records
+    every = [*pairs.items(), *(((None, at), count) for at, count in enumerate(keyless) if count)]
+    entries = ((key, key, records) for (key, _), records in every)
+    return filling_of(entries, [index for (_, index), _ in every], counts)
 
 
 def _located(keys: set[bytes], pairs: Counter[tuple[bytes, int]]) -> dict[bytes, dict[int, int]]:

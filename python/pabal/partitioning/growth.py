@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
@@ -13,7 +13,11 @@ from pabal._base.plurals import counted
 from pabal._client.partitioners import MAX_COUNT
 from pabal.display import html_table, legend_below, percent, plot_axes, rich_table
 from pabal.partitioning.distribution import Spread, spread_of
+from pabal.partitioning.drawn import Drawn, above_table, with_fillings
+from pabal.partitioning.filling import Filling
 from pabal.partitioning.key_counts import tally
+from pabal.partitioning.key_drawing import WIDTH, KeyBars
+from pabal.partitioning.sheet import Sheet
 from pabal.serializers import Format, Serializer
 from pabal.settings import Partitioner, PartitionerName
 
@@ -24,12 +28,16 @@ if TYPE_CHECKING:
 __all__ = ["Growth", "add_partitions"]
 
 _COLUMNS = ("", "before", "after", "moving")
+_MOST_BARS = 16  # On each side.
+_HATCHING = "Hatched keys move: → 5 goes to partition 5, and ← 3 comes from partition 3."
 
 
 @guiding()
 @dataclass(frozen=True, repr=False)
-class Growth:
+class Growth(Drawn):
     """The keys that move when partitions are added. Their records lose their order.
+
+    A notebook draws the partitions before and after, with these keys hatched.
 
     Attributes
     ----------
@@ -56,6 +64,24 @@ class Growth:
     def moved_records_share(self) -> float:
         """Share of the records whose key moves."""
         return self.moved_records / self.before.records if self.before.records else 0.0
+
+    @property
+    def svg(self) -> str:
+        """The drawing as SVG."""
+        keys, records = percent(self.moved_keys_share), percent(self.moved_records_share)
+        sheet = Sheet(
+            self._headline(), f"{keys} of the keys move, with {records} of the records", WIDTH
+        )
+        fillings = self._fillings or (self.before._filling(), self.after._filling())
+        most = max(*self.before.counts, *self.after.counts)
+        notes = [_HATCHING] * bool(self.moved)
+        for side, filling in zip(("Before", "After"), fillings, strict=True):
+            bars = KeyBars(sheet, filling._replace(bars=filling.bars[:_MOST_BARS]), most)
+            bars.add_verdict(f"{side}: ")
+            bars.add_rows()
+            sheet.add(10)
+            notes += bars.legend()
+        return sheet.finished(notes)
 
     def plot(self, ax: Axes | None = None) -> Axes:
         """Plot the old and new partitions of the keys that move. Needs matplotlib."""
@@ -98,7 +124,10 @@ class Growth:
         return rich_table(self._headline(), _COLUMNS, self._rows())
 
     def _repr_html_(self) -> str:
-        return html_table(self._headline(), _COLUMNS, self._rows())
+        return above_table(self.svg, html_table(self._headline(), _COLUMNS, self._rows()))
+
+    def _repr_svg_(self) -> str:
+        return self.svg
 
     def _headline(self) -> str:
         return f"{self.before.partitions} → {counted(self.after.partitions, 'partition')}"
@@ -148,16 +177,31 @@ def add_partitions(
     old_places = tallied.places(before, partitioner)
     new_places = tallied.places(after, partitioner)
     moved: dict[Any, tuple[int, int]] = {}
-    moved_records = 0
+    leaving, arriving = [0] * before, [0] * after
     for key, count, old, new in zip(
         tallied.keys, tallied.counts, old_places, new_places, strict=True
     ):
         if old != new and old is not None and new is not None:
             moved[key] = (old, new)
-            moved_records += count
-    return Growth(
-        spread_of(tallied, old_places, before),
-        spread_of(tallied, new_places, after),
-        moved,
-        moved_records,
+            leaving[old] += count
+            arriving[new] += count
+    first, second = spread_of(tallied, old_places, before), spread_of(tallied, new_places, after)
+    return with_fillings(
+        Growth(first, second, moved, sum(leaving)),
+        _with_moves(first._filling(), leaving, moved, "→ {1}"),
+        _with_moves(second._filling(), arriving, moved, "← {0}"),
     )
+
+
+def _with_moves(
+    filling: Filling, moving: Sequence[int], moved: Mapping[Any, tuple[int, int]], wording: str
+) -> Filling:
+    """Marks the keys that move. ``wording`` is a format for their old and new partition."""
+    bars = []
+    for bar in filling.bars:
+        keys = (
+            part._replace(move=wording.format(*moved[part.key])) if part.key in moved else part
+            for part in bar.keys
+        )
+        bars.append(bar._replace(keys=tuple(keys), moving=moving[bar.partition]))
+    return filling._replace(bars=tuple(bars))

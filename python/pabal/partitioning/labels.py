@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from itertools import takewhile
+from string import digits
 
 from pabal.display import text_width
 
@@ -29,8 +30,10 @@ def distinct_labels(texts: Iterable[str], columns: int) -> dict[str, str]:
     labels = {text: shortened(text, columns) for text in texts}
     for alike in _clashes(labels):
         ends = zip(*map(reversed, alike), strict=False)
-        shared = len(list(takewhile(lambda letters: len(set(letters)) == 1, ends)))
-        labels |= {text: _ending(text[: len(text) - shared], columns) for text in alike}
+        common = "".join(letters[0] for letters in takewhile(lambda at: len(set(at)) == 1, ends))
+        shared = len(common.rstrip(digits))  # A number is not cut in two.
+        if all(len(text) > shared for text in alike):  # Otherwise nothing would be left of one.
+            labels |= {text: _ending(text[: len(text) - shared], columns) for text in alike}
     for number, text in enumerate((text for alike in _clashes(labels) for text in alike), 1):
         labels[text] = f"{shortened(text, max(1, columns - 1 - len(str(number))))}#{number}"
     return labels

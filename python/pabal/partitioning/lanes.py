@@ -2,11 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Literal
 
-__all__ = ["MOST_LANES", "NEWEST_OFFSETS", "Lane", "Mark", "Replica", "by_broker", "fullest"]
+__all__ = [
+    "MOST_LANES",
+    "NEWEST_OFFSETS",
+    "Lane",
+    "Mark",
+    "Replica",
+    "by_broker",
+    "fullest",
+    "is_crowded",
+]
 
 MOST_LANES = 24
 NEWEST_OFFSETS = 16
@@ -142,6 +151,11 @@ def by_broker(lanes: Iterable[Lane]) -> dict[int, list[tuple[Lane, Replica]]]:
     return dict(sorted(hosted.items()))
 
 
-def fullest(counts: list[int]) -> tuple[int, ...]:
+def is_crowded(counts: Sequence[int], drawn_count: int) -> bool:
+    """Return whether partitions of these sizes have more records than so many lanes can show."""
+    return max(counts) > NEWEST_OFFSETS or len(counts) - counts.count(0) > drawn_count
+
+
+def fullest(counts: Sequence[int]) -> tuple[int, ...]:
     """Return the partitions that are drawn by default, in order."""
     return tuple(sorted(sorted(range(len(counts)), key=lambda index: -counts[index])[:MOST_LANES]))

@@ -2,30 +2,36 @@
 
 from __future__ import annotations
 
-import os
 from dataclasses import dataclass
 from itertools import chain
-from pathlib import Path
 
 from pabal._base.plurals import counted
 from pabal.display import text_table
-from pabal.partitioning.distribution import skew_of
-from pabal.partitioning.drawing import Sheet, draw
+from pabal.partitioning.drawing import Logs, Sizes, add_lanes
+from pabal.partitioning.drawn import Drawn
+from pabal.partitioning.filling import Bar, Filling
+from pabal.partitioning.key_drawing import WIDTH, KeyBars, summary_of
 from pabal.partitioning.lanes import Lane, Mark, by_broker
-from pabal.partitioning.replica_drawing import draw_replicas
-from pabal.partitioning.svg import in_page, saved
+from pabal.partitioning.replica_drawing import add_replicas
+from pabal.partitioning.sheet import MARGIN, Sheet
+from pabal.partitioning.skew import skew_of
+from pabal.partitioning.svg import in_page
 
 __all__ = ["Picture"]
 
 _BAR_CHARACTERS = 12
 _KEYS_IN_TEXT = 4
+_FEW_LOGS, _SHORT_LOG = 4, 100
+_BOUND = "≤ counts offsets, which is exact without transactions and compaction."
+_OFFSETS = "Large counts are of offsets, which is exact without transactions and compaction."
 
 
 @dataclass(frozen=True, repr=False)
-class Picture:
+class Picture(Drawn):
     """Records in their partitions at one moment, from `pabal.Topic.plot` or `sketch`.
 
-    A notebook shows a drawing, and `print` shows a table. Neither needs another package.
+    A notebook shows a drawing, and `print` shows a table. Neither needs another package. If there
+    are more records than fit, the drawing shows which keys fill each partition.
 
     Attributes
     ----------
@@ -69,22 +75,42 @@ class Picture:
     @property
     def svg(self) -> str:
         """The drawing as SVG."""
-        sheet = Sheet(self.title, self._summary(), self.lanes, self.shown, self.group)
-        drawn = [self.lanes[index] for index in self.shown]
+        drawn, has_group = [self.lanes[index] for index in self.shown], self.group is not None
+        logs, notes, legend = Logs(drawn), self._notes(), list[str]()
+        sizes = None if self._fillings else Sizes(self.counts)
+        if sizes:
+            sheet = Sheet(self.title, self._summary(), round(logs.width) + 2 * MARGIN)
+            if len(drawn) < len(self.lanes):
+                sizes.add_overview(sheet)
+        else:
+            sheet, legend = self._sheet_with_keys(self._fillings[0])
+            notes = [_OFFSETS if note == _BOUND else note for note in notes]
         if by_broker(drawn):
-            return draw_replicas(sheet, drawn, self._notes(), self.cut_off)
-        return draw(sheet, drawn, self._notes())
+            add_replicas(sheet, logs, drawn, self.cut_off, has_group=has_group)
+        elif sizes or self._has_logs():
+            add_lanes(sheet, logs, sizes, drawn, has_group=has_group)
+            legend += sizes.legend() if sizes else ()
+        return sheet.finished([*notes, *logs.legend(self.group), *legend])
 
-    def save(self, path: str | os.PathLike[str]) -> Path:
-        """Write the drawing to an SVG file, and return its path.
+    def _sheet_with_keys(self, filling: Filling) -> tuple[Sheet, list[str]]:
+        """Returns a sheet that begins with the keys of each partition, and their legend."""
+        if self.group is not None:
+            filling = filling._replace(bars=tuple(map(self._with_reader, filling.bars)))
+        summary = self._summary() if self.offline else summary_of(filling)
+        bars = KeyBars(sheet := Sheet(self.title, summary, WIDTH), filling)
+        bars.add_verdict()
+        bars.add_rows()
+        return sheet, list(bars.legend())
 
-        Examples
-        --------
-        >>> from pabal import explore
-        >>> explore.sketch(["AA", "DL"], 2).save(cluster.data_dir / "keys.svg").name
-        'keys.svg'
-        """
-        return saved(self.svg, path)
+    def _with_reader(self, bar: Bar) -> Bar:
+        lane = self.lanes[bar.partition]
+        reader = ", ".join(lane.readers) or "no member"
+        return bar._replace(reader=reader, lag=lane.lag, is_lag_exact=lane.is_lag_exact)
+
+    def _has_logs(self) -> bool:
+        """Returns whether single records are worth drawing below the bars."""
+        is_chosen = len(self.shown) < len(self.lanes)
+        return len(self.shown) <= _FEW_LOGS and (is_chosen or max(self.counts) <= _SHORT_LOG)
 
     def __repr__(self) -> str:
         drawn = [self.lanes[index] for index in self.shown]
@@ -138,7 +164,7 @@ class Picture:
     def _notes(self) -> list[str]:
         notes = list(self.notes)
         if not all(lane.is_exact and lane.is_lag_exact for lane in self.lanes):
-            notes.append("≤ counts offsets, which is exact without transactions and compaction.")
+            notes.append(_BOUND)
         if self.idle_members:
             notes.append(f"Without a partition here: {', '.join(self.idle_members)}.")
         if len(self.shown) < len(self.lanes):

@@ -5,26 +5,27 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 
 from pabal.display import WARNING_COLOR
-from pabal.partitioning.drawing import LANE_HEIGHT, MARGIN, SMALL, Sheet, lane_title, reader_of
+from pabal.partitioning.drawing import LANE_HEIGHT, Logs, lane_title, reader_of
 from pabal.partitioning.lanes import Lane, Replica, by_broker
+from pabal.partitioning.sheet import MARGIN, SMALL, Sheet
 from pabal.partitioning.svg import BLUE, INK, box, caption, label
 
-__all__ = ["draw_replicas"]
+__all__ = ["add_replicas"]
 
 _HEADING_HEIGHT, _READER_HEIGHT, _BROKER_GAP = 30, 10, 8
 _ROLE_X, _ROLE_WIDTH = 104, 108
 _STATE_LETTER_WIDTH = 6.4
 
 
-def draw_replicas(
-    sheet: Sheet, lanes: Sequence[Lane], notes: Sequence[str], cut_off: Collection[int]
-) -> str:
-    """Return the SVG document with a frame for each broker that has a replica of these lanes."""
+def add_replicas(
+    sheet: Sheet, logs: Logs, lanes: Sequence[Lane], cut_off: Collection[int], *, has_group: bool
+) -> None:
+    """Add a frame for each broker that has a replica of these lanes."""
     for broker, hosted in by_broker(lanes).items():
         rows = []
         for lane, replica in hosted:
-            parts = [lane_title(lane), *_role(lane, replica), sheet.logs.draw(lane, replica)]
-            if sheet.group is not None and replica.is_leader:
+            parts = [lane_title(lane), *_role(lane, replica), logs.draw(lane, replica)]
+            if has_group and replica.is_leader:
                 reader = reader_of(lane, sheet.width - MARGIN, LANE_HEIGHT + 2)
                 rows.append((LANE_HEIGHT + _READER_HEIGHT, [*parts, reader]))
             else:
@@ -36,7 +37,6 @@ def draw_replicas(
         for height, parts in rows:
             sheet.add(height, *parts)
         sheet.add(_BROKER_GAP)
-    return sheet.finished(notes)
 
 
 def _frame(broker: int, trouble: str, width: float, height: float) -> Iterator[str]:

@@ -12,7 +12,7 @@ import zlib
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from pabal.display import printable
+from pabal.display import printable, text_width
 from pabal.partitioning.key_counts import key_text
 
 INK = "currentColor"
@@ -22,6 +22,14 @@ KEY_COLORS = (
     *("#E0603C", "#2BB8CC", "#8DB523", "#AD7F52", "#7C8BA1"),
 )
 _HUES = 26
+# The widths of letters in a wide font, as multiples of its size.
+_LETTER_WIDTHS = {
+    **dict.fromkeys("ABCDEFGHKNOPQRSTUVXYZ", 0.72),
+    **dict.fromkeys("0123456789abdeghnopqu", 0.64),
+    **dict.fromkeys('frt()[]/\\-"!', 0.4),
+    **dict.fromkeys("IJijl.,:;'|· ", 0.32),
+    **dict.fromkeys("MWmw%@…≈≤<>→←#&+=", 0.95),
+}
 # A file has no page to take its colors from.
 _STYLE = (
     "<style>svg:root{color:#1f2328;background:#fff}"
@@ -36,6 +44,15 @@ def key_color(key: str) -> str:
     shade, hue = divmod(zlib.crc32(key.encode(errors="replace")), _HUES)
     parts = colorsys.hls_to_rgb(hue / _HUES, (0.4, 0.58)[shade % 2], 0.72)
     return "#" + "".join(f"{round(255 * part):02X}" for part in parts)
+
+
+def pixels(text: str, size: float) -> float:
+    """Return about the most room that a text takes. The browser chooses the font."""
+    return size * sum(_LETTER_WIDTHS.get(letter) or _width(letter) for letter in text)
+
+
+def _width(letter: str) -> float:
+    return (0, 0.58 if letter.isascii() else 0.68, 1.05)[text_width(letter)]
 
 
 def document(width: float, height: float, title: str, parts: Iterable[str]) -> str:
@@ -66,6 +83,11 @@ def line(points: Iterable[tuple[float, float]], color: str, **style: object) -> 
     """Return a line through the points."""
     listed = " ".join(f"{x:.1f},{y:.1f}" for x, y in points)
     return f'<polyline points="{listed}"{_attributes({"fill": "none", "stroke": color, **style})}/>'
+
+
+def polygon(points: Iterable[tuple[float, float]], fill: str, opacity: float) -> str:
+    """Return the area within the points."""
+    return line(points, "none", fill=fill, fill_opacity=opacity)
 
 
 def moved(y: float, *parts: str) -> str:

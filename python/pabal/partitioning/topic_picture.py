@@ -25,8 +25,18 @@ from pabal.descriptions import (
 )
 from pabal.errors import RetriableError
 from pabal.group import Group
+from pabal.partitioning.drawn import with_fillings
+from pabal.partitioning.filling import Filling
 from pabal.partitioning.key_counts import key_text
-from pabal.partitioning.lanes import NEWEST_OFFSETS, Lane, fullest
+from pabal.partitioning.key_sample import KeySample
+from pabal.partitioning.lanes import (
+    MOST_LANES,
+    NEWEST_OFFSETS,
+    Lane,
+    by_broker,
+    fullest,
+    is_crowded,
+)
 from pabal.partitioning.picture import Picture
 from pabal.partitioning.replica_picture import ANSWER_SECONDS, Brokers, most_notable
 
@@ -53,14 +63,15 @@ def picture_of(
     described = _requests.topics.describe(client, topic)
     shown = chosen_partitions(described, partitions)
     if replicas:
-        return _of_replicas(client, described, shown, group_id, cut_off)
+        picture = _of_replicas(client, described, shown, group_id, cut_off)
+        return _with_keys(picture, client.without_retries(ANSWER_SECONDS), described)
     # The group is read first, so that it cannot be ahead of the logs.
     reading = None if group_id is None else _read_group(client, topic, group_id)
     spans = _spans(client, described)
     lanes = _counted_lanes(client, described, spans.all(), spans.brokers)
     shown = fullest([lane.records for lane in lanes]) if shown is None else shown
     _read_keys(client, connection, topic, [lanes[index] for index in shown])
-    return _with_group(Picture(topic, tuple(lanes), shown), reading)
+    return _with_keys(_with_group(Picture(topic, tuple(lanes), shown), reading), client, described)
 
 
 def chosen_partitions(
@@ -113,6 +124,24 @@ def _of_replicas(
         notes.append(f"Without a replica of this topic: {', '.join(empty)}.")
     picture = Picture(topic.name, tuple(lanes), shown, notes=(*notes, *group_notes))
     return _with_group(replace(picture, offline=offline, cut_off=tuple(cut_off)), reading)
+
+
+def _with_keys(picture: Picture, client: Client, topic: TopicDescription) -> Picture:
+    """Adds which keys fill the partitions, if the picture cannot show all records."""
+    most_drawn = len(picture.shown) if by_broker(picture.lanes) else MOST_LANES
+    if not is_crowded(picture.counts, max(most_drawn, len(picture.shown))):
+        return picture
+    lanes = [picture.lanes[index] for index in picture.shown if index not in picture.offline]
+    spans = {lane.partition: range(lane.start, lane.end) for lane in lanes}
+    sample = KeySample()
+    sample.read(client, topic, spans)
+    bars = tuple(
+        sample.bar(lane.partition, spans[lane.partition], lane.records if lane.is_exact else None)
+        for lane in sorted(lanes, key=lambda lane: -lane.records)
+    )
+    counts = dict(enumerate(picture.counts)) | {bar.partition: bar.records for bar in bars}
+    filling = Filling(tuple(counts.values()), bars, sample_count=sample.size(bars))
+    return with_fillings(picture, filling)
 
 
 def _spans(client: Client, topic: TopicDescription) -> Results[TopicPartition, Span]:

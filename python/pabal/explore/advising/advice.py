@@ -14,6 +14,7 @@ from pabal._client.partitioners import key_partitioner
 from pabal.display import html_table, text_table
 from pabal.explore.advising.results import Chart, HotKey, Option, Replay, key_name, wait_text
 from pabal.explore.controls import Controls
+from pabal.partitioning.key_drawing import draw_keys
 from pabal.partitioning.svg import escaped, in_page
 from pabal.serializers import Format, Serializer
 from pabal.settings import PartitionerName
@@ -128,7 +129,7 @@ def advise(
 
 @guiding()
 class Advice:
-    """The result of `advise`. It prints as a report, to which a notebook adds the chart.
+    """The result of `advise`. It prints as a report, to which a notebook adds two drawings.
 
     The methods take any key and number of partitions, and by default `key` and `partitions`.
 
@@ -269,25 +270,50 @@ class Advice:
             textwrap.fill(recommendation, 100),
             textwrap.indent(code, "    "),
             textwrap.fill(hot_key, 100),
-            text_table(*table),
+            text_table(*table) if table[1] else "",
             "\n".join(["Assumptions:", *listed]),
         )
         return "\n\n".join(filter(None, parts))
 
     def _repr_html_(self) -> str:
-        recommendation, code, hot_key, table, assumptions = self._report
-        listed = "".join(f"<li>{escaped(one)}</li>" for one in assumptions)
+        keys = self._keys_chart()
+        return _in_column(self._decision_html(), keys.svg if keys else "", self._reasons_html())
+
+    def _ipython_display_(self) -> None:
+        # Each drawing is an output of its own, because code hosts remove SVG from stored HTML.
+        display = library("IPython.display", "ipython").display
+        display(
+            {"text/plain": repr(self), "text/html": _in_column(self._decision_html())}, raw=True
+        )
+        if keys := self._keys_chart():
+            display(keys)
+        display({"text/plain": "", "text/html": _in_column(self._reasons_html())}, raw=True)
+        display(self.plot())
+
+    def _keys_chart(self) -> Chart | None:
+        """Draws which keys fill which partition with the recommended option, if there is one."""
+        if self.key is None or self.partitions is None:
+            return None
+        columns = self._inquiry.candidates[0].keyed.columns
+        filling = self._inquiry.writer.filling(columns, self.partitions)
+        name = key_name(self.key)
+        return Chart(f"the keys of {name}", draw_keys(f"by {name}", filling))
+
+    def _decision_html(self) -> str:
+        recommendation, code, hot_key, *_ = self._report
         parts = (
             f"<p><b>{escaped(recommendation)}</b></p>",
             code and f"<pre>{escaped(code)}</pre>",
             hot_key and f"<p>{escaped(hot_key)}</p>",
-            html_table("", *table).replace("<td>", '<td style="white-space:nowrap">'),
-            f"<p><b>Assumptions</b></p><ul>{listed}</ul>",
         )
-        return in_page(f'<div style="max-width:1000px">{"".join(parts)}</div>')
+        return "".join(parts)
 
-    def _ipython_display_(self) -> None:
-        # The chart is an output of its own, because code hosts remove SVG from stored HTML.
-        display = library("IPython.display", "ipython").display
-        display({"text/plain": repr(self), "text/html": self._repr_html_()}, raw=True)
-        display(self.plot())
+    def _reasons_html(self) -> str:
+        *_, table, assumptions = self._report
+        rows = html_table("", *table).replace("<td>", '<td style="white-space:nowrap">')
+        listed = "".join(f"<li>{escaped(one)}</li>" for one in assumptions)
+        return f"{rows if table[1] else ''}<p><b>Assumptions</b></p><ul>{listed}</ul>"
+
+
+def _in_column(*parts: str) -> str:
+    return in_page(f'<div style="max-width:1000px">{"".join(parts)}</div>')

@@ -12,6 +12,8 @@ from pabal.explore.advising.dataset import Dataset, decoded, is_text
 from pabal.explore.advising.model import SECOND, Keyed, Model, np
 from pabal.explore.advising.results import Columns, key_name
 from pabal.explore.batches import CHOOSING_EACH, FILLING_BATCHES, STICKY_SECONDS
+from pabal.partitioning.filling import MOST_KEYS, Filling, bar_of, filling_from
+from pabal.partitioning.lanes import fullest
 from pabal.rows.arrow_types import pa, pc
 from pabal.serializers import Format, Serializer
 from pabal.settings import PartitionerName, ProducerSettings, table_of
@@ -83,10 +85,7 @@ class Writer:
             lengths = pc.binary_length(keys).fill_null(-1).to_numpy()
             if lengths.min() < 1:
                 kinds[at] = (np.minimum(lengths, 1) + 1)[spread]
-        # A partitioner that scatters one kind also scatters those before it.
-        is_scattered = kinds < partitions_for(
-            [None, b"", b"k"], 1, partitioner=self.partitioner
-        ).count(None)
+        is_scattered = kinds < self._scattered_kinds
         repeats = _repeats(hashes[~is_scattered] if is_scattered.any() else hashes)
         kept, broken = f"per {key_name(columns)}" if repeats else "none", False
         if order:
@@ -100,6 +99,34 @@ class Writer:
         return Keyed(
             columns, hashes, scattered, null_count, size_bytes / len(sample), repeats, kept, broken
         )
+
+    def filling(self, columns: Columns, partitions: int) -> Filling:
+        """Return which keys of the rows fill which partition."""
+        recipe = self.recipe(columns)
+        chunks = [key_column(batch, recipe) for _, batch in self.data.batches(columns)]
+        keys, records = pa.chunked_array(chunks).value_counts().flatten()
+        records = records.to_numpy()
+        homes = self.hashes(keys.fill_null(b"")).astype(np.int64) % partitions
+        kinds = np.minimum(pc.binary_length(keys).fill_null(-1).to_numpy(), 1) + 1
+        is_placed = kinds >= self._scattered_kinds
+        homes[~is_placed] = -1
+
+        def largest(partition: int) -> list[tuple[Any, Any, int]]:
+            own = np.flatnonzero(homes == partition)
+            top = own[np.argsort(-records[own], kind="stable")[:MOST_KEYS]]
+            return [(key := keys[at].as_py(), key, int(records[at])) for at in top]
+
+        counts = np.bincount(homes[is_placed], records[is_placed], partitions).astype(int).tolist()
+        key_counts = np.bincount(homes[is_placed], minlength=partitions).tolist()
+        entries = [(*entry, index) for index in fullest(counts) for entry in largest(index)]
+        return filling_from(counts, key_counts, entries)._replace(
+            scattered=bar_of(-1, largest(-1)).keys, scattered_count=len(self.data) - sum(counts)
+        )
+
+    @property
+    def _scattered_kinds(self) -> int:
+        """How many of the null key, the empty key and other keys are scattered, in this order."""
+        return partitions_for([None, b"", b"k"], 1, partitioner=self.partitioner).count(None)
 
     def own_choices(self, records: Model) -> Any:
         """Return hashes for records whose key does not decide, equal while the producer stays."""

@@ -36,6 +36,8 @@ def report_of(inquiry: Inquiry) -> Report:
     table, assumptions = (_HEADINGS, rows), tuple(_assumptions(inquiry))
     best = inquiry.candidates[0]
     if inquiry.obstacle:
+        if inquiry.weakness_of_times:  # Each figure of the table would depend on these times.
+            table = _HEADINGS, []
         refusal = f"No recommendation: {inquiry.obstacle}. {'' if inquiry.doubt else _cure(best)}"
         return Report(refusal.strip(), "", "", table, assumptions)
     if inquiry.keyless and not inquiry.writer.data.live:
@@ -45,8 +47,24 @@ def report_of(inquiry: Inquiry) -> Report:
             f"{_decision(inquiry, inquiry.keyless)}"
         )
         return Report(question, "", "", table, assumptions)
-    recommendation = f"{_decision(inquiry, best)} {_cure(best)}".strip()
+    recommendation = f"{_warning(inquiry)}{_decision(inquiry, best)} {_cure(best)}".strip()
     return Report(recommendation, code_of(inquiry), _hot_key(inquiry), table, assumptions)
+
+
+def _warning(inquiry: Inquiry) -> str:
+    """Return the first sentence of an advice that misses the goal."""
+    best, others = inquiry.candidates[0], inquiry.candidates[1:]
+    if best.pick.is_enough:
+        return ""
+    if any(option.is_enough for option in best.options):
+        return "No option meets the goal at a sensible cost. "
+    if any(other.pick.is_enough for other in others):
+        return (
+            "No option that keeps the order meets the goal. "
+            if inquiry.order
+            else (f"The key {key_name(best.pick.key)} does not meet the goal. ")
+        )
+    return "No option meets the goal. "
 
 
 def _share(share: float) -> str:
@@ -67,6 +85,8 @@ def _decision(inquiry: Inquiry, best: Candidate) -> str:
         choice = "Keep the present key with"
     elif best is inquiry.keyless:
         choice = 'If no order matters, use no key, a producer with partitioner="round_robin", and'
+    elif not pick.is_enough:
+        choice = f"The closest is the key {key_name(pick.key)} with"
     else:
         choice = f"Use the key {key_name(pick.key)} with"
     return (
@@ -175,7 +195,7 @@ def _row(inquiry: Inquiry, candidate: Candidate) -> Columns:
     return (
         key_name(pick.key),
         f"{pick.partitions:,}",
-        "unknown" if inquiry.weakness_of_times else percent(pick.load),
+        percent(pick.load),
         _share(pick.on_time),
         wait_text(pick.grown_wait),
         "; ".join(_remarks(inquiry.writer, candidate)),
