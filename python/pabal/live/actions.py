@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from contextlib import suppress
+from textwrap import indent
 from typing import TypeVar
 
-from pabal import _requests
+from pabal import _requests, errors
 from pabal._base.plurals import counted
 from pabal._client.partitioners import partition_for
 from pabal.console.actions import faults
@@ -13,16 +15,17 @@ from pabal.console.actions.action import Action, Outcome, action
 from pabal.console.local_cluster import can_join, outages_of
 from pabal.live.bench import MOST_GROUPS, Bench, OwnCluster
 from pabal.live.members import Team
+from pabal.live.playlist import Outgoing
 from pabal.live.sender import ACKS, KEYS, VALUE
 
 T = TypeVar("T")
 
-RATES = (0, 1, 4)
 PACES = (0.2, 1, 3)
 COMMITS = (1, 5, 10)
 MOST_MEMBERS = 6  # In each group.
 MOST_BROKERS = 5
 _SECONDS = 10.0
+_PASTED_SECONDS = 10  # The Python of a click works for at most about so long.
 
 
 @action("")
@@ -39,11 +42,13 @@ def send(bench: Bench, key: str | None = None, cuts: int = 0) -> Outcome:
         _whole_cluster(bench, "a leader is not cut off")
         outcome = cut_off.perform(bench, {"broker": str(leader)})
         bench.news.add("plain", f"Cut broker {leader} off. For a few seconds it still leads.")
+        if bench.sender.acks == "all":
+            bench.news.add("plain", "Without an answer, the producer sends the record again.")
         cut = f"{outcome.python}\n"
-    bench.sender.send(key, partition)
+    bench.sender.send(Outgoing(key, VALUE), partition)
     where = "" if partition is None else f", partition={partition}"
-    python = f"{_producer(bench)}\n{cut}producer.send({topic!r}, {VALUE!r}, key={key!r}{where})"
-    return Outcome("", python)
+    sending = f"{cut}producer.send({topic!r}, {VALUE!r}, key={key!r}{where})"
+    return Outcome("", _with_producer(bench, sending))
 
 
 @action("")
@@ -51,21 +56,37 @@ def set_acks(bench: Bench, acks: str) -> Outcome:
     """Choose what the producer waits for."""
     bench.sender.acks = _one_of(ACKS, acks)
     waits = {"0": "no answer", "1": "the leader alone", "all": "all in-sync replicas"}[acks]
-    return Outcome(f"With acks={acks}, the producer waits for {waits}.", _producer(bench))
+    python = _with_producer(bench, f"producer.send({bench.subject.topic!r}, {VALUE!r})")
+    return Outcome(f"With acks={acks}, the producer waits for {waits}.", python)
 
 
 @action("")
 def set_rate(bench: Bench, rate: int) -> Outcome:
     """Start or stop a steady stream of records."""
-    bench.sender.set_rate(_one_of(RATES, rate))
+    bench.sender.set_rate(_one_of(bench.rates, rate))
     if not rate:
-        return Outcome("The producer has stopped sending.", "producer.close()")
-    python = (
-        f"import time\n{_producer(bench)}\nfor key in {list(KEYS)} * 100:\n"
+        return Outcome(
+            "The producer has stopped sending.", "# A producer ends with its with block."
+        )
+    if playlist := bench.subject.playlist:
+        return Outcome(f"The producer sends {rate} of your rows a second.", playlist.python())
+    loop = (
+        f"for key in {list(KEYS)}:\n"
         f"    producer.send({bench.subject.topic!r}, {VALUE!r}, key=key)\n"
         f"    time.sleep({1 / rate:g})"
     )
+    python = f"import time\n{_with_producer(bench, loop)}"
     return Outcome(f"The producer sends {counted(rate, 'record')} a second.", python)
+
+
+@action("")
+def set_key(bench: Bench, column: str) -> Outcome:
+    """Choose the column that the user's rows are keyed by from now on."""
+    if (playlist := bench.subject.playlist) is None:
+        raise ValueError("the picture has no rows: pass them as topic.live(data=...)")
+    playlist.choose(_one_of(playlist.columns, column))
+    message = f"New records have the key {column}. The old ones stay where they are."
+    return Outcome(message, playlist.python())
 
 
 @action("")
@@ -74,28 +95,31 @@ def add_consumer(bench: Bench, group: str) -> Outcome:
     team = bench.team(group)
     if len(team.members) >= MOST_MEMBERS:
         raise ValueError(f"the picture runs at most {MOST_MEMBERS} consumers in a group")
-    member = bench.add_member(team)
-    python = (
-        f"consumer = cluster.consumer({bench.subject.topic!r}, group={group!r}, since='earliest', "
-        f"enable_auto_commit=False)\n{_loop(team)}"
-    )
-    return Outcome(f"{member.name} joins group {group}.", python)
+    taken: set[str] = set()
+    with suppress(errors.KafkaError):  # Also if the group does not exist yet.
+        client = bench.subject.backend.admin().without_retries(1)
+        taken = {member.client_id for member in _requests.groups.describe(client, group).members}
+    member = bench.add_member(team, taken)
+    return Outcome(f"{member.name} joins group {group}.", _loop(bench, team))
 
 
-@action("consumer.close()  # Without consumer.commit().")
-def crash_consumer(bench: Bench, group: str, name: str) -> str:
+@action("")
+def crash_consumer(bench: Bench, group: str, name: str) -> Outcome:
     """End a member as an exception in its loop would."""
     member = bench.stop_member(bench.team(group), name, commits=False)
+    message = f"{name} has crashed. It had committed all that it read, so nothing comes again."
     if count := member.progress.uncommitted_count:
-        return f"{name} has crashed, with {counted(count, 'record')} read but not committed."
-    return f"{name} has crashed. It had committed all that it read, so nothing comes again."
+        message = f"{name} has crashed, with {counted(count, 'record')} read but not committed."
+    reading = "list(consumer.read(limit=1))  # It ends without consumer.commit()."
+    return Outcome(message, _with_consumer(bench, group, reading))
 
 
-@action("consumer.commit()\nconsumer.close()")
-def remove_consumer(bench: Bench, group: str, name: str) -> str:
+@action("")
+def remove_consumer(bench: Bench, group: str, name: str) -> Outcome:
     """End a member cleanly."""
     bench.stop_member(bench.team(group), name, commits=True)
-    return f"{name} commits, and leaves group {group}."
+    python = _with_consumer(bench, group, "list(consumer.read(limit=1))\nconsumer.commit()")
+    return Outcome(f"{name} commits, and leaves group {group}.", python)
 
 
 @action("")
@@ -103,7 +127,8 @@ def set_pace(bench: Bench, group: str, seconds: float) -> Outcome:
     """Choose how long the members of a group work on a record."""
     team = bench.team(group)
     team.seconds_per_record = _one_of(PACES, seconds)
-    return Outcome(f"A consumer of {group} takes {seconds:g} s for each record.", _loop(team))
+    message = f"A consumer of {group} takes {seconds:g} s for each record."
+    return Outcome(message, _loop(bench, team))
 
 
 @action("")
@@ -112,7 +137,7 @@ def set_commits(bench: Bench, group: str, records: int) -> Outcome:
     team = bench.team(group)
     team.records_per_commit = _one_of(COMMITS, records)
     message = f"A consumer of {group} commits after {counted(records, 'record')}."
-    return Outcome(message, _loop(team))
+    return Outcome(message, _loop(bench, team))
 
 
 @action("")
@@ -121,7 +146,7 @@ def add_group(bench: Bench) -> Outcome:
     if len(bench.teams) >= MOST_GROUPS:
         raise ValueError(f"the picture shows at most {MOST_GROUPS} groups")
     group = "billing" if "audit" in bench.teams else "audit"
-    bench.teams = {**bench.teams, group: Team(group)}
+    bench.add_team(group)
     python = f"cluster.topic({bench.subject.topic!r}).live(groups={list(bench.teams)})"
     return Outcome(f"Group {group} gets every record too, and commits its own offsets.", python)
 
@@ -137,12 +162,17 @@ def kill(bench: Bench, broker: int) -> Outcome:
 @action(faults.start.template, is_fault=True)
 def start(bench: Bench, broker: int) -> Outcome:
     """Start a broker, with all others if it would have no majority alone."""
-    if can_join(_cluster(bench), broker):
-        outcome = Outcome("", faults.start.perform(bench, {"broker": str(broker)}).python)
+    cluster, steps = _cluster(bench), []
+    down = [other.id for other in cluster.brokers if not other.is_running]
+    if not can_join(cluster, broker) and not can_join(cluster, *down):
+        steps.append(faults.heal.perform(bench, {}))  # A dead broker has no button Reconnect.
+    if can_join(cluster, broker):
+        steps.append(Outcome("", faults.start.perform(bench, {"broker": str(broker)}).python))
     else:
-        outcome = faults.start_all.perform(bench, {})
+        steps.append(faults.start_all.perform(bench, {}))
     bench.forget_started_brokers()
-    return outcome
+    message = " ".join(step.message for step in steps).strip()
+    return Outcome(message, "\n".join(step.python or "" for step in steps))
 
 
 @action("", is_fault=True)
@@ -209,18 +239,28 @@ def _one_of(choices: Collection[object], chosen: T) -> T:
     return chosen
 
 
-def _producer(bench: Bench) -> str:
+def _with_producer(bench: Bench, body: str) -> str:
     acks = bench.sender.acks
-    return f"producer = cluster.producer(acks={acks if acks.isdigit() else repr(acks)})"
+    producer = f"cluster.producer(acks={acks if acks.isdigit() else repr(acks)})"
+    return f"with {producer} as producer:\n{indent(body, '    ')}"
 
 
-def _loop(team: Team) -> str:
-    return (
-        f"import time\nfor count, record in enumerate(consumer, 1):\n"
+def _with_consumer(bench: Bench, group: str, body: str) -> str:
+    consumer = (
+        f"cluster.consumer({bench.subject.topic!r}, group={group!r}, enable_auto_commit=False)"
+    )
+    return f"with {consumer} as consumer:\n{indent(body, '    ')}"
+
+
+def _loop(bench: Bench, team: Team) -> str:
+    limit = max(team.records_per_commit, int(_PASTED_SECONDS / team.seconds_per_record))
+    loop = (
+        f"for count, record in enumerate(consumer.read(limit={limit}), 1):\n"
         f"    time.sleep({team.seconds_per_record:g})\n"
         f"    if count % {team.records_per_commit} == 0:\n"
         f"        consumer.commit()"
     )
+    return f"import time\n{_with_consumer(bench, team.group, loop)}"
 
 
 ACTIONS = {

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 import threading
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from itertools import count
 from typing import Any, NamedTuple, Protocol
 
@@ -14,11 +14,14 @@ from pabal.console.source import Source
 from pabal.errors import PabalError
 from pabal.live.members import Member, Team
 from pabal.live.news import News
+from pabal.live.playlist import Playlist
 from pabal.live.sender import Sender
 
 __all__ = ["MOST_GROUPS", "Bench", "OwnCluster", "Subject"]
 
 MOST_GROUPS = 2
+# Records per second. The user's own rows go faster, so that their skew shows within seconds.
+_RATES, _RATES_OF_ROWS = (0, 1, 4), (0, 4, 10, 20)
 
 
 class OwnCluster(Breakable, Protocol):
@@ -46,10 +49,11 @@ class Subject(NamedTuple):
 
     topic: str
     groups: tuple[str, ...]
-    partitions: tuple[int, ...] | None  # By default, the first ones.
+    partitions: tuple[int, ...] | None  # By default, the fullest.
     backend: _Backend
     connection: Mapping[str, Any]  # The arguments of a further client.
     cluster: OwnCluster | None  # None unless this process runs the brokers.
+    playlist: Playlist | None = None  # The user's own rows.
 
 
 class Bench(Source):
@@ -61,8 +65,11 @@ class Bench(Source):
         cluster = subject.cluster
         super().__init__(subject.connection, cluster=cluster, registry=None, read_only=not cluster)
         self.subject, self.news = subject, news
-        self.sender = Sender(self.connection, subject.topic, news)
-        self.teams = {group: Team(group) for group in subject.groups}  # Replaced, never changed.
+        self.sender = Sender(self.connection, subject.topic, news, subject.playlist)
+        self.rates = _RATES_OF_ROWS if subject.playlist else _RATES
+        self.teams: dict[str, Team] = {}  # Replaced, never changed.
+        for group in subject.groups:
+            self.add_team(group)
         self.killed: set[int] = set()
         self.fault_ids: set[int] = set()
         self._numbers = count(1)
@@ -70,18 +77,24 @@ class Bench(Source):
         self._started: list[Member] = []
         self._is_ending = False
 
+    def add_team(self, group: str) -> None:
+        """Show another group."""
+        seconds_per_record = 0.2 if self.subject.playlist else 1.0
+        self.teams = {**self.teams, group: Team(group, seconds_per_record)}
+
     def team(self, group: str) -> Team:
         """Return one of the picture's groups."""
         if group not in self.teams:
             raise ValueError(f"the picture does not show group {group!r}")
         return self.teams[group]
 
-    def add_member(self, team: Team) -> Member:
-        """Start a consumer."""
+    def add_member(self, team: Team, taken: Collection[str]) -> Member:
+        """Start a consumer. Its name is not ``taken``, as by a member of another picture."""
         with self._members_lock:
             if self._is_ending:
                 raise PabalError("the picture is closed")
-            name = f"consumer {next(self._numbers)}"
+            names = (f"consumer {number}" for number in self._numbers)
+            name = next(name for name in names if name not in taken)
             member = Member(name, team, self.subject.topic, self.connection, self.news)
             team.members = {**team.members, name: member}
             self._started.append(member)

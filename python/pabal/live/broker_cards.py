@@ -58,10 +58,12 @@ def _replica(scene: Scene, lane: Lane, replica: Replica) -> Element:
     missing = scene.offsets(lane).stop - (scene.last_seen[replica.broker, lane.partition].end or 0)
     behind = tag("span", f"{missing:,} offsets behind", class_="behind")
     is_out_of_sight = missing > _SURELY_VISIBLE and role in ("offline", "not in sync")
+    shortage = leads and scene.shortage(lane)
     return tag(
         "div",
         tag("div", name, class_="role", title=lane.state_text(replica)),
         behind if is_out_of_sight else tag("div", _slots(scene, lane, replica), class_="log"),
+        tag("span", shortage, class_="tag bad", title="min.insync.replicas") if shortage else None,
         class_=f"replica {role.replace(' ', '-')}",
         data_key=lane.partition,
         data_spot=spot(replica.broker, lane.partition),
@@ -88,8 +90,10 @@ def _slots(scene: Scene, lane: Lane, replica: Replica) -> Iterator[Element]:
 def _record(lane: Lane, log: Replica, offset: int) -> Element:
     key, mark = log.keys.get(offset), log.marks.get(offset)
     if key is None:
+        if not mark and lane.high_watermark is not None and offset >= lane.high_watermark:
+            mark = "uncommitted"  # Apache Kafka does not hand out such a record.
         meaning = MEANINGS[mark] if mark else "compacted, or not readable"
-        parts = tag("b", "◆" if mark else ""), tag("small", offset)
+        parts = tag("b", "◆" if mark == "marker" else ""), tag("small", offset)
         return tag("span", parts, class_=f"chip {mark or 'gap'}", title=meaning)
     is_copy = not log.is_leader and mark != "diverged"
     return chip(
@@ -108,9 +112,9 @@ def _record(lane: Lane, log: Replica, offset: int) -> Element:
 def _progress(scene: Scene, lane: Lane, offset: int | None) -> Iterator[Element]:
     """Draws a piece of each group's bar. Without an offset it is blank, but keeps its room."""
     for index, group in enumerate(scene.groups):
-        state = ""
+        state, position = "", group.position(lane.partition, scene.spans[lane.partition].start)
         if offset is not None and offset < group.commits.get(lane.partition, 0):
             state = "committed"
-        elif offset is not None and offset < (group.position(lane) or 0):
+        elif offset is not None and offset < (position or 0):
             state = "read"
         yield tag("i", class_=f"bar group-{index} {state}".strip())

@@ -16,6 +16,7 @@ __all__ = ["changes", "lost_records"]
 
 _Change = tuple[Tone, str]
 _OUTAGES = {"down": "is down", "paused": "is paused", "silent": "does not answer"}
+_SHORTAGE = "New records of {} wait, because of min.insync.replicas"
 
 
 def changes(before: Scene, after: Scene) -> Iterator[_Change]:
@@ -34,6 +35,8 @@ def changes(before: Scene, after: Scene) -> Iterator[_Change]:
         if old := earlier.get(lane.partition):
             for change in _of_lane(old, lane):
                 partitions[change].append(lane.partition)
+            if (shortage := after.shortage(lane)) and shortage != before.shortage(old):
+                partitions["bad", f"{_SHORTAGE}: {shortage}."].append(lane.partition)
     for (tone, text), indexes in sorted(partitions.items(), key=lambda item: "lead" in item[0][1]):
         yield tone, text.format(partitions_text(indexes))
     groups = {group.id: group for group in before.groups}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pabal._base.plurals import counted
 from pabal._client.partitioners import partition_for
 from pabal.console.markup.elements import Child, Element, tag
 from pabal.console.markup.forms import target
@@ -14,21 +15,21 @@ from pabal.live.controls import Controls, chip, spot
 from pabal.live.members import Delivery
 from pabal.live.scene import GroupState, Scene
 from pabal.live.sender import ACKS, KEYS, Sent
-from pabal.partitioning.lanes import Lane, Replica
+from pabal.partitioning.lanes import Replica
 
 __all__ = ["ADDRESS", "CUT_AND_SEND", "FIRST_ADDRESS", "group_cards", "producer_card"]
 
 ADDRESS = "#/live"  # Its parameter is the key that is being typed.
 FIRST_ADDRESS = f"{ADDRESS}?key={KEYS[0]}"
 CUT_AND_SEND = "Cut off its leader and send"
-_MOST_SENT, _MOST_MEMBERS = 5, 12
+_MOST_SENT, _MOST_MEMBERS, _MOST_ROWS = 5, 12, 12
 _TONES = {"waiting": "warn", "failed": "bad", "lost": "bad"}
 
 
 def producer_card(bench: Bench, scene: Scene, key: str | None, controls: Controls) -> Element:
     """Return the producer, with its latest records."""
     sender = bench.sender
-    rates: dict[object, str] = {rate: f"{rate}/s" if rate else "off" for rate in actions.RATES}
+    rates: dict[object, str] = {rate: f"{rate}/s" if rate else "off" for rate in bench.rates}
     settings = (
         controls.choice("acks", actions.set_acks, "acks", {at: at for at in ACKS}, sender.acks),
         controls.choice("keep sending", actions.set_rate, "rate", rates, sender.rate),
@@ -39,10 +40,21 @@ def producer_card(bench: Bench, scene: Scene, key: str | None, controls: Control
         tag("div", tag("h3", "producers" if bench.read_only else "producer"), class_="head"),
         _send_form(scene, key) if controls.are_shown else None,
         settings,
-        tag("p", "This picture only looks.", class_="muted") if bench.read_only else sent,
+        tag("p", _remark(bench), class_="muted") if _remark(bench) else None,
+        None if bench.read_only else sent,
         class_="card producer",
         data_spot=PRODUCER,
     )
+
+
+def _remark(bench: Bench) -> str:
+    playlist = bench.subject.playlist
+    if bench.read_only:
+        return "This picture only looks." + " It does not send your rows." * bool(playlist)
+    if playlist is None:
+        return ""
+    rows = counted(len(playlist.records), "row", commas=True)
+    return f"It sends {'the first' if playlist.is_cut else 'your'} {rows}, again and again."
 
 
 def _send_form(scene: Scene, key: str | None) -> Element:
@@ -89,7 +101,7 @@ def group_cards(bench: Bench, scene: Scene, controls: Controls) -> Iterator[Chil
         taken = {
             index for name in names[:_MOST_MEMBERS] for index in group.assignments.get(name, ())
         }
-        others = [lane for lane in scene.lanes if lane.partition not in taken]
+        others = [partition for partition in scene.spans if partition not in taken]
         heading = f"{len(names) - len(members)} more" if names[_MOST_MEMBERS:] else "no consumer"
         badge = group.trouble and tag("span", "no answer", class_="tag", title=group.trouble)
         name = f"Add a consumer to {group.id}"
@@ -99,7 +111,7 @@ def group_cards(bench: Bench, scene: Scene, controls: Controls) -> Iterator[Chil
             tag("div", tag("h3", f"group {group.id}"), badge, add, class_="head"),
             tag("div", _settings(bench, group, controls), class_="choices"),
             members,
-            tag("div", tag("p", heading), _table(group, others), class_="member none")
+            tag("div", tag("p", heading), _table(scene, group, others), class_="member none")
             if others
             else None,
             class_=f"card group group-{index}",
@@ -122,7 +134,7 @@ def _settings(bench: Bench, group: GroupState, controls: Controls) -> Iterator[C
 
 
 def _member(scene: Scene, group: GroupState, name: str, controls: Controls) -> Element:
-    lanes = [lane for lane in scene.lanes if lane.partition in group.assignments.get(name, ())]
+    own = [partition for partition in scene.spans if partition in group.assignments.get(name, ())]
     buttons, records = [], None
     if (progress := group.own.get(name)) is not None:
         buttons = [
@@ -138,43 +150,48 @@ def _member(scene: Scene, group: GroupState, name: str, controls: Controls) -> E
     idle = "Idle: no partition is left for it."
     if name not in group.assignments or group.is_rebalancing:
         idle = "Waits for the rebalance."
-    elif group.assignments[name]:
-        idle = "Its partitions are not shown."
     return tag(
         "div",
         tag("div", tag("h4", name), buttons, class_="head"),
-        _table(group, lanes, has_lines=True) if lanes else tag("p", idle, class_="muted"),
+        _table(scene, group, own, has_lines=True) if own else tag("p", idle, class_="muted"),
         records,
         class_="member",
         data_key=name,
     )
 
 
-def _table(group: GroupState, lanes: list[Lane], *, has_lines: bool = False) -> Element:
+def _table(
+    scene: Scene, group: GroupState, partitions: list[int], *, has_lines: bool = False
+) -> Element:
+    """Lists the partitions that are drawn elsewhere, and as many others as fit."""
+    drawn = {lane.partition for lane in scene.lanes}
+    drawn |= {bar.partition for bar in scene.filling.bars} if scene.filling else set()
+    room = max(_MOST_ROWS, len(drawn.intersection(partitions)))
+    listed = sorted(sorted(partitions, key=lambda partition: partition not in drawn)[:room])
     headings = (tag("span", text) for text in ("partition", "position", "commit", "lag"))
     rows = [tag("div", headings, class_="headings")]
-    for lane in lanes:
-        commit, leader = group.commits.get(lane.partition), lane.leader
-        figures = lane.partition, group.position(lane), commit, _lag(leader, commit)
+    for partition in listed:
+        position = group.position(partition, scene.spans[partition].start)
+        figures = partition, position, group.commits.get(partition), scene.lag(group, partition)
         texts = ("-" if figure is None else f"{figure:,}" for figure in figures)
         cells = (tag("span", text, data_key=f"{at} {text}") for at, text in enumerate(texts))
+        leader = _leader(scene, partition)
         is_read = has_lines and leader is not None and leader.end is not None
-        line = leader and is_read and spot(leader.broker, lane.partition)
-        rows.append(tag("div", cells, data_key=lane.partition, data_line=line))
+        line = leader and is_read and spot(leader.broker, partition)
+        rows.append(tag("div", cells, data_key=partition, data_line=line))
+    if more := len(partitions) - len(listed):
+        rows.append(tag("p", f"and {counted(more, 'more partition', commas=True)}", class_="muted"))
     return tag("div", rows, class_="offsets")
 
 
-def _lag(leader: Replica | None, commit: int | None) -> int | None:
-    """Counts the offsets after the commit, except those that are known to hold no record."""
-    if leader is None or leader.high_watermark is None:
-        return None
-    unread = range(max(commit or 0, leader.start or 0), leader.high_watermark)
-    return len(unread) - sum(at in unread for at, mark in leader.marks.items() if mark == "marker")
+def _leader(scene: Scene, partition: int) -> Replica | None:
+    lane = scene.lane(partition)
+    return lane.leader if lane else None
 
 
 def _delivered(scene: Scene, delivery: Delivery) -> Element:
     _, key, partition, offset, is_repeated = delivery
-    leader = next((lane.leader for lane in scene.lanes if lane.partition == partition), None)
+    leader = _leader(scene, partition)
     return chip(
         key,
         "again" if is_repeated else None,

@@ -7,13 +7,14 @@ from collections.abc import Mapping
 from pabal.console.actions.action import Action
 from pabal.console.markup.elements import Child, Element, tag
 from pabal.console.markup.forms import target
+from pabal.display import text_width
 from pabal.partitioning.key_counts import key_text
 from pabal.partitioning.labels import shortened
 from pabal.partitioning.svg import key_color
 
 __all__ = ["Controls", "chip", "spot"]
 
-_KEY_COLUMNS = 6
+_SHORT_KEY, _LONG_KEY = 6, 13  # Columns, as in a terminal.
 
 
 class Controls:
@@ -59,12 +60,13 @@ def chip(
     key: str, *classes: str | None, offset: int | None = None, **attributes: object
 ) -> Element:
     """Return a record, in the color of its key."""
-    label = "null" if key == key_text(None) else shortened(key, _KEY_COLUMNS)
+    label = "null" if key == key_text(None) else shortened(key, _LONG_KEY)
+    size = "long" if text_width(label) > _SHORT_KEY else None
     return tag(
         "span",
         tag("b", label),
         None if offset is None else tag("small", offset),
-        class_=" ".join(filter(None, ["chip", *classes])),
+        class_=" ".join(filter(None, ["chip", *classes, size])),
         style=f"--key:{key_color(key)}",
         **{"title": key, **attributes},
     )

@@ -31,7 +31,7 @@ class LivePicture:
 
     def __init__(self, subject: Subject) -> None:
         if subject.partitions == ():
-            raise ValueError("partitions is empty; leave it out to draw the first partitions")
+            raise ValueError("partitions is empty; leave it out to draw the fullest partitions")
         self._subject = subject
         self._sessions: list[Session] = []
 

@@ -35,7 +35,7 @@ class Team:
     """What the picture's members of one group have in common."""
 
     group: str
-    seconds_per_record: float = 1.0
+    seconds_per_record: float
     records_per_commit: int = 5
     members: dict[str, Member] = field(default_factory=dict)  # Replaced, never changed.
     delivered: dict[int, int] = field(default_factory=dict)  # The highest offset, by partition.

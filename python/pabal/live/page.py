@@ -11,6 +11,7 @@ from pabal.live.bench import Bench
 from pabal.live.broker_cards import broker_cards
 from pabal.live.client_cards import CUT_AND_SEND, group_cards, producer_card
 from pabal.live.controls import Controls
+from pabal.live.key_card import key_card
 from pabal.live.scene import Scene
 from pabal.partitioning.lanes import Lane
 from pabal.partitioning.legend import MEANINGS
@@ -33,8 +34,9 @@ def drawn(bench: Bench, scene: Scene, python: str, key: str | None, *, is_live: 
     controls = Controls(are_shown=is_live and not bench.read_only)
     stage = (
         producer_card(bench, scene, key, controls),
-        tag("div", broker_cards(scene, controls), class_="brokers"),
-        tag("div", group_cards(bench, scene, controls), class_="groups"),
+        key_card(bench, scene, controls),
+        tag("div", broker_cards(scene, controls), class_="brokers", data_key="brokers"),
+        tag("div", group_cards(bench, scene, controls), class_="groups", data_key="groups"),
     )
     return tag(
         "div",
@@ -43,7 +45,7 @@ def drawn(bench: Bench, scene: Scene, python: str, key: str | None, *, is_live: 
         tag("p", scene.trouble, class_="alarm", role="alert"),
         tag("div", stage, class_="stage"),
         tag("ul", _legend(scene), class_="legend", aria_label="Legend"),
-        _experiments() if controls.are_shown else None,
+        _experiments(bench) if controls.are_shown else None,
         class_="topic-live",
     )
 
@@ -51,7 +53,7 @@ def drawn(bench: Bench, scene: Scene, python: str, key: str | None, *, is_live: 
 def _heading(bench: Bench, scene: Scene, controls: Controls, *, is_live: bool) -> Element:
     summary = counted(scene.partition_count, "partition", commas=True)
     if len(scene.lanes) < scene.partition_count:
-        summary = f"{len(scene.lanes)} of {summary}"
+        summary = f"the brokers show {len(scene.lanes)} of {summary}"
     factor = min(len(lane.replicas) for lane in scene.lanes)
     factors: dict[object, str] = {count + 1: str(count + 1) for count in range(len(scene.brokers))}
     has_room = len(scene.brokers) < actions.MOST_BROKERS
@@ -73,6 +75,8 @@ def _news(bench: Bench, python: str, controls: Controls) -> Element:
         for event in bench.news.latest
     ]
     hint = "Send a record, or add a consumer." if controls.are_shown else "Changes appear here."
+    if controls.are_shown and bench.subject.playlist:
+        hint = f"To play your rows: {_hot_key_steps(bench)}"
     listed = tag("ol", events or tag("li", hint, class_="plain"))
     code = tag("pre", python or "# The Python for each click appears here.", tabindex=0)
     return tag(
@@ -108,9 +112,20 @@ def _has_gap(scene: Scene, lane: Lane) -> bool:
         (log.start or 0) <= offset < (log.end or 0) and offset not in log.keys | log.marks
         for log in logs
         for offset in scene.offsets(lane)
+        if lane.high_watermark is None or offset < lane.high_watermark
     )
 
 
-def _experiments() -> Element:
-    steps = (tag("li", tag("b", name), ": ", text) for name, text in _EXPERIMENTS.items())
+def _experiments(bench: Bench) -> Element:
+    own = {"A hot key": _hot_key_steps(bench)} if bench.subject.playlist else {}
+    steps = (tag("li", tag("b", name), ": ", text) for name, text in (own | _EXPERIMENTS).items())
     return tag("details", tag("summary", "Things to try"), tag("ul", steps))
+
+
+def _hot_key_steps(bench: Bench) -> str:
+    """Each partition's consumer takes five records a second, so these rates suit an even key."""
+    rate = bench.rates[-1 if bench.sender.partition_count >= actions.MOST_MEMBERS else -2]
+    return (
+        f"Keep sending {rate}/s, and add consumers. If one key fills a partition, its lag grows "
+        "however many you add. Then choose a key column with more values."
+    )

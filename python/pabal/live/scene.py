@@ -15,9 +15,11 @@ from pabal._requests import Client
 from pabal.console.local_cluster import CUT_OFF, can_join, isolated, outages_of
 from pabal.descriptions import TopicDescription
 from pabal.live.bench import Bench
+from pabal.live.loads import Loads
 from pabal.live.members import Progress
 from pabal.live.sender import Sent
-from pabal.partitioning.lanes import MOST_LANES, NEWEST_OFFSETS, Lane, Replica
+from pabal.partitioning.filling import Filling
+from pabal.partitioning.lanes import MOST_LANES, NEWEST_OFFSETS, Lane, Replica, is_crowded
 from pabal.partitioning.replica_picture import Brokers
 from pabal.partitioning.topic_picture import assignments
 
@@ -41,12 +43,11 @@ class GroupState:
     own: Mapping[str, Progress] = field(default_factory=dict)  # The picture's own members.
     trouble: str = ""
 
-    def position(self, lane: Lane) -> int | None:
+    def position(self, partition: int, start: int) -> int | None:
         """Return the next offset of a partition's reader, if that is one of the picture's own."""
-        first = self.commits.get(lane.partition, lane.leader.start if lane.leader else None)
         for name, progress in self.own.items():
-            if lane.partition in self.assignments.get(name, ()):
-                return progress.positions.get(lane.partition, first)
+            if partition in self.assignments.get(name, ()):
+                return progress.positions.get(partition, self.commits.get(partition, start))
         return None
 
 
@@ -54,13 +55,39 @@ class GroupState:
 class Scene:
     """The topic, its brokers and its clients."""
 
-    partition_count: int
+    spans: Mapping[int, range]  # The committed offsets of all partitions, as last known.
     lanes: tuple[Lane, ...]  # Those that are shown, with their replicas.
     brokers: Mapping[int, str]  # What is wrong with each; empty if nothing is.
     last_seen: Mapping[tuple[int, int], Replica]  # By broker and partition, also if it is down.
     groups: tuple[GroupState, ...]
     sent: tuple[Sent, ...]
     trouble: str = ""
+    filling: Filling | None = None  # None while the lanes show all records.
+    min_in_sync: int = 1
+
+    @property
+    def partition_count(self) -> int:
+        """The number of partitions, shown or not."""
+        return len(self.spans)
+
+    def lane(self, partition: int) -> Lane | None:
+        """Return a partition's lane, if it is shown."""
+        return next((lane for lane in self.lanes if lane.partition == partition), None)
+
+    def lag(self, group: GroupState, partition: int) -> int | None:
+        """Count the offsets after the commit, except those that are known to hold no record."""
+        lane, span = self.lane(partition), self.spans[partition]
+        if lane and lane.high_watermark is None:
+            return None
+        unread = range(max(group.commits.get(partition, 0), span.start), span.stop)
+        marks = lane.leader.marks if lane and lane.leader else {}
+        return len(unread) - sum(at in unread for at, mark in marks.items() if mark == "marker")
+
+    def shortage(self, lane: Lane) -> str:
+        """Return why a partition that has a leader commits nothing; empty if it does commit."""
+        in_sync = sum(replica.is_in_sync for replica in lane.replicas)
+        needed = min(self.min_in_sync, len(lane.replicas))
+        return f"{in_sync} in sync, {needed} needed" if lane.leader and in_sync < needed else ""
 
     def offsets(self, lane: Lane) -> range:
         """Return the offsets that are drawn. They are the same for all replicas, and line up."""
@@ -78,6 +105,8 @@ class SceneReader:
         self._topic = _requests.topics.describe(self._client(), self._subject.topic)
         self._groups: dict[str, GroupState] = {}
         self._last_seen: dict[tuple[int, int], Replica] = {}
+        self._loads = Loads()
+        self._min_in_sync = 1
 
     def read(self) -> Scene:
         """Return the present state. What cannot be read is a part of the result."""
@@ -96,7 +125,11 @@ class SceneReader:
         groups = tuple(self._group(client, group) for group in self._bench.teams)
         sent = self._bench.sender.sent
         self._topic = self._brokers.newest(self._topic)
+        self._loads.read(client, self._topic)
         lanes = self._lanes()
+        self._loads.note(lanes)
+        filling = self._filling(client, lanes)
+        self._read_min_in_sync(client, lanes)
         replicas = {(one.broker, lane.partition): one for lane in lanes for one in lane.replicas}
         self._last_seen = {
             at: self._last_seen.get(at, replica) if replica.end is None else replica
@@ -108,13 +141,26 @@ class SceneReader:
         if cluster:
             brokers = {broker.id: brokers.get(broker.id, "") for broker in cluster.brokers}
             brokers |= dict.fromkeys(isolated(cluster), CUT_OFF)
+            # A broker that has crashed during the reading is down, and not just silent.
+            outages |= {at: state for at, state in outages_of(cluster).items() if state == "down"}
+            silent = [broker for broker, outage in outages.items() if outage != CUT_OFF]
             brokers |= {broker: outages[broker] for broker in silent}
             if len(silent) == len(brokers):
                 trouble = "No broker is running."
             elif not any(can_join(cluster, broker) for broker in brokers.keys() - silent):
                 trouble = "The controllers have no majority, so no new leader can be elected."
-        count, brokers = len(self._topic.partitions), dict(sorted(brokers.items()))
-        return Scene(count, lanes, brokers, self._last_seen, groups, sent, trouble)
+        spans, brokers = self._loads.spans, dict(sorted(brokers.items()))
+        return Scene(
+            spans,
+            lanes,
+            brokers,
+            self._last_seen,
+            groups,
+            sent,
+            trouble,
+            filling,
+            self._min_in_sync,
+        )
 
     def close(self) -> None:
         """Close the connections."""
@@ -134,11 +180,28 @@ class SceneReader:
     def _lanes(self) -> tuple[Lane, ...]:
         states = self._topic.partitions
         room = max(1, MOST_LANES // max(len(state.replicas) for state in states))
-        shown = self._subject.partitions or range(len(states))[:room]
+        shown = self._subject.partitions or sorted(self._loads.order[:room])
         return tuple(
             Lane(index, 0, 0, 0, {}, replicas=tuple(self._recalled(index, at) for at in replicas))
             for index, replicas in self._brokers.replicas(self._topic, shown).items()
         )
+
+    def _filling(self, client: Client, lanes: tuple[Lane, ...]) -> Filling | None:
+        subject, spans = self._subject, self._loads.spans
+        counts = [len(span) for span in spans.values()]
+        hidden = sum(counts) - sum(counts[lane.partition] for lane in lanes)
+        plays = subject.playlist and subject.cluster
+        if not (plays or is_crowded(counts, len(counts)) or (hidden and not subject.partitions)):
+            return None
+        return self._loads.filling(client, self._topic, subject.partitions)
+
+    def _read_min_in_sync(self, client: Client, lanes: tuple[Lane, ...]) -> None:
+        """The setting matters only while a replica is out of sync."""
+        name, setting = self._topic.name, "min.insync.replicas"
+        if any(not replica.is_in_sync for lane in lanes for replica in lane.replicas):
+            with suppress(errors.KafkaError, KeyError):
+                values = _requests.configs.values(client, "topic", [name], [setting]).one()
+                self._min_in_sync = int(values[setting])
 
     def _recalled(self, partition: int, replica: Replica) -> Replica:
         """A record that was committed stays so, even if no leader confirms it now."""

@@ -6,11 +6,13 @@ import threading
 from collections.abc import Mapping
 from contextlib import suppress
 from functools import partial
-from itertools import count, cycle
+from itertools import count
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
+from pabal._base import real_time
 from pabal.errors import PabalError
 from pabal.live.news import THREAD_NAME, News, spoken
+from pabal.live.playlist import Outgoing, Playlist
 from pabal.partitioning.key_counts import key_text
 from pabal.producer import Producer
 
@@ -48,12 +50,15 @@ class Sent(NamedTuple):
 class Sender:
     """Sends single records, and a steady stream. There is a producer for each value of acks."""
 
-    def __init__(self, connection: Mapping[str, Any], topic: str, news: News) -> None:
+    def __init__(
+        self, connection: Mapping[str, Any], topic: str, news: News, playlist: Playlist | None
+    ) -> None:
         self.acks = "all"
         self.rate = 0  # Records per second.
         # A new count needs new producers: an idle one does not notice added partitions.
         self.partition_count = 0
         self._connection, self._topic, self._news = connection, topic, news
+        self._playlist = playlist
         self._numbers = count()
         self._is_failing = False
         self._lock = threading.Condition()  # Guards the rest, and announces a new rate.
@@ -69,24 +74,26 @@ class Sender:
             return tuple(self._sent.values())
 
     def send(
-        self, key: str | None, partition: int | None = None, *, is_announced: bool = True
+        self, outgoing: Outgoing, partition: int | None = None, *, is_announced: bool = True
     ) -> None:
         """Send a record, without waiting for the answer."""
+        key, value, headers = outgoing
         record = Sent(next(self._numbers), key_text(key), self.acks)
         delivery = self._producer(record.acks).send(
-            self._topic, VALUE, key=key, partition=partition
+            self._topic, value, key=key, partition=partition, headers=list(headers)
         )
         with self._lock:
             self._sent[record.number] = record
             if len(self._sent) > _MOST_KEPT:
                 del self._sent[next(iter(self._sent))]
         if is_announced:
-            self._news.add("plain", f"Sent {spoken(record.key)} with acks={record.acks}.")
+            blind = " The producer never learns whether it arrives." * (record.acks == "0")
+            self._news.add("plain", f"Sent {spoken(record.key)} with acks={record.acks}.{blind}")
         delivery.add_done_callback(partial(self._answered, record, is_announced))
         self._news.note_change()
 
     def set_rate(self, rate: int) -> None:
-        """Send so many records a second from now on, with the keys in turn."""
+        """Send so many records a second from now on, with the rows or the keys in turn."""
         with self._lock:
             self.rate = rate
             self._lock.notify()
@@ -139,17 +146,20 @@ class Sender:
             self._news.add("good", f"{who} {spoken(record.key)}: acknowledged at {where}.")
 
     def _run(self) -> None:
-        for key in cycle(KEYS):
+        samples, sent_at = [Outgoing(key, VALUE) for key in KEYS], real_time.monotonic()
+        for turn in count():
             with self._lock:
                 if self.rate and not self._is_closed:
-                    self._lock.wait(1 / self.rate)
+                    self._lock.wait(real_time.time_until(sent_at + 1 / self.rate))
                 self._lock.wait_for(lambda: self.rate or self._is_closed)
+            records = self._playlist.records if self._playlist else samples
+            outgoing, sent_at = records[turn % len(records)], real_time.monotonic()
             try:
-                self.send(key, is_announced=False)
-            except (PabalError, RuntimeError, TimeoutError) as error:
+                self.send(outgoing, is_announced=False)
+            except (PabalError, RuntimeError, TimeoutError, ValueError) as error:
                 if self._is_closed:
                     return
-                self._report(key, error, is_announced=False)
+                self._report(key_text(outgoing.key), error, is_announced=False)
 
     def _report(self, key: str, error: Exception, *, is_announced: bool) -> None:
         """Of a stream's failures in a row, only the first is worth a sentence."""

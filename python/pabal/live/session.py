@@ -96,7 +96,7 @@ class Session:
             if name not in ACTIONS:
                 raise ValueError(f"there is no action {name!r}")
             outcome = ACTIONS[name].perform(self._bench, texts)
-        except (*EXPECTED, RuntimeError, IndexError) as error:
+        except (*EXPECTED, RuntimeError, IndexError, TypeError) as error:
             self._bench.news.add("bad", f"That did not work: {error}")
             return {"ok": False}
         else:

@@ -140,6 +140,7 @@ export class View {
     root.addEventListener("input", (event) => this.#typed(event));
     root.addEventListener("keydown", (event) => {
       if (event.key === "Escape") this.#outcome.replaceChildren();
+      if (event.key === "Enter" && !event.isComposing) this.#entered(event);
     });
   }
 
@@ -192,6 +193,19 @@ export class View {
     } catch {
       this.#say(false, "The browser does not allow copying here; select the text instead.");
     }
+  }
+
+  /**
+   * JupyterLab cancels the input by which Enter would submit a form.
+   * @param {KeyboardEvent} event
+   */
+  #entered(event) {
+    const field = event.target;
+    if (!(field instanceof HTMLInputElement) || event.shiftKey || event.ctrlKey) return;
+    const button = field.form?.querySelector('button:not([type="button"])');
+    if (!(button instanceof HTMLButtonElement)) return;
+    event.preventDefault();
+    button.click();
   }
 
   /** @param {Event} event */

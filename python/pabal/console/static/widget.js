@@ -11,6 +11,7 @@ import { View } from "./page.js";
  */
 
 const SLOW_ANSWER = "Waiting for the kernel. If a cell is running, your click waits until it ends.";
+const NO_KERNEL = "Not live: the kernel has ended or was restarted; run the cell again";
 const SLOW_ANSWER_MS = 4000;
 const LATE_SECONDS = 0.5;
 const CLOCK_DRIFT_SECONDS = 0.05; // For each page. One of the two clocks may stop during sleep.
@@ -24,22 +25,37 @@ function render({ model, el }) {
   const hiding = el.appendChild(document.createElement("style"));
   hiding.textContent = `[data-widget="${model.get("still")}"] { display: none; }`;
 
-  let isSlow = false;
+  let [isSlow, hasKernel] = [false, true];
   /** @param {boolean} now Whether a click has waited long. */
   const notice = (now) => {
     isSlow = now;
-    view.warn(model.get("trouble") || (isSlow ? SLOW_ANSWER : ""));
+    root.classList.toggle("ended", !hasKernel);
+    view.warn(model.get("trouble") || (!hasKernel ? NO_KERNEL : isSlow ? SLOW_ANSWER : ""));
   };
+  // The next page shows that the kernel is back, if only the connection was lost.
+  const lose = () => {
+    hasKernel = false;
+    notice(false);
+  };
+  /** @param {object} message */
+  const send = (message) => {
+    try {
+      model.send(message);
+    } catch {
+      lose();
+    }
+  };
+  model.on("comm:close comm_live_update", lose);
 
   /** @type {Map<number, (outcome: any) => void>} */
   const waiting = new Map();
   const view = new View(root, {
-    go: (address) => model.send({ address }),
+    go: (address) => send({ address }),
     act: (name, fields) =>
       new Promise((resolve) => {
         const id = Math.random();
         waiting.set(id, resolve);
-        model.send({ id, name, fields });
+        send({ id, name, fields });
         setTimeout(() => waiting.has(id) && notice(true), SLOW_ANSWER_MS);
       }),
   });
@@ -63,17 +79,18 @@ function render({ model, el }) {
     frame = requestAnimationFrame(show);
   });
   model.on("change:page", () => {
+    hasKernel = true;
     const now = performance.now() / 1000;
     const delay = now - model.get("page").time;
     quickest = Math.min(quickest + CLOCK_DRIFT_SECONDS, delay);
     if (delay - quickest < LATE_SECONDS || now < reportedAt + LATE_SECONDS) return;
     reportedAt = now;
-    model.send({ late: delay - quickest });
+    send({ late: delay - quickest });
   });
   show();
   shownCount += 1;
-  model.send({ shown: true });
-  return () => model.send({ shown: --shownCount > 0 });
+  send({ shown: true });
+  return () => send({ shown: --shownCount > 0 });
 }
 
 export default { render };

@@ -1,0 +1,92 @@
+"""Follows how full all partitions are, and which keys fill the fullest."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+
+from pabal import _requests, errors
+from pabal._requests import Client
+from pabal.descriptions import TopicDescription, TopicPartition
+from pabal.partitioning.filling import FEW_BARS, Filling
+from pabal.partitioning.key_sample import KeySample
+from pabal.partitioning.lanes import Lane
+
+__all__ = ["Loads", "steady_order"]
+
+# A partition passes another one only with so many times its records, and so many more.
+_CLEAR_FACTOR, _CLEAR_RECORDS = 1.5, 20
+
+
+class Loads:
+    """What was last known of each partition. One thread uses it.
+
+    Attributes
+    ----------
+    spans : dict of int to range
+        The committed offsets. It is replaced, never changed.
+    order : list of int
+        The partitions, about the fullest first.
+    """
+
+    def __init__(self) -> None:
+        self.spans: Mapping[int, range] = {}
+        self.order: list[int] = []
+        self._sample = KeySample()
+
+    def read(self, client: Client, topic: TopicDescription) -> None:
+        """Look up the offsets of all partitions that have a leader."""
+        spans = {state.index: self.spans.get(state.index, range(0)) for state in topic.partitions}
+        leaders = {
+            TopicPartition(topic.name, state.index): state.leader
+            for state in topic.partitions
+            if state.leader >= 0
+        }
+        with suppress(errors.KafkaError):
+            found = _requests.offsets.spans(client, leaders, leaders).found
+            spans |= {index: range(*span) for (_, index), span in found.items()}
+        self.spans = spans
+        self.order = steady_order(self.order, [len(span) for span in spans.values()])
+
+    def note(self, lanes: Sequence[Lane]) -> None:
+        """Take the offsets of these lanes, which were read later."""
+        self.spans = dict(self.spans) | {
+            lane.partition: range(lane.leader.start or 0, lane.high_watermark)
+            for lane in lanes
+            if lane.leader and lane.high_watermark is not None
+        }
+
+    def filling(
+        self, client: Client, topic: TopicDescription, chosen: Sequence[int] | None
+    ) -> Filling:
+        """Return the keys of the chosen partitions, or else of the fullest."""
+        drawn = [at for at in self.order if at in chosen] if chosen else self.order[:FEW_BARS]
+        with suppress(errors.KafkaError):
+            self._sample.read(client, topic, {index: self.spans[index] for index in drawn})
+        bars = tuple(self._sample.bar(index, self.spans[index]) for index in drawn)
+        counts = {index: len(span) for index, span in self.spans.items()}
+        counts |= {bar.partition: bar.records for bar in bars}
+        return Filling(tuple(counts.values()), bars, sample_count=self._sample.size(bars))
+
+
+def steady_order(before: Sequence[int], counts: Sequence[int]) -> list[int]:
+    """Return the partitions by size. Of those that are about as full, none changes its row.
+
+    Examples
+    --------
+    >>> steady_order([], [5, 9, 7]), steady_order([1, 2, 0], [30, 25, 90])
+    ([1, 2, 0], [2, 1, 0])
+    """
+    if not before:
+        return sorted(range(len(counts)), key=lambda index: -counts[index])
+    order: list[int] = []
+    for index in [*before, *range(len(before), len(counts))]:
+        # Only the rows that can be drawn are compared, which keeps many partitions cheap.
+        passed = (
+            row
+            for row, other in enumerate(order[: 2 * FEW_BARS])
+            if counts[index] > _CLEAR_FACTOR * counts[other] + _CLEAR_RECORDS
+            or (counts[index] and not counts[other] and len(order) >= FEW_BARS)
+        )
+        order.insert(next(passed, len(order)), index)
+    return order
