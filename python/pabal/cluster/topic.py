@@ -862,14 +862,15 @@ class Topic(TopicHandle):
     ) -> Picture:
         """A picture of the records in the partitions, with the positions of a group.
 
-        With ``group=``, the picture shows that group's offsets. It commits nothing.
+        With ``group=``, the picture shows that group's offsets. It commits nothing. If there are
+        more records than fit, it shows which keys fill each partition, judging by a sample.
 
         Parameters
         ----------
         group : str or Group, optional
             Adds each partition's member, committed offset and lag.
         partitions : iterable of int, optional
-            The partitions to draw; by default the first 24, or fewer with ``replicas=True``.
+            The partitions to draw; by default the fullest 24, or fewer with ``replicas=True``.
         replicas : bool
             Draws each replica's own log under its broker, with the leader, the in-sync replicas
             and the high watermark. This works while brokers are down.
@@ -903,6 +904,9 @@ class Topic(TopicHandle):
         groups: GroupName | Iterable[GroupName] | None = None,
         *,
         partitions: Iterable[int] | None = None,
+        data: object = None,
+        key: Key = None,
+        **options: Any,
     ) -> LivePicture:
         """A moving picture for a notebook: the producer, the brokers' replicas and the consumers.
 
@@ -926,7 +930,13 @@ class Topic(TopicHandle):
         groups : str, Group or list of them, optional
             One or two groups. By default the first two with commits in the topic, or a new one.
         partitions : iterable of int, optional
-            The partitions to draw; by default the first ones, up to 24 replicas in all.
+            The partitions to draw; by default the fullest, up to 24 replicas in all.
+        data : frame, iterable, dict or path, optional
+            Rows as for `write`. *Keep sending* then sends the first 50,000, again and again.
+        key : str, list of str or callable, optional
+            Their key, as for `write`. A click in the picture chooses another column.
+        **options
+            `pabal.tables.FileOptions`, if ``data`` is a file.
 
         Examples
         --------
@@ -935,12 +945,14 @@ class Topic(TopicHandle):
         """
         from pabal.live.bench import Subject
         from pabal.live.live_picture import LivePicture, group_ids
+        from pabal.live.playlist import playlist_of
         from pabal.partitioning.topic_picture import chosen_partitions
 
         name, site, cluster = self._name, self._site, self._own_cluster()
         shown = chosen_partitions(_requests.topics.describe(self._admin(), name), partitions)
         ids = group_ids(self._admin(), name, groups, can_add=cluster is not None)
-        return LivePicture(Subject(name, ids, shown, site, self._login({}), cluster))
+        rows = playlist_of(name, iter(data) if isinstance(data, Topic) else data, key, options)
+        return LivePicture(Subject(name, ids, shown, site, self._login({}), cluster, rows))
 
     def _own_cluster(self) -> OwnCluster | None:
         """The cluster, if this process runs its brokers."""
