@@ -75,6 +75,11 @@ def test_topics_are_cleared_only_if_all_exist(run, pabal_topic_factory):
     assert (len(orders), len(prices), prices.config["cleanup.policy"]) == (0, 0, "compact")
 
 
+def test_the_offsets_of_the_groups_cannot_be_cleared(run, pabal_topic):
+    run(f"group reset kitchen {pabal_topic.name} --to earliest")
+    assert "cannot clear __consumer_offsets" in run("topic clear __consumer_offsets", status=1)
+
+
 def test_json_has_letters_on_a_terminal_and_escapes_in_a_pipe(run, pabal_topic, monkeypatch):
     pabal_topic.write(["한글"])
     assert r'"\ud55c\uae00"' in run(f"consume {pabal_topic.name} --json")

@@ -194,13 +194,13 @@ def _records(file: BufferedReader, form: CsvFormat, options: Namespace) -> Itera
             return
     except READ_ERRORS as error:
         raise PabalError(f"{name}: {error}") from None
-    values = map(reader.value, reader.lines())
+    values: Iterable[bytes] = map(reader.value, reader.lines())
     if options.format == "json" or options.key is not None:
         values = filter(bytes.strip, values)
-    if options.key is None:
-        records = (record_of(value, options.format, options.key_separator) for value in values)
-    else:
+    if options.key is not None:
         records = _keyed_json(values, options)
+    else:
+        records = (record_of(value, options.format, options.key_separator) for value in values)
     try:
         for record in records:
             yield reader.line, record

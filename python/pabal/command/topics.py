@@ -26,7 +26,12 @@ from pabal.command.terminal import (
     print_table,
 )
 from pabal.descriptions import TopicPartition
-from pabal.errors import InvalidConfigError, LeaderNotAvailableError, TopicAlreadyExistsError
+from pabal.errors import (
+    InvalidConfigError,
+    LeaderNotAvailableError,
+    PabalError,
+    TopicAlreadyExistsError,
+)
 
 __all__ = ["add_options"]
 
@@ -271,7 +276,8 @@ def _clear(options: Namespace) -> int:
     with connected(options) as admin:
         for name in options.names:  # With a misspelled name, no topic is cleared.
             with nearest_topic(admin, name):
-                _requests.topics.describe(admin, name)
+                if _requests.topics.describe(admin, name).internal:
+                    raise PabalError(f"cannot clear {name}: the brokers keep their state in it")
         for name in options.names:
             clear(admin, name, options.timeout)
             if not options.json:
