@@ -8,7 +8,7 @@ set -eu
 folder=$1 architecture=$2 release=$3
 shift 3
 mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | head -n 1)
-[ -n "$mirror" ] || { echo "pabal: apt has no list of Debian's packages" >&2; exit 1; }
+[ -n "$mirror" ] || { echo "pabal: this needs Debian, after apt-get update" >&2; exit 1; }
 
 apt=$(mktemp -d)
 trap 'rm -rf "$apt"' EXIT
