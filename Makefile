@@ -60,7 +60,7 @@ SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
     bench-summary check-buckets lab sdist dist image check-image micromamba clean test-released \
     image-libraries check-engines check-passage check-kubernetes check-newest promtool \
     check-oldest check-pytest check-races check-threads kerberos check-kerberos test-long check-units \
-    check-releases
+    check-releases check-places runsc
 
 demo: $(VENV)/.demo $(PRODUCT)
 	$(BIN)/pabal demo
@@ -80,7 +80,7 @@ test-all: check-units test-long
 # The simulations, and the Python tests that `make test` leaves out.
 SUITE = long
 test-long: export PATH := $(PATH):$(CURDIR)/build/promtool/usr/bin
-test-long: databases browser kerberos promtool $(VENV)/.test build/.samples
+test-long: databases browser kerberos promtool runsc $(VENV)/.test build/.samples
 	$(CTEST) build/release -LE 'short|exhaustive'
 	$(PYTEST) --suite=$(SUITE) $(PYTEST_FLAGS)
 
@@ -146,7 +146,7 @@ sanitize-build: build/.system-clang
 check-all: demo lint wheel test-all sanitize check-seeds check-wheels check-databases check-aarch64 \
     check-exhaustive check-macos check-compilers check-faults check-shop check-reports check-bare \
     check-buckets check-image check-engines check-passage check-kubernetes check-newest test-released \
-    check-oldest check-pytest check-races check-threads check-kerberos check-releases
+    check-oldest check-pytest check-races check-threads check-kerberos check-releases check-places
 
 check-exhaustive: databases $(VENV)/.test build/.tests
 	$(CTEST) build/release -L exhaustive
@@ -292,9 +292,14 @@ build/pytest-%: | $(VENV)/.test
 	$(BIN)/pip install --quiet --no-compile --no-warn-conflicts --target $@ pytest==$* \
 	    allure-pytest hypothesis pytest-django pytest-timeout pytest-xdist || { rm -rf $@; exit 1; }
 
-# One test starts its own program again, which a process under qemu cannot do.
+# The main uses under gVisor, on overlayfs and without a home. A place that is missing fails it.
+check-places: runsc $(VENV)/.test-short $(PRODUCT)
+	PABAL_ALL_PLACES=1 $(PYTEST) tests/places
+
+# One C++ test starts its own program again, which a process under qemu cannot do.
 check-aarch64: export GTEST_FILTER = -RocksStoreTest.a_killed_process_leaves_a_prefix_of_each_kind
-check-aarch64: build/.system-aarch64
+check-aarch64: build/.system-aarch64 $(VENV)/.created
+	CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) sh cmake/check_aarch64.sh
 	$(CONFIGURE) -B build/aarch64 --toolchain cmake/aarch64.cmake
 	cmake --build build/aarch64 -j $(JOBS)
 	$(CTEST) build/aarch64 -L short
@@ -336,7 +341,7 @@ build/.system-all build/.system-clang build/.system-lint: build/.system
 	sh cmake/system_packages.sh $(PACKAGES)
 	touch $@
 
-build/.system-aarch64: build/.system
+build/.system-aarch64: build/.system cmake/aarch64_libraries.sh
 	sh cmake/system_packages.sh --packages g++-aarch64-linux-gnu qemu-user
 	sh cmake/aarch64_libraries.sh build/aarch64-root
 	touch $@
@@ -360,6 +365,12 @@ promtool: build/.system
 	    (apt-get download -qq promtool || apt-get download -qq prometheus) && \
 	    dpkg -x *.deb .) 2>/dev/null || \
 	    echo "pabal: going on; the tests of the alerts that need promtool will be SKIPPED" >&2
+
+# Debian 12's gVisor is too old, so that of Debian 13 is unpacked.
+runsc: build/.system
+	@[ -e build/runsc/usr/bin/runsc ] || \
+	    sh cmake/unpack_packages.sh build/runsc "$$(dpkg --print-architecture)" trixie runsc || \
+	    echo "pabal: going on; the tests that need gVisor will be SKIPPED" >&2
 
 micromamba:
 	@command -v micromamba >/dev/null || \
