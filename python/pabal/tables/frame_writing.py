@@ -15,11 +15,12 @@ from pabal.rows.frames import library_of
 from pabal.rows.inference import PLAIN
 from pabal.rows.json_values import to_json
 from pabal.rows.layout import PANDAS, Layout
+from pabal.rows.pandas_columns import python_values
 from pabal.tables.chunks import CHUNK_ROWS, Chunk, Recipe, chunks_of_values, timestamps_of
 from pabal.tables.core_columns import write_json
 from pabal.tables.frame_keys import key_column
 from pabal.tables.frame_marks import marked
-from pabal.tables.pandas_frames import MOST_CATEGORY_LETTERS, from_pandas, python_values
+from pabal.tables.pandas_frames import MOST_CATEGORY_LETTERS, from_pandas
 
 
 def chunks_of_frame(frame: Any, recipe: Recipe) -> Iterator[Chunk]:

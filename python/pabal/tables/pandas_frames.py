@@ -11,13 +11,10 @@ from pabal._base.libraries import library
 from pabal._base.notices import warn
 from pabal.rows.arrow_types import pa
 from pabal.rows.json_values import to_json
+from pabal.rows.pandas_columns import NULLABLE_DTYPES, series_of
 from pabal.tables import ambiguities
 
 MOST_CATEGORY_LETTERS = 500  # Each record repeats the list of categories.
-_NULLABLE_DTYPES = (
-    *(f"{sign}Int{bits}" for sign in ("", "U") for bits in (8, 16, 32, 64)),
-    *("Float32", "Float64", "boolean", "string"),
-)
 
 
 def from_pandas(frame: Any) -> tuple[Any, dict[str, Any]]:
@@ -95,55 +92,15 @@ def _noted_dtype(column: Any) -> str | list[object] | None:
         return None
     if isinstance(column.dtype, library("pandas", "pandas").ArrowDtype):
         return "pyarrow"
-    return name if name in (*_NULLABLE_DTYPES, "object") or _is_untyped(column) else None
+    return name if name in (*NULLABLE_DTYPES, "object") or _is_untyped(column) else None
 
 
 def to_pandas(table: Any, notes: Mapping[str, Any], *, has_index: bool) -> Any:
     """Return a frame. Integers with nulls get a nullable dtype, since floats would round them."""
     pandas = library("pandas", "pandas")
     dtypes, index = notes.get("dtypes", {}), notes.get("index") or notes.get("repeated_index")
-    columns = {name: _series(pandas, table[name], dtypes.get(name)) for name in table.column_names}
+    columns = {name: series_of(table[name], dtypes.get(name)) for name in table.column_names}
     frame = pandas.DataFrame(columns, index=range(len(table)), copy=False)
     if has_index and index and index.keys() <= columns.keys():
         return frame.set_index(list(index), drop="index" in notes).rename_axis(list(index.values()))
     return frame
-
-
-def _series(pandas: Any, column: Any, dtype: object) -> Any:
-    if dtype == "float64" and pa.types.is_null(column.type):
-        column = column.cast(pa.float64())
-    if dtype == "pyarrow":
-        return column.to_pandas(types_mapper=pandas.ArrowDtype)
-    # For nested values, Arrow would make arrays of NumPy, with floats for nulls.
-    if dtype == "object" or pa.types.is_nested(column.type):
-        return pandas.Series(python_values(column), dtype=object)
-    if dtype in _NULLABLE_DTYPES or (column.null_count and pa.types.is_integer(column.type)):
-        nullable = {
-            pa.type_for_alias(one): pandas.api.types.pandas_dtype(one) for one in _NULLABLE_DTYPES
-        }
-        return column.to_pandas(types_mapper=nullable.get)
-    series = column.to_pandas()
-    if pa.types.is_dictionary(column.type) and not column.type.ordered:
-        found = series.cat.categories.sort_values()
-        is_listed = isinstance(dtype, list) and found.isin(dtype).all()
-        return series.cat.set_categories(dtype if is_listed else found)
-    return series
-
-
-def python_values(column: Any) -> list[Any]:
-    """Return the values of an array. A map becomes a dict, unless that would lose an entry."""
-    values: list[Any] = column.to_pylist()
-    has_maps = "map<" in str(column.type)
-    return [_with_dicts(value, column.type) for value in values] if has_maps else values
-
-
-def _with_dicts(value: Any, kind: Any) -> Any:
-    if value is None or not pa.types.is_nested(kind):
-        return value
-    if pa.types.is_map(kind):
-        if pa.types.is_nested(kind.key_type) or len(dict(value)) < len(value):
-            return value
-        return {key: _with_dicts(item, kind.item_type) for key, item in value}
-    if pa.types.is_struct(kind):
-        return {field.name: _with_dicts(value[field.name], field.type) for field in kind}
-    return [_with_dicts(item, kind.value_type) for item in value]

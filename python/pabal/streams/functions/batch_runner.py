@@ -13,7 +13,7 @@ from pabal.rows.row_types import RowType
 from pabal.streams.functions.calls import Outcome, failure, joined
 from pabal.streams.functions.slow import Watch
 
-__all__ = ["BatchRunner", "table_maker"]
+__all__ = ["BatchRunner", "pandas_frame", "table_maker"]
 
 
 def table_maker(annotation: object) -> Callable[[_core.Frame], object] | None:
@@ -25,7 +25,7 @@ def table_maker(annotation: object) -> Callable[[_core.Frame], object] | None:
             return annotation
         case "pandas", "DataFrame":
             library("pyarrow", "pyarrow")
-            return _pandas_frame
+            return pandas_frame
         case "pyarrow", "Table":
             return _arrow_table
         case "pyarrow", "RecordBatch":
@@ -41,8 +41,11 @@ def _record_batch(frame: _core.Frame) -> object:
     return _arrow_table(frame).to_batches()[0]
 
 
-def _pandas_frame(frame: _core.Frame) -> object:
-    return _arrow_table(frame).to_pandas()
+def pandas_frame(frame: _core.Frame) -> object:
+    """Return the rows as a function for pandas gets them."""
+    from pabal.rows.pandas_columns import numpy_frame  # noqa: PLC0415 - it needs pyarrow
+
+    return numpy_frame(_arrow_table(frame))
 
 
 class _OtherColumnsError(Exception):
