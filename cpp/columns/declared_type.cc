@@ -85,12 +85,14 @@ const DeclaredType* deciding_type(const DeclaredType* left, const DeclaredType* 
     return yields ? right : left;
 }
 
-// JSON has the shortest digits of a 32-bit float, such as 0.1. Rows and frames show it widened to
-// 64 bits, as 0.10000000149011612.
-bool widens_to(const JsonValue& field, const JsonValue& other) {
-    if (field.type == nullptr || !field.type->is_float32) return false;
-    const auto value = parse_real(field.content);
-    return value && static_cast<double>(static_cast<float>(*value)) == parse_real(other.content);
+// JSON may have the shortest digits of a 32-bit float, such as 0.1, or those that rows and frames
+// show, 0.10000000149011612. As in Polars, a constant beside such a field has 32 bits too.
+bool is_same_float32(const JsonValue& field, const JsonValue& other) {
+    if (!is_float32(field)) return false;
+    const auto own = parse_real(field.content);
+    const auto given = parse_real(other.content);
+    if (!own || !given) return false;
+    return as_float32(*own) == (fits_float32(other) ? as_float32(*given) : *given);
 }
 
 }  // namespace
@@ -114,6 +116,11 @@ DeclaredType DeclaredType::of(const Field& field) {
     return type;
 }
 
+const DeclaredType* DeclaredType::float64() {
+    static const DeclaredType type{.kind = Kind::real};
+    return &type;
+}
+
 const DeclaredType* DeclaredType::find(std::string_view field_name) const {
     const auto found = std::ranges::find(fields, field_name, &DeclaredType::name);
     return found == fields.end() ? nullptr : &*found;
@@ -128,7 +135,7 @@ JsonValue typed_part(const JsonValue& whole, std::string_view name, JsonValue pa
 
 std::optional<std::partial_ordering> order_by_type(const JsonValue& left, const JsonValue& right) {
     if (left.kind == JsonValue::number && right.kind == JsonValue::number) {
-        if (widens_to(left, right) || widens_to(right, left))
+        if (is_same_float32(left, right) || is_same_float32(right, left))
             return std::partial_ordering::equivalent;
         return order_of_numbers(left.content, right.content);
     }

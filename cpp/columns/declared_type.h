@@ -18,6 +18,8 @@ namespace pabal::columns {
 struct DeclaredType {
     // The choices of a field are its ordered categories.
     static DeclaredType of(const Field& field);
+    // The type of a number that keeps its 64 bits beside a 32-bit float.
+    static const DeclaredType* float64();
 
     // Returns null if the type has no such field. That of a list is named "item".
     const DeclaredType* find(std::string_view field_name) const;
@@ -31,6 +33,19 @@ struct DeclaredType {
     std::vector<std::string> categories;
     std::vector<DeclaredType> fields;
 };
+
+inline bool is_float32(const JsonValue& value) {
+    return value.type != nullptr && value.type->is_float32;
+}
+
+// Returns true for a 32-bit float, and for a constant, which takes the type of the other operand.
+inline bool fits_float32(const JsonValue& value) {
+    return value.type == nullptr || value.type->is_float32;
+}
+
+inline double as_float32(double value) {
+    return static_cast<float>(value);
+}
 
 // Returns a member or an item of `whole` with its type, which is never null.
 JsonValue typed_part(const JsonValue& whole, std::string_view name, JsonValue part);

@@ -90,8 +90,12 @@ JsonValue calculate(char operation, JsonValue left, JsonValue right, Arena* aren
         char* const digits = arena->allocate(max_decimal_bytes);
         return {JsonValue::number, {digits, write_decimal(digits, *result)}, type};
     }
+    const DeclaredType* type = left.type != nullptr ? left.type : right.type;
+    if (!fits_float32(left) || !fits_float32(right)) type = DeclaredType::float64();
+    const bool has_32_bits = type != nullptr && type->is_float32;
+    const auto rounded = [&](double value) { return has_32_bits ? as_float32(value) : value; };
     const auto is_whole = [](JsonValue one) { return one.content.find_first_of(".eENI") == ~0ul; };
-    if (operation != '/' && is_whole(left) && is_whole(right)) {
+    if (operation != '/' && !has_32_bits && is_whole(left) && is_whole(right)) {
         const auto a = parse_integer(left.content), b = parse_integer(right.content);
         if (!a || !b || (operation == '%' && *b == 0)) return failure;
         std::int64_t result = 0;
@@ -105,17 +109,18 @@ JsonValue calculate(char operation, JsonValue left, JsonValue right, Arena* aren
         }
         return JsonValue::of(result, arena);
     }
-    const double a = parse_real(left.content).value_or(NAN);
-    const double b = parse_real(right.content).value_or(NAN);
+    const double a = rounded(parse_real(left.content).value_or(NAN));
+    const double b = rounded(parse_real(right.content).value_or(NAN));
     double result = operation == '+'   ? a + b
                     : operation == '-' ? a - b
                     : operation == '*' ? a * b
                     : operation == '/' ? a / b
                                        : std::fmod(a, b);
     if (operation == '%' && result != 0 && (result < 0) != (b < 0)) result += b;
+    result = rounded(result);
     if (!std::isfinite(result)) return failure;
     char* const digits = arena->allocate(max_number_bytes);
-    return {JsonValue::number, {digits, write_real(digits, result)}};
+    return {JsonValue::number, {digits, write_real(digits, result)}, type};
 }
 
 }  // namespace pabal::columns

@@ -103,6 +103,7 @@ private:
         term->function = function;
         term->text = *written;
         if (from.type.kind == Kind::timestamp) term->type = &timestamp_type_;
+        if (from.type.kind == Kind::real) term->type = DeclaredType::float64();
         if (function == member || function == watch || function == if_field)
             field_names_.push_back(term->text);
         if (function == matches) {
@@ -126,7 +127,7 @@ private:
 
     // Most operands are constants and fields of the value, which need no recursion.
     [[gnu::always_inline]] JsonValue evaluate(const FilterTerm& term) {
-        if (term.function == number) return {JsonValue::number, term.text};
+        if (term.function == number) return {JsonValue::number, term.text, term.type};
         if (term.function < is_null) return start(term);
         return term.is_field_of_value ? field_of_value(term) : compute(term);
     }
@@ -206,7 +207,7 @@ private:
     JsonValue start(const FilterTerm& term) {
         switch (term.function) {
             case boolean: return {JsonValue::boolean, term.text};
-            case number: return {JsonValue::number, term.text};
+            case number: return {JsonValue::number, term.text, term.type};
             case text: return {JsonValue::text, term.text, term.type};
             case topic: return {JsonValue::text, record_->topic};
             case partition: return JsonValue::of(record_->partition, &arena_);

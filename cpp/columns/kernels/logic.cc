@@ -52,6 +52,25 @@ Status check_ordered(Term* term) {
     return check_comparable(term);
 }
 
+ColumnPtr round_to_float32(Call& call) {
+    const auto values = call.reals(0);
+    return call.map([&](std::size_t row) -> double { return static_cast<float>(values[row]); });
+}
+
+// As in Polars, a constant beside a 32-bit float has 32 bits too, so that `share == 0.1` can hold.
+template <Status (*check)(Term*)>
+Status check_comparison(Term* term) {
+    const auto is_float32 = [](const Term& side) { return side.type.form == Form::float32; };
+    const auto fits = [&](const Term& side) { return is_float32(side) || side.is_constant; };
+    const bool has_32_bits = std::ranges::any_of(term->arguments, is_float32) &&
+                             std::ranges::all_of(term->arguments, fits);
+    PABAL_TRY(check(term));
+    if (!has_32_bits) return {};
+    for (Term& side : term->arguments)
+        side = wrapped(std::move(side), {Kind::real}, round_to_float32);
+    return {};
+}
+
 // `outcomes` has the results for less, equal and greater.
 ColumnPtr compare_arguments(Call& call, std::array<bool, 3> outcomes) {
     const auto compare = [&](auto a, auto b) {
@@ -282,13 +301,15 @@ ColumnPtr choose_within_bounds(Call& call) {
 std::span<const Operation> logic_operations() {
     using enum Kind;
     constexpr Kind any = any_kind;
+    constexpr auto check_equality = check_comparison<check_comparable>;
+    constexpr auto check_order = check_comparison<check_ordered>;
     static constexpr Operation table[] = {
-        {"equal", {any, any}, boolean, comparison<false, true, false>, check_comparable},
-        {"not_equal", {any, any}, boolean, comparison<true, false, true>, check_comparable},
-        {"less", {any, any}, boolean, comparison<true, false, false>, check_ordered},
-        {"less_equal", {any, any}, boolean, comparison<true, true, false>, check_ordered},
-        {"greater", {any, any}, boolean, comparison<false, false, true>, check_ordered},
-        {"greater_equal", {any, any}, boolean, comparison<false, true, true>, check_ordered},
+        {"equal", {any, any}, boolean, comparison<false, true, false>, check_equality},
+        {"not_equal", {any, any}, boolean, comparison<true, false, true>, check_equality},
+        {"less", {any, any}, boolean, comparison<true, false, false>, check_order},
+        {"less_equal", {any, any}, boolean, comparison<true, true, false>, check_order},
+        {"greater", {any, any}, boolean, comparison<false, false, true>, check_order},
+        {"greater_equal", {any, any}, boolean, comparison<false, true, true>, check_order},
         {"and", {boolean, boolean}, boolean, connective<false>},
         {"or", {boolean, boolean}, boolean, connective<true>},
         {"not", {boolean}, boolean, invert_booleans},

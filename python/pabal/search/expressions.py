@@ -73,7 +73,8 @@ def _term(node: Tree) -> Term:
     elif function in _COMPARED:
         return _compared(_COMPARED[function], *given)
     elif function == "is_in":
-        return terms.any_of(_compared("equal", given[0], one) for one in given[1:])
+        sought, *items = map(_term, given)
+        return terms.any_of(terms.compare("equal", sought, terms.listed(item)) for item in items)
     elif function == "is_not_null":
         return call("not", call("is_null", _term(given[0])))
     elif function in _RENAMED:

@@ -13,10 +13,10 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from decimal import Decimal
 
-from pabal.rows.column_types import Type
+from pabal.rows.column_types import REAL, Type
 from pabal.rows.json_values import to_text
 
 _SWAPPED = {"greater": "less", "greater_equal": "less_equal"}
@@ -52,7 +52,7 @@ class Term:
     _function: str
     _arguments: tuple[Term, ...] = ()
     _value: str | bytes = ""
-    _type: Type | None = None  # Of a text that stands for a time.
+    _type: Type | None = None  # Of a text that stands for a time, or of a number with 64 bits.
 
 
 class _Bytes(Term):
@@ -81,6 +81,11 @@ def constant(value: bool | float | Decimal | str | bytes | None) -> Term:
         )
     digits = str(value) if isinstance(value, Decimal) else json.dumps(value)
     return call("boolean" if isinstance(value, bool) else "number", value=digits)
+
+
+def listed(term: Term) -> Term:
+    """Return a term as an item of ``in``. As in Polars, a 32-bit float does not round it."""
+    return replace(term, _type=REAL) if term._function == "number" else term
 
 
 def is_raw(term: Term) -> bool:

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
-from contextlib import suppress
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 
 from pabal import errors
 from pabal.rows import topic_types
+from pabal.rows.changes import POSITION
 from pabal.rows.column_types import Type
 from pabal.rows.json_values import from_json
 from pabal.rows.layout import PANDAS, layout_of
@@ -16,7 +17,7 @@ from pabal.streams.lineage import origin_of
 from pabal.streams.live.clients import Clients
 from pabal.streams.steps import Step
 
-__all__ = ["class_warnings"]
+__all__ = ["class_warnings", "hasty", "written_types"]
 
 _TIMEOUT_MS = 2000  # A warning must not hold up the start while a partition has no leader.
 
@@ -24,13 +25,8 @@ _TIMEOUT_MS = 2000  # A warning must not hold up the start while a partition has
 def class_warnings(steps: Iterable[Step], clients: Clients) -> Iterator[str]:
     """Yield one warning for each source whose columns lose something on their way to a result."""
     for source, copied in _copied_columns(steps).items():
-        topic, hasty = source.options["topic"], {"default_api_timeout_ms": _TIMEOUT_MS}
-        names: list[str] = []
-        with (
-            suppress(errors.PabalError, TimeoutError, ValueError),
-            Clients(clients.servers, {**clients.given, **hasty}) as readers,
-        ):
-            names = sorted(copied.intersection(_changed_columns(source, readers)))
+        topic = source.options["topic"]
+        names = sorted(copied.intersection(_changed_columns(source, _headers(clients, topic))))
         if names:
             yield (
                 f"the results have {', '.join(names)} as the class of {topic} declares: without "
@@ -50,14 +46,40 @@ def _copied_columns(steps: Iterable[Step]) -> dict[Step, set[str]]:
     return copied
 
 
-def _changed_columns(source: Step, clients: Clients) -> Iterator[str]:
-    for record in topic_types.describe(clients, source.options["topic"]).sample[-1:]:
-        if (layout := layout_of(record.headers)).is_complete:
-            return  # These are the types of a database or a program.
-        for field in source.shape.schema:
-            if _loses(field.type, layout.columns.get(field.name, field.type)):
-                yield field.name
-        match from_json(dict(record.headers).get(PANDAS) or b"{}"):
+def written_types(clients: Clients, topic: str) -> Mapping[str, Type]:
+    """Return the types that a topic's newest record declares, unless a database has written it."""
+    headers = _headers(clients, topic)
+    return {} if POSITION in headers else layout_of(headers).columns
+
+
+@contextmanager
+def hasty(clients: Clients) -> Iterator[Clients]:
+    """Give clients for a look that only serves a warning. An error just ends the block."""
+    settings = {**clients.given, "default_api_timeout_ms": _TIMEOUT_MS}
+    with (
+        suppress(errors.PabalError, TimeoutError, ValueError),
+        Clients(clients.servers, settings) as readers,
+    ):
+        yield readers
+
+
+def _headers(clients: Clients, topic: str) -> dict[str, bytes | None]:
+    """Return those of a topic's newest record, unless they are malformed."""
+    with hasty(clients) as readers:
+        for record in topic_types.describe(readers, topic).sample[-1:]:
+            layout_of(record.headers)
+            return dict(record.headers)
+    return {}
+
+
+def _changed_columns(source: Step, headers: dict[str, bytes | None]) -> Iterator[str]:
+    if (layout := layout_of(headers)).is_complete:
+        return  # These are the types of a database or a program.
+    for field in source.shape.schema:
+        if _loses(field.type, layout.columns.get(field.name, field.type)):
+            yield field.name
+    with suppress(ValueError):
+        match from_json(headers.get(PANDAS) or b"{}"):
             case {"index": dict(index)} | {"repeated_index": dict(index)}:
                 yield from index
 

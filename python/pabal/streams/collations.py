@@ -1,4 +1,8 @@
-"""Finds the steps that compare texts by their bytes where the database uses a collation."""
+"""Finds the steps that compare a column otherwise than the database or frame that it comes from.
+
+A program compares texts by their bytes, and computes with 64 bits. It knows neither collations nor
+the ranks of categories.
+"""
 
 from __future__ import annotations
 
@@ -8,10 +12,11 @@ from typing import NamedTuple
 
 from pabal import errors
 from pabal.rows.announced_columns import Announcement
+from pabal.rows.column_types import REAL, Type, structure_of
 from pabal.streams.expressions.expr import Expr, column
 from pabal.streams.steps import Step
 
-__all__ = ["collation_warnings"]
+__all__ = ["collation_warnings", "frame_warnings"]
 
 _MATCH = frozenset(
     {"equal", "not_equal", "is_in", "n_unique", "approx_n_unique", "unique"}
@@ -27,17 +32,24 @@ _KEEP_COLLATION = frozenset(
     {"add", "coalesce", "fill_null", "when", "field", "struct", "first", "last", "min", "max"}
     | {"str.replace", "str.replace_all", "str.slice"}
 )
+_COMPARISONS = frozenset({"equal", "not_equal", "less", "less_equal", "greater", "greater_equal"})
+# In Polars, the results of these have the 32 bits of their arguments.
+_KEEP_WIDTH = frozenset(
+    {"add", "subtract", "multiply", "divide", "modulo", "negate", "abs", "sum", "mean"}
+    | {"coalesce", "fill_null", "when", "clip", "min_horizontal", "max_horizontal"}
+)
 
 
-class _Text(NamedTuple):
-    """A column of a source."""
+class _Column(NamedTuple):
+    """A column of a source, with texts or floats."""
 
     topic: str
     name: str
     is_stripped: bool = False
+    is_widened: bool = False  # The program has floats of 64 bits, whatever the topic has.
 
 
-_Origins = Mapping[str, set[_Text]]  # By the names of a step's columns.
+_Origins = Mapping[str, set[_Column]]  # By the names of a step's columns.
 
 
 def collation_warnings(
@@ -45,8 +57,8 @@ def collation_warnings(
 ) -> list[str]:
     """Return a warning for each column that `Steps.ordered` compare otherwise than its database."""
     announcement_of = cache(announced)
-    warnings: dict[_Text, str] = {}
-    for step, text, is_sorted in _compared_texts(steps):
+    warnings: dict[_Column, str] = {}
+    for step, text, function in _compared_columns(steps, "text"):
         try:
             announcement = announcement_of(text.topic)
         except (errors.PabalError, TimeoutError) as error:
@@ -57,7 +69,7 @@ def collation_warnings(
             remedy = "to ignore case, compare str.to_lowercase() of it"
         elif collation == "padded" and not text.is_stripped:
             rule, remedy = "ignores the padding of char(n)", "compare str.strip_chars() of it"
-        elif collation == "sorting" and is_sorted:
+        elif collation == "sorting" and function in _SORT | _SORT_BY:
             rule, remedy = "has another order", "the order is that of the collation C"
         else:
             continue
@@ -69,44 +81,84 @@ def collation_warnings(
     return list(warnings.values())
 
 
-def _compared_texts(steps: Mapping[Step, list[int]]) -> Iterator[tuple[Step, _Text, bool]]:
-    """Yield the texts that each step compares, and whether their order matters."""
+def frame_warnings(
+    steps: Mapping[Step, list[int]], written: Callable[[str], Mapping[str, Type]]
+) -> list[str]:
+    """Like `collation_warnings`, for the frames whose columns were ``written`` to each topic."""
+    types_of = cache(lambda topic: _with_nested(written(topic)))
+    warnings: dict[tuple[str, str], str] = {}
+    for step, text, function in _compared_columns(steps, "text"):
+        kind = types_of(text.topic).get(text.name) if function in _SORT | _SORT_BY else None
+        if kind and kind.categories is not None:
+            warnings.setdefault(
+                (text.topic, text.name),
+                f"{step.label} compares the ordered categories in column {text.name!r} of "
+                f"{text.topic} by the alphabet, and not by their rank as Polars does; list them "
+                "with is_in([...]), or compute their ranks with when()",
+            )
+    for step, real, function in _compared_columns(steps, "real"):
+        is_doubtful = real.is_widened and function in _COMPARISONS
+        kind = types_of(real.topic).get(real.name) if is_doubtful else None
+        if kind and kind.form == "float32":
+            warnings.setdefault(
+                (real.topic, real.name),
+                f"{step.label} compares the 32-bit floats in column {real.name!r} of {real.topic} "
+                "with 64 bits, in which 0.7 is 0.69999999, so it may choose other rows than "
+                "Polars; round the compared value, as with round(6)",
+            )
+    return list(warnings.values())
+
+
+def _with_nested(columns: Mapping[str, Type]) -> dict[str, Type]:
+    """Return the columns, and the fields of their structures by their own names."""
+    structures = list(structure_of(columns).nested())
+    return {name: kind for one in reversed(structures) for name, kind in one.columns.items()}
+
+
+def _compared_columns(
+    steps: Mapping[Step, list[int]], kind: str
+) -> Iterator[tuple[Step, _Column, str]]:
+    """Yield the columns of a kind that each step compares, and the function that does so."""
     listed = list(steps)
     origins: list[_Origins] = []
     for step, indexes in steps.items():
         inputs = [(listed[index], origins[index]) for index in indexes]
-        for value, side, is_sorted in _compared_values(step, [one for one, _ in inputs]):
-            for text in sorted(_texts_in(value, inputs[side][1])):
-                yield step, text, is_sorted
-        origins.append(_origins_after(step, inputs))
+        for value, side, function in _compared_values(step, [one for one, _ in inputs]):
+            for found in sorted(_columns_in(value, inputs[side][1], kind)):
+                yield step, found, function
+        origins.append(_origins_after(step, inputs, kind))
 
 
-def _compared_values(step: Step, inputs: Sequence[Step]) -> Iterator[tuple[Expr, int, bool]]:
-    """Yield what a step compares, the index of its input, and whether the order matters."""
+def _compared_values(step: Step, inputs: Sequence[Step]) -> Iterator[tuple[Expr, int, str]]:
+    """Yield what a step compares, the index of its input, and the function; none for a key."""
     if step.kind in ("source", "with_key"):
         return
     for side, option in (0, "key"), (0, "left_key"), (1, "right_key"):
-        yield from ((part, side, False) for _, part in step.options.get(option) or ())
+        yield from ((part, side, "") for _, part in step.options.get(option) or ())
     if step.kind.startswith("join") and step.kind != "join_streams":
         for side in (0, 1) if step.kind == "join_tables" else (1,):
-            yield from ((column(part.name), side, False) for part in inputs[side].shape.key)
+            yield from ((column(part.name), side, "") for part in inputs[side].shape.key)
     values = [*_computed(step).values(), step.options.get("condition")]
     for call in _parts(one for one in values if one is not None):
         if call._function in _SORT_BY:  # The first field is the value that is picked.
             fields = [one for one in _parts(call._arguments) if one._function == "field"]
-            yield from ((one, 0, True) for one in fields[1:])
+            yield from ((one, 0, call._function) for one in fields[1:])
         elif call._function in _MATCH | _SORT:
-            yield from ((one, 0, call._function in _SORT) for one in call._arguments)
+            yield from ((one, 0, call._function) for one in call._arguments)
 
 
-def _origins_after(step: Step, inputs: Sequence[tuple[Step, _Origins]]) -> _Origins:
+def _origins_after(step: Step, inputs: Sequence[tuple[Step, _Origins]], kind: str) -> _Origins:
     """Return the origins of a step's columns.
 
     A name stays until it gets another value, because a function or a structure may pass it on.
     """
     if step.kind == "source":
-        texts = (one.name for one in step.shape.schema if one.type.kind == "text")
-        return {name: {_Text(step.options["topic"], name)} for name in texts}
+        topic, types = step.options["topic"], {one.name: one.type for one in step.shape.schema}
+        return {
+            name: {_Column(topic, name, is_widened=own == REAL)}
+            for name, own in (_with_nested(types) if kind == "real" else types).items()
+            if own.kind == kind
+        }
     (first, given), *others = inputs
     origins, taken = dict(given), {one.name for one in first.shape.schema}
     for _, other in others:
@@ -115,7 +167,7 @@ def _origins_after(step: Step, inputs: Sequence[tuple[Step, _Origins]]) -> _Orig
             origins[renamed] = origins.get(renamed, set()) | found
     key = step.options["key"] if step.kind == "aggregate" else ()
     for name, value in (*key, *_computed(step).items()):
-        origins[name] = _texts_in(value, given)
+        origins[name] = _columns_in(value, given, kind)
     return origins
 
 
@@ -128,16 +180,20 @@ def _computed(step: Step) -> dict[str, Expr]:
     }
 
 
-def _texts_in(value: Expr, origins: _Origins) -> set[_Text]:
-    """Return the columns whose collation a value would have in SQL."""
-    if value._function == "col":
+def _columns_in(value: Expr, origins: _Origins, kind: str) -> set[_Column]:
+    """Return the columns whose collation a value would have in SQL, or their width in Polars."""
+    function = value._function
+    if function == "col":
         return origins.get(str(value._value), set())
-    if value._function == "struct.field":
+    if function == "struct.field":
         return origins.get(str(value._arguments[1]._value), set())
-    if value._function == "str.strip_chars":
-        return {text._replace(is_stripped=True) for text in _texts_in(value._arguments[0], origins)}
-    kept = value._arguments if value._function in _KEEP_COLLATION else ()
-    return {text for one in kept for text in _texts_in(one, origins)}
+    if function == "str.strip_chars":
+        stripped = _columns_in(value._arguments[0], origins, kind)
+        return {text._replace(is_stripped=True) for text in stripped}
+    widens = kind == "real" and function in _KEEP_WIDTH
+    kept = value._arguments if widens or function in _KEEP_COLLATION else ()
+    found = {each for one in kept for each in _columns_in(one, origins, kind)}
+    return {real._replace(is_widened=True) for real in found} if widens else found
 
 
 def _parts(values: Iterable[Expr]) -> Iterator[Expr]:

@@ -18,8 +18,8 @@ from pabal.rows.row_types import RowType, row_type
 from pabal.serializers import Deserializer, Format
 from pabal.streams import description, drawing
 from pabal.streams.catalog import Catalog, ClusterCatalog
-from pabal.streams.class_losses import class_warnings
-from pabal.streams.collations import collation_warnings
+from pabal.streams.class_losses import class_warnings, written_types
+from pabal.streams.collations import collation_warnings, frame_warnings
 from pabal.streams.destinations import with_existing_topics
 from pabal.streams.digests import digests_of
 from pabal.streams.expressions.expr import Expr, column_or_literal
@@ -426,6 +426,7 @@ class Streams:
         steps = with_distinct_names(written, self.id)
         plan = self._plan(steps, failures or FailureHandler(self), ClusterCatalog(clients))
         warnings = collation_warnings(steps, partial(announced_columns.read, clients))
+        warnings += frame_warnings(steps, partial(written_types, clients))
         warnings += class_warnings(steps, clients)
         sources = [step.options for step in steps if step.options.get("inferred")]
         inferred = {options["topic"]: options["inferred"] for options in sources}

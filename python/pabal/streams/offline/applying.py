@@ -2,21 +2,28 @@
 
 from __future__ import annotations
 
+import contextlib
+import logging
 import warnings
 from collections import Counter
 from collections.abc import Mapping, Sequence
+from importlib.util import find_spec
 from typing import Any
 
 from pabal import _core
 from pabal._base.libraries import library
 from pabal._base.plurals import counted
 from pabal._base.real_time import since_1970
-from pabal.rows.column_types import Field, Format, Type
+from pabal.rows.column_types import Columns, Field, Format, Type
+from pabal.rows.frames import arrow_table
 from pabal.rows.row_types import untyped
+from pabal.streams.collations import frame_warnings
 from pabal.streams.failures import Failures
+from pabal.streams.functions.batch_runner import pandas_frame
 from pabal.streams.node import Program
 from pabal.streams.offline import in_memory
 
+_log = logging.getLogger("pabal.streams")
 _FAILURE = tuple(
     Field(name, Type("integer" if name == "offset" else "text"))
     for name in ("step", "topic", "offset", "field", "message")
@@ -51,6 +58,8 @@ def apply(
         rows, time = program._source_types[topic], 0 if is_table else now
         records[topic] = in_memory.records_of(data, rows, key.get(topic), at.get(topic), time)
     plan = program._plan(steps, failures, in_memory.InputCatalog(records))
+    for warning in frame_warnings(steps, lambda topic: _types_of(inputs.get(topic))):
+        _log.warning("%s: %s", program.id, warning)
     driver = _core.Driver(plan, 1, {}, now, None, False)
     for topic, listed in records.items():
         driver.append(topic, listed)
@@ -75,6 +84,18 @@ def apply(
         failed = [{f.name: getattr(one, f.name) for f in _FAILURE} for one in failures.kept]
         results[program.dead_letters] = _converted(untyped(_FAILURE).frame(failed), "json", kind)
     return results
+
+
+def _types_of(data: Any) -> Columns:
+    """Return the types of a frame's columns, as far as pyarrow is there to tell them."""
+    types: Columns = {}
+    if in_memory.library_of(data) in ("polars", "pandas", "pyarrow") and find_spec("pyarrow"):
+        from pabal.rows.arrow_types import column_type, pa  # noqa: PLC0415 - it needs pyarrow
+
+        for field in pa.table(arrow_table(data[:0])).schema:
+            with contextlib.suppress(TypeError):
+                types[field.name] = column_type(pa.nulls(0, field.type))
+    return types
 
 
 def _warn_of_late_rows(driver: _core.Driver) -> None:
@@ -103,5 +124,4 @@ def _converted(frame: _core.Frame, format: Format, kind: str | None) -> Any:
         return frame
     if kind == "polars":
         return library("polars", "polars").DataFrame(frame)
-    table = library("pyarrow", "pyarrow").table(frame)
-    return table.to_pandas() if kind == "pandas" else table
+    return pandas_frame(frame) if kind == "pandas" else library("pyarrow", "pyarrow").table(frame)

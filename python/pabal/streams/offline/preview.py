@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Iterator, Sequence
+from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
@@ -10,6 +12,8 @@ from pabal import _core
 from pabal._base.arguments import whole
 from pabal._base.real_time import since_1970
 from pabal.display import html_table
+from pabal.streams.class_losses import written_types
+from pabal.streams.collations import frame_warnings
 from pabal.streams.failures import FailureHandler
 from pabal.streams.catalog import ClusterCatalog
 from pabal.streams.live.clients import Clients
@@ -21,6 +25,7 @@ if TYPE_CHECKING:
     from pabal.consumer import Consumer
     from pabal.streams.live.clients import Servers
 
+_log = logging.getLogger("pabal.streams")
 _MOST_RECORDS = 100_000  # Of each source.
 _RESULT = "head-of-step"  # A topic of the driver.
 
@@ -60,6 +65,8 @@ def head(node: Node, n: int, servers: Servers | None) -> Preview:
     ):
         failures = FailureHandler(program, only_logs=True)
         plan = program._plan(steps, failures, ClusterCatalog(clients))
+        for warning in frame_warnings(steps, partial(written_types, clients)):
+            _log.warning("%s: %s", program.id, warning)
         has_state = bool(plan.stores)
         counts = {topic: len(clients.admin.describe_topic(topic).partitions) for topic in sources}
         driver = _core.Driver(plan, 1, counts, int(since_1970() * 1000), None, False)

@@ -1,0 +1,130 @@
+"""A filter chooses the rows that Polars does, in `read` and in a program, or the program warns."""
+
+import itertools
+import operator
+from dataclasses import dataclass
+from random import Random
+
+import polars as pl
+import pytest
+
+import pabal
+from pabal.streams import Streams, col
+from streams.live import BROKERS
+from support.seed import SEED, seeds
+
+LEVELS = ["info", "warning", "error", "critical"]
+SHARES = [0.1, 0.2, 0.3, 0.7, 1.5, 16777217.0, -0.1, 1e-9]
+SIGNS = {
+    "==": operator.eq,
+    "!=": operator.ne,
+    "<": operator.lt,
+    ">=": operator.ge,
+    ">": operator.gt,
+}
+ROWS = list(itertools.product([*LEVELS, None], [*SHARES, None]))
+FRAME = pl.DataFrame(
+    {
+        "n": range(len(ROWS)),
+        "level": pl.Series([level for level, _ in ROWS], dtype=pl.Enum(LEVELS)),
+        "share": pl.Series([share for _, share in ROWS], dtype=pl.Float32),
+        "wide": [share for _, share in ROWS],
+    }
+)
+NAMES = (f"filter-{number}" for number in itertools.count())
+
+
+@dataclass
+class Log:
+    n: int
+    level: str | None
+    share: float | None
+    wide: float | None
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with pabal.Cluster(config=BROKERS) as started:
+        started.create_topic("logs").write(FRAME)
+        yield started
+
+
+def random_filter(random):
+    """Return a function that makes the filter with the `col` of either library."""
+    compare, share = random.choice(list(SIGNS.values())), random.choice(SHARES)
+    level = random.choice(LEVELS)
+    return random.choice(
+        [
+            lambda col: compare(col("level"), level),
+            lambda col: col("level").is_in([level]),
+            lambda col: compare(col("share"), share),
+            lambda col: compare(share, col("share")),
+            lambda col: compare(col("share"), col("wide")),
+            lambda col: compare(col("wide"), share),
+            lambda col: col("share").is_between(0.1, share),
+            lambda col: col("share").is_in([share]),
+            lambda col: compare(col("share") * 100, round(share * 100)),
+            lambda col: compare(col("share") + 0.1, share),
+            lambda col: compare(col("share").fill_null(0), share),
+        ]
+    )
+
+
+def by_program(cluster, kind, condition):
+    program = cluster.streams(next(NAMES), application_server="off")
+    return [row["n"] for row in program.stream("logs", kind).filter(condition).head(len(ROWS))]
+
+
+def by_apply(condition):
+    program = Streams("logs")
+    program.stream("logs", Log).filter(condition).to("out")
+    return program.apply(logs=FRAME)["out"]["n"].to_list()
+
+
+@pytest.mark.parametrize("seed", seeds(1, of=10, first=SEED))
+def test_read_equals_polars(cluster, seed):
+    random = Random(seed)
+    for make in (random_filter(random) for _ in range(60)):
+        found = [row["n"] for row in cluster.topic("logs").read(make(col)).values]
+        assert found == FRAME.filter(make(pl.col))["n"].to_list(), make(col)
+
+
+@pytest.mark.parametrize("sign", ["==", "<", ">=", ">"])
+def test_a_text_filter_finds_the_boundary(cluster, sign):
+    for share in (0.1, 0.7):
+        wanted = FRAME.filter(SIGNS[sign](pl.col("share"), share))
+        assert cluster.topic("logs").count(f"share {sign} {share}") == len(wanted)
+
+
+@pytest.mark.parametrize("seed", seeds(1, of=10, first=SEED))
+def test_a_program_equals_polars_or_warns(cluster, caplog, seed):
+    random = Random(seed)
+    for make in (random_filter(random) for _ in range(12)):
+        wanted, condition = FRAME.filter(make(pl.col))["n"].to_list(), make(col)
+        for kind in (None, Log, "apply"):
+            caplog.clear()
+            found = by_apply(condition) if kind == "apply" else by_program(cluster, kind, condition)
+            assert found == wanted or "Polars" in caplog.text, (kind, condition)
+
+
+@pytest.mark.parametrize(
+    ("kind", "condition", "wanted"),
+    [
+        (None, col("share") >= 0.7, pl.col("share") >= 0.7),
+        (None, col("share") == 0.1, pl.col("share") == 0.1),
+        (Log, col("share").round(6) >= 0.7, pl.col("share") >= 0.7),
+        (None, (col("share") * 100).round(4) >= 70, pl.col("share") * 100 >= 70),
+        (Log, col("level").is_in(["error", "critical"]), pl.col("level") >= "error"),
+        (Log, col("wide") * 2 > 0.2, pl.col("wide") * 2 > 0.2),
+    ],
+)
+def test_the_remedies_are_right_without_a_warning(cluster, caplog, kind, condition, wanted):
+    assert by_program(cluster, kind, condition) == FRAME.filter(wanted)["n"].to_list()
+    assert "Polars" not in caplog.text
+
+
+def test_the_maximum_of_a_category_warns(cluster, caplog):
+    program = cluster.streams(next(NAMES), application_server="off")
+    program.stream("logs").group_by("wide").agg(col("level").max()).to(program.id)
+    program.run(until="end")
+    assert "compares the ordered categories in column 'level' of logs" in caplog.text
