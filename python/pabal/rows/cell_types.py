@@ -61,13 +61,14 @@ class Column:
         The conventions that the user has named.
     prefers_point : bool
         Whether ``1.234`` is a fraction if nothing else is known, as between commas.
-    is_key : bool
-        Whether the cells identify rows, so that ``1.1`` and ``1.10`` must not become one number.
-    chooses_partition : bool
-        Whether record keys are made of the cells. Then ``.25`` and ``1.0E7`` stay text, because as
-        numbers they would have other bytes.
+    is_key : bool or None
+        Whether record keys are made of the cells; None if a function may do that. Then ``.25`` and
+        ``1.0E7`` stay text, because as numbers they would have other bytes. If it is True, so do
+        ``1.1`` and ``1.10``, which would become one number.
     null_values : list of str, optional
-        The cells that are null. By default, ``NA`` and the like are, unless the column is text.
+        The cells that are null.
+    guesses_nulls : bool
+        Without ``null_values``, whether ``NA`` and the like are null, unless the column is text.
 
     Examples
     --------
@@ -84,15 +85,14 @@ class Column:
         decimal: str | None = None,
         date_order: str | None = None,
         prefers_point: bool = True,
-        is_key: bool = False,
-        chooses_partition: bool = False,
+        is_key: bool | None = False,
         null_values: Sequence[str] | None = None,
+        guesses_nulls: bool = True,
     ) -> None:
         self._null_texts = {None, *(null_values or ())}
-        self.missing = _MISSING if null_values is None and not is_key else set(null_values or ())
+        self.missing = _MISSING if null_values is None and guesses_nulls else set(null_values or ())
         self._markers: set[str] = set()  # The cells that may be null without the user saying so.
-        self._is_key = is_key and not declared
-        self._chooses_partition = chooses_partition and not declared
+        self._is_key = False if declared else is_key
         self._is_terse = False
         self._scales: set[int] = set()  # How many digits the fractions of a key have had.
         self._padded = ""  # A cell of a key whose fraction ends in a zero.
@@ -137,7 +137,7 @@ class Column:
             if is_number and not (self._declared or self._is_terse):
                 terse = min(filter(TERSE.search, values), default="")
                 self._is_terse = bool(terse)
-                if terse and self._chooses_partition:
+                if terse and self._is_key is not False:
                     self._spellings, self._misfit, self._example = [], terse, terse
                     return
             if self._spellings and self._spellings[0].is_doubtful:
@@ -221,6 +221,12 @@ class Column:
     def note(self) -> str | None:
         """What the user should know about how the cells are read."""
         spelling = self._spelling()
+        if self._misfit and self._misfit == self._padded:
+            return (
+                f"stays text, because of {self._padded[:50]!r}: as a number, that key would equal "
+                "one without the last zero. Keys that were written as numbers may be in other "
+                "partitions; set the column's type to float64 to match them"
+            )
         if self._misfit:
             is_value = looks_like(self._misfit) or any(one.fits(self._misfit) for one in LOOSE)
             way_out = "; set its type to convert it" if is_value else _AS_NULL

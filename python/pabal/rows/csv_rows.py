@@ -57,8 +57,8 @@ class CsvFormat:
 class CsvRows(FileRows):
     """The rows of a CSV file, as lists of cells.
 
-    ``key`` names the columns that identify a row, and ``partitioned_by`` those that only choose its
-    partition; None if any may.
+    ``key`` names the columns of the records' keys; it is None if a function makes these. With
+    ``requires_key``, a row must have a key, so ``NA`` in those columns is a value.
 
     Examples
     --------
@@ -74,9 +74,12 @@ class CsvRows(FileRows):
         self,
         reader: LineReader,
         form: CsvFormat,
-        key: Sequence[str] = (),
-        partitioned_by: Sequence[str] | None = (),
+        key: Sequence[str] | None = (),
+        partitioned_by: Sequence[str] = (),
+        *,
+        requires_key: bool = False,
     ) -> None:
+        key = partitioned_by or key
         lines, is_cut = _sample(reader, _SAMPLE_LINES + (form.header_line or 0))
         self.layout = layout_of(lines, form.delimiter, form.header_line, form.columns)
         if self.layout is None and is_cut:
@@ -90,9 +93,9 @@ class CsvRows(FileRows):
                 decimal=form.decimal,
                 date_order=form.date_order,
                 prefers_point=bool(self.layout and self.layout.delimiter == ","),
-                is_key=name in key,
-                chooses_partition=partitioned_by is None or name in (*key, *partitioned_by),
+                is_key=None if key is None else name in key,
                 null_values=form.null_values,
+                guesses_nulls=not (requires_key and name in (key or ())),
             )
             for name in names
         }

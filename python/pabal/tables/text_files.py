@@ -61,6 +61,7 @@ def chunks_of_file(path: Path, recipe: Recipe, options: Mapping[str, Any]) -> It
             yield from list(chunks_of_values(rows, recipe))
         else:
             _observe_rows(table := JsonRows({}), reader)
+            recipe.check_metadata(table.kinds())
             texts = chain.from_iterable(_texts(table, reader, _kinds(path, table, reader)))
             yield from chunks_of_values(map(from_json, texts), recipe)
 
@@ -69,14 +70,14 @@ def _chunks_of_csv(
     path: Path, reader: LineReader, form: CsvFormat, recipe: Recipe
 ) -> Iterator[Chunk]:
     key_fields = None if callable(recipe.key) else recipe.key_fields
-    table = CsvRows(reader, form, partitioned_by=key_fields)
+    table = CsvRows(reader, form, key_fields)
     try:
         observe_blocks(table, reader)
         if form.types:  # Only these can refuse a cell.
             deque(map(block_writer(table, form.types), blocks_of(table, reader)), maxlen=0)
     except ValueError:
         reader.seek(Place())
-        _observe_rows(table := CsvRows(reader, form, partitioned_by=key_fields), reader)
+        _observe_rows(table := CsvRows(reader, form, key_fields), reader)
         kinds = _kinds(path, table, reader)
         if form.types:
             deque(_texts(table, reader, form.types), maxlen=0)
