@@ -3,8 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <bitset>
 
 #include "columns/json_cursor.h"
+#include "columns/json_value.h"
 #include "streams/keys.h"
 #include "streams/rows.h"
 
@@ -34,6 +36,45 @@ bool can_spell(const columns::Type& a, const columns::Type& b, bool is_single) {
     }
     if (a.kind == Kind::text) return a.form != columns::Form::uuid && b.kind != Kind::timestamp;
     return a.kind == Kind::bytes || (a.kind == Kind::decimal && b.kind == Kind::integer);
+}
+
+struct KeyFields {
+    char bracket = 0;  // Zero for a bare value.
+    std::vector<std::string_view> names;
+    std::vector<columns::JsonValue> values;
+};
+
+KeyFields fields_of_key(std::string_view key, columns::Arena* arena) {
+    KeyFields fields;
+    const auto add = [&](std::string_view name, columns::JsonValue value) {
+        fields.names.push_back(name);
+        fields.values.push_back(value);
+    };
+    if (!columns::for_each_part(key, arena, add)) return {.names = {""}, .values = {{}}};
+    fields.bracket = key.front();
+    return fields;
+}
+
+// Returns 0 for 7, 1 for 7.0 and 2 for 7.50; nothing for 7.5, which is how all writers spell it.
+std::optional<std::size_t> padded_scale(std::string_view number) {
+    const std::size_t point = number.find_first_of(".eE");
+    if (point == std::string_view::npos) return 0;
+    if (!number.ends_with('0') || number.find_first_of("eE") != std::string_view::npos) return {};
+    return number.size() - point - 1;
+}
+
+bool is_value_spelled_alike(const columns::JsonValue& a, const columns::JsonValue& b) {
+    if (!spells_number(a) || !spells_number(b)) return true;
+    if (a.kind != b.kind) return false;
+    if (a.kind == columns::JsonValue::text) return true;
+    const auto first = padded_scale(a.content);
+    const auto second = padded_scale(b.content);
+    return !first || !second || first == second;
+}
+
+bool has_space_after_name(std::string_view key) {
+    const std::size_t at = key.find("\":");
+    return at != std::string_view::npos && key.substr(at + 2).starts_with(' ');
 }
 
 }  // namespace
@@ -101,6 +142,32 @@ columns::Column object_keys(const columns::Schema& schema, const columns::Column
         if (!keys.is_valid(row)) objects[row] = {};
     }
     return bytes_column(std::move(objects));
+}
+
+bool is_spelled_otherwise(std::string_view key, std::string_view example) {
+    if (key.empty() || example.empty()) return false;
+    columns::Arena arena;
+    const KeyFields a = fields_of_key(key, &arena);
+    const KeyFields b = fields_of_key(example, &arena);
+    if (a.names.size() != b.names.size()) return false;
+    if (a.bracket != b.bracket) return a.bracket == '{' || b.bracket == '{';
+    if (!std::ranges::is_permutation(a.names, b.names)) return false;
+    return a.names != b.names || !std::ranges::equal(a.values, b.values, is_value_spelled_alike) ||
+           (a.bracket == '{' && has_space_after_name(key) != has_space_after_name(example));
+}
+
+std::optional<std::size_t> find_other_spelling(std::span<const std::string_view> keys,
+                                               std::string_view example) {
+    constexpr std::size_t length_count = 128;
+    std::bitset<2 * length_count> is_seen;  // By length, and by whether the key is an object.
+    for (std::size_t index = 0; index < keys.size(); ++index) {
+        const std::string_view key = keys[index];
+        const std::size_t look = (2 * (key.size() % length_count)) + (key.starts_with('{') ? 1 : 0);
+        if (is_seen[look]) continue;
+        if (is_spelled_otherwise(key, example)) return index;
+        is_seen[look] = true;
+    }
+    return std::nullopt;
 }
 
 Status check_keys_can_match(const Shape& left, const Shape& right) {

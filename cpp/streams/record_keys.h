@@ -2,6 +2,8 @@
 // exactly if their values are; see `columns::encode_keys`.
 #pragma once
 
+#include <optional>
+#include <span>
 #include <string_view>
 #include <vector>
 
@@ -20,6 +22,13 @@ columns::Column read_keys(const columns::Schema& schema, KeyForm form, const col
 // Returns the keys of rows as JSON objects.
 columns::Column object_keys(const columns::Schema& schema, const columns::Column& keys,
                             columns::Arena* arena);
+
+// Returns true if the writers of two keys would give one key different bytes, as with 1 and
+// {"id":2}, or with {"id":1} and {"id": 2}. Keys with other fields are other keys, not spellings.
+bool is_spelled_otherwise(std::string_view key, std::string_view example);
+// Returns the index of such a key. Keys of one length are mostly spelled alike, so it looks at few.
+std::optional<std::size_t> find_other_spelling(std::span<const std::string_view> keys,
+                                               std::string_view example);
 
 // Refuses a join of two shapes whose keys can never be equal.
 Status check_keys_can_match(const Shape& left, const Shape& right);

@@ -13,6 +13,7 @@
 #include "client/record_cursor.h"
 #include "columns/headers.h"
 #include "streams/driver.h"
+#include "streams/record_keys.h"
 
 namespace py = pybind11;
 
@@ -190,6 +191,10 @@ void bind_driver(py::module_& module) {
         .def("page", &DriverObject::page)
         .def("report", &DriverObject::report);
     module.def("encode_keys", &encoded_keys);
+    module.def("has_other_spelling",
+               [](const std::vector<std::string_view>& keys, std::string_view example) {
+                   return streams::find_other_spelling(keys, example).has_value();
+               });
     module.def("encode_headers",
                [](const Headers& headers) { return py::bytes(encoded_headers(headers)); });
 }

@@ -85,6 +85,10 @@ streams::Source source_action(const StepOptions& options, py::handle deserialize
     }
     source.is_key_guessed = !options.flag("is_key_declared");
     source.needs_plain_keys = options.flag("needs_plain_keys");
+    if (options.is_set("watches_spelling")) {
+        source.spelling_warning = options.text("spelling_warning");
+        source.example_key = options.text("example_key");
+    }
     source.is_inferred = options.has("inferred");
     source.unused_times = options["unused_times"].cast<std::vector<std::size_t>>();
     source.translator = options.function("translator");

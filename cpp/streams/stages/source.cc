@@ -56,7 +56,9 @@ public:
     void read(std::int32_t partition, std::span<const Record> records) override {
         if (plan().topics[node_.topic].needs_default_hash) check_hash(partition, records);
         std::vector<columns::RowError> errors;
-        Frame rows = with_read_keys(translated(without_resent(rows_of(partition, records))));
+        Frame rows = without_resent(rows_of(partition, records));
+        if (is_watching_spelling_) watch_spelling(rows);
+        rows = with_read_keys(translated(std::move(rows)));
         rows = decode(std::move(rows), &errors);
         if (time_) rows.columns[meta::processing_time] = times_now(rows.row_count);
         if (time_) rows.columns[meta::timestamp] = extract_times(rows, partition, &errors);
@@ -267,6 +269,15 @@ private:
                                                   &errors, node_.shape.keeps_digits));
         std::ranges::stable_sort(errors, {}, &columns::RowError::row);
         return without_failed(std::move(rows), errors, raw_);
+    }
+
+    void watch_spelling(const Frame& rows) {
+        const std::vector<std::string_view>& keys = rows.columns[meta::key]->texts;
+        if (example_key_.empty() && !keys.empty()) example_key_ = keys.front();
+        const auto row = find_other_spelling(keys, example_key_);
+        if (!row) return;
+        is_watching_spelling_ = false;
+        warn_of_loss(rows, static_cast<std::uint32_t>(*row), "key", source_.spelling_warning);
     }
 
     void refuse_object_keys(const columns::Column& keys) {
@@ -493,6 +504,8 @@ private:
     std::vector<bool> wanted_;
     std::array<Types, 2> last_types_;  // Of the latest row, and of the latest tombstone.
     std::set<std::string> losses_;  // The fields that were warned of.
+    bool is_watching_spelling_ = !source_.spelling_warning.empty();
+    std::string example_key_ = source_.example_key;
     const std::string tag_;
     std::optional<columns::Computation> time_;
     std::map<std::int32_t, SourceTime> times_;  // By partition.

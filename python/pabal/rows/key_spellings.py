@@ -10,17 +10,20 @@ import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import lru_cache
+from itertools import islice
 from typing import NamedTuple
 
 from pabal import _core
+from pabal.rows.decoding import key_text
 from pabal.rows.key_schemas import NO_SCHEMA, KeyHistory, KeySchema
 from pabal.rows.keys import KeyValues, Recipe, is_read_by_core, parsed_key
 from pabal.rows.layout import Layout
 
-__all__ = ["NOT_JSON", "EqualKeys", "spelling_of"]
+__all__ = ["NOT_JSON", "EqualKeys", "has_two_spellings", "spelling_of"]
 
 NOT_JSON = r"[^{\[](?s:.*)|"  # The spelling of a key that is neither an object nor an array.
 
+_MOST_EXAMPLES = 16
 _TEXT = r'"(?:[^"\\]|\\.)*"'
 _REAL = r"-?[\d.]+[eE][-+]?\d+|-?\d+\.(?:\d*[1-9]|0)"
 _PADDED = r"-?\d+\.(?P<fraction>\d+0)\b"  # Such a number is a decimal, and shows its scale.
@@ -55,6 +58,18 @@ def _pattern_for(token: re.Match[str]) -> str:
         return rf"(?:-?\d+\.\d{{{len(fraction)}}}|null)"
     # A null shows no kind.
     return f"(?:{_VALUES.get(token.lastgroup) or '|'.join(_VALUES.values())}|null)"
+
+
+def has_two_spellings(keys: Sequence[bytes]) -> bool:
+    """Return whether some keys show that their writers would give one key different bytes.
+
+    Examples
+    --------
+    >>> has_two_spellings([b'{"id":1}', b"2"]), has_two_spellings([b'{"x":1}', b'{"x":1.5}'])
+    (True, False)
+    """
+    examples = {spelling_of(key_text(key)): key for key in keys}.values()
+    return any(_core.has_other_spelling(keys, key) for key in islice(examples, _MOST_EXAMPLES))
 
 
 class _Example(NamedTuple):

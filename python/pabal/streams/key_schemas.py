@@ -1,29 +1,45 @@
-"""Orders a table's updates by their time if the schema of its keys has changed.
+"""Looks after a table whose topic has the same key with different bytes.
 
-The schema, or its id, is part of a key's bytes, and so is the way in which its types spell a value.
-These bytes choose the partition. After a change, the old records of a key may therefore be in
-another partition than the new ones, and be read later.
+A key's bytes include its schema or the schema's id, and the way in which its writer spells it. They
+choose the partition, so the old records of a key may be in another partition than the new ones, and
+be read later. A table with key columns therefore orders its updates by their time. A table without
+them compares bytes, and can only warn.
 """
 
 from __future__ import annotations
 
 import logging
+from collections.abc import Sequence
 from dataclasses import replace
 
 from pabal import errors
-from pabal.internal_topics.clients import Clients
+from pabal.records import Record
+from pabal.rows.changes import POSITION
+from pabal.rows.key_spellings import has_two_spellings
+from pabal.rows.layout import KEY_COLUMNS
 from pabal.rows.topic_types import outer_records
 from pabal.schemas.schema_ids import registry_of
+from pabal.streams.class_losses import hasty
 from pabal.streams.expressions.functions import record
 from pabal.streams.functions.key_order import KeyOrder
+from pabal.streams.live.clients import Clients
 from pabal.streams.steps import Step
 
 __all__ = ["ordered_across_key_schemas"]
 
 _SAMPLE_OFFSETS = 8  # At each end of a partition. Some may be the markers of transactions.
+_OWN_HEADERS = {POSITION, KEY_COLUMNS}
 _NOT_ORDERED = (
-    "the keys of %s have several schemas, so a table with everywhere=True may keep an outdated "
-    "row; read it without that option"
+    "the keys of %s have several schemas or spellings, so a table with everywhere=True may keep an "
+    "outdated row; read it without that option"
+)
+_TWO_SPELLINGS = 'the keys of {} have two spellings, such as 1 and {{"id":1}}, so its table may '
+_TWO_ROWS = _TWO_SPELLINGS + (
+    "have two rows for one key; pass key= with the key's columns to compare their values. If the "
+    "table is used with a stream, also run `pabal streams reset`"
+)
+_OUTDATED_ROW = _TWO_SPELLINGS + (
+    "keep an outdated row if the program lags behind; give the table time=record.timestamp"
 )
 
 _log = logging.getLogger("pabal.streams")
@@ -32,26 +48,62 @@ _log = logging.getLogger("pabal.streams")
 def ordered_across_key_schemas(step: Step, clients: Clients) -> Step:
     """Return a table's source with ``time=`` if its keys need that, or else on guard for it."""
     options = step.options
-    is_in_log_order = step.kind == "source" and options["is_table"] and options["time"] is None
-    if not is_in_log_order or not options["key"]:
+    if step.kind != "source" or not options["is_table"]:
         return step
-    partitions = range(_partition_count(clients, options["topic"]))
-    if len(partitions) <= 1:
+    if not options["key"]:
+        return step if options["is_key_declared"] else _comparing_bytes(step, clients)
+    topic = options["topic"]
+    if options["time"] is not None or _partition_count(clients, topic) <= 1:
         return step
     translation = options["translator"]
     deserializer = translation.key_deserializer
     registry = translation.registry if deserializer is None else registry_of(deserializer)
     key = {field.name: field.type for field in options["key"]}
-    order = KeyOrder(options["topic"], key, has_schema_ids=registry is not None)
-    sample = list(outer_records(clients, options["topic"], partitions, _SAMPLE_OFFSETS))
+    order = KeyOrder(topic, key, has_schema_ids=registry is not None)
+    sample = _sample(clients, topic)
     schemas = {order.schema_of(one.key) for one in sample if one.key is not None}
     # A transform may change the types of the rows, but not those that their deletes declare.
     rows = (dict(one.headers) for one in sample if one.value is not None)
-    if len(schemas) > 1 or len({*map(order.spelling_of, rows)} - {()}) > 1:
+    if _is_mixed(sample) or len(schemas) > 1 or len({*map(order.spelling_of, rows)} - {()}) > 1:
         if options["is_global"]:
-            _log.warning(_NOT_ORDERED, options["topic"])
+            _log.warning(_NOT_ORDERED, topic)
         return replace(step, options={**options, "time": record.timestamp})
-    return replace(step, options={**options, "translator": replace(translation, key_order=order)})
+    step = replace(step, options={**options, "translator": replace(translation, key_order=order)})
+    return _watching(step, sample, _OUTDATED_ROW)
+
+
+def _comparing_bytes(source: Step, clients: Clients) -> Step:
+    sample: list[Record] = []
+    with hasty(clients) as readers:
+        sample = _sample(readers, source.options["topic"])
+    if not _is_mixed(sample):
+        return _watching(source, sample, _TWO_ROWS)
+    _log.warning("%s", _TWO_ROWS.format(source.options["topic"]))
+    return source
+
+
+def _watching(source: Step, sample: Sequence[Record], warning: str) -> Step:
+    """Return a source that warns of a key which is not spelled like those of the sample."""
+    watch = {
+        "watches_spelling": not _is_own(sample),
+        "spelling_warning": warning.format(source.options["topic"]),
+        "example_key": next((one.key for one in sample if one.key), b""),
+    }
+    return replace(source, options={**source.options, **watch})
+
+
+def _is_mixed(sample: Sequence[Record]) -> bool:
+    return not _is_own(sample) and has_two_spellings([one.key for one in sample if one.key])
+
+
+def _is_own(sample: Sequence[Record]) -> bool:
+    """When pabal's sources and programs respell a key, they delete the old spelling."""
+    return bool(sample) and all(_OWN_HEADERS & dict(one.headers).keys() for one in sample)
+
+
+def _sample(clients: Clients, topic: str) -> list[Record]:
+    partitions = range(_partition_count(clients, topic))
+    return list(outer_records(clients, topic, partitions, _SAMPLE_OFFSETS)) if partitions else []
 
 
 def _partition_count(clients: Clients, topic: str) -> int:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import dataclasses
-import logging
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
@@ -35,12 +34,6 @@ OPAQUE_KEY = (Field("key", Type("bytes")),)
 _ENVELOPE = {"schema", "payload", "op", "source", "ts_ms", "ts_us", "ts_ns", "transaction"}
 # A program spells keys of these kinds as `Topic.write` does, so they keep their bytes.
 _SPELLED_ALIKE = ("integer", "text", "date", "boolean")
-_MIXED_KEYS = (
-    "only some keys of %s are JSON objects, so its table may have two rows for one key; pass "
-    "key= to compare their values"
-)
-
-_log = logging.getLogger("pabal.streams")
 
 
 class Inferred(NamedTuple):
@@ -120,8 +113,6 @@ class Reading:
             is_object = found.needs_translation and any(data[:1] in (b"{", b"\0") for data in keys)
             is_bare = len(key) == 1 and not is_object
             found = replace(found, key=key, is_key_bare=is_bare)
-        elif is_table and self.key is None and _has_mixed_keys(found):
-            _log.warning(_MIXED_KEYS, self.topic)
         return self._with_key(untyped(row.fields), found)
 
     def _with_key(self, rows: RowType, found: TopicTypes) -> tuple[RowType, dict[str, Any]]:
@@ -190,10 +181,6 @@ def _is_read_from_key(kind: Type) -> bool:
 def _open(kind: Type) -> Type:
     """Return a type that takes any JSON where no record has shown a value."""
     return VARIANT if kind in (NULL, structure_of({})) else kind.with_members(_open)
-
-
-def _has_mixed_keys(found: TopicTypes) -> bool:
-    return len({record.key.startswith(b"{") for record in found.sample if record.key}) > 1
 
 
 def _is_keyless(found: TopicTypes) -> bool:

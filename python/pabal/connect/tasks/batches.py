@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Protocol
 
 from pabal.connect.api import RecordOrPlace, require
@@ -20,6 +21,14 @@ def place_of(record: RecordOrPlace) -> Place:
 def connect_record(record: Record | ConnectRecord) -> ConnectRecord:
     """Return a copy of a record for transforms."""
     return ConnectRecord(*(getattr(record, name) for name in ConnectRecord.__match_args__))
+
+
+def _by_topic(keys: Iterable[tuple[str, bytes | None]]) -> dict[str, list[bytes]]:
+    found = defaultdict[str, list[bytes]](list)
+    for topic, key in keys:
+        if key:
+            found[topic].append(key)
+    return found
 
 
 class Batch(Protocol):
@@ -45,6 +54,10 @@ class Batch(Protocol):
 
     def examples(self) -> Iterable[Record | ConnectRecord]:
         """Return an `original` of each topic, with a value if possible."""
+        ...
+
+    def keys(self) -> Mapping[str, Sequence[bytes]]:
+        """Return the keys of the originals that have one, by topic."""
         ...
 
     def without_values(self) -> Iterable[Record | ConnectRecord]:
@@ -108,6 +121,9 @@ class RecordBatch:
             found |= {record.topic: record for record in others if record.value is not None}
         return found.values()
 
+    def keys(self) -> Mapping[str, Sequence[bytes]]:
+        return _by_topic((record.topic, record.key) for record in self._records)
+
     def without_values(self) -> Iterable[Record]:
         return self._records
 
@@ -160,6 +176,10 @@ class TableBatch:
         )
         firsts = (compute.index_in(names, column) for column in (with_values, topics))
         return map(self.original, compute.coalesce(*firsts).to_pylist())
+
+    def keys(self) -> Mapping[str, Sequence[bytes]]:
+        topics, keys = self._table["topic"].cast("string"), self._table["key"]
+        return _by_topic(zip(topics.to_pylist(), keys.to_pylist(), strict=True))
 
     def without_values(self) -> Iterable[ConnectRecord]:
         keys, times = self._table["key"], self._table["timestamp"].cast("int64")

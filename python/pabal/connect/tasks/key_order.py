@@ -1,9 +1,10 @@
 """Keeps the changes of each row in order when the keys of a topic get another spelling.
 
 The bytes of a key choose its partition, and they include its schema or the schema's id. So after
-``ALTER TABLE``, Debezium sends the changes of a row to another partition than before. Partitions
-are not read in step, so the first record of a new spelling waits until all older records of its
-topic are written, by whichever task.
+``ALTER TABLE``, Debezium sends the changes of a row to another partition than before, and so does
+`Topic.write` with ``1`` after a file source's ``{"id":1}``. Partitions are not read in step, so the
+first record of a new spelling waits until all older records of its topic are written, by whichever
+task.
 
 pabal's own sources and programs need none of this, because they delete the old keys themselves.
 """
@@ -17,6 +18,7 @@ from dataclasses import dataclass, field
 from itertools import islice
 from typing import Any
 
+from pabal import _core
 from pabal.connect.api import Rejected
 from pabal.connect.offsets import sink_group
 from pabal.connect.tasks.batches import Batch, connect_record
@@ -41,6 +43,10 @@ _MOST_CHANGES = 10  # Spellings that take turns would otherwise need a commit fo
 _MOST_SEARCHED = 1000  # Records of a partition, for one that has a key or a value.
 _SAMPLE_BYTES = 16 << 10
 _REMEDY = "take a snapshot into a new topic, and copy that to a new table"
+_MIXED_REMEDY = (
+    "Let all writers spell keys alike. To mend the copy, write topic.read(latest=True) to a new "
+    "topic, and copy that to a new table"
+)
 
 
 @dataclass
@@ -49,6 +55,8 @@ class _Topic:
 
     name: str
     has_schema_ids: bool  # Otherwise a key that starts with a zero byte may be a number.
+    is_mixed: bool = False  # Plain JSON or text has two spellings, one of which may be bare.
+    newest: int = 0  # The greatest timestamp of the written records.
     history: KeyHistory = field(default_factory=KeyHistory)
     spellings: list[str] = field(default_factory=list)  # In the order in which they were written.
     ends: dict[TopicPartition, int] = field(default_factory=dict)  # After the written records.
@@ -61,16 +69,16 @@ class _Topic:
 
     def forget(self) -> None:
         """Start anew, since the topic is written again."""
-        self.spellings, self.ends, self._current = [], {}, None
+        self.spellings, self.ends, self.newest, self._current = [], {}, 0, None
 
     def spelling(self, record: _Record) -> str | None:
-        """Return the spelling of a key; None if it has neither a schema nor fields."""
+        """Return the spelling of a key; None if it says nothing about the order."""
         if frame := framed(record, "key"):
             return str(frame[0]) if frame[0] and self.has_schema_ids else None
         text = key_text(record.key or b"")
         known = (spelling for spelling in self.spellings if re.fullmatch(spelling, text))
         spelling = next(known, None) or spelling_of(text)
-        return None if spelling == NOT_JSON else spelling
+        return None if spelling == NOT_JSON and not (self.is_mixed and text) else spelling
 
     def admits(self, record: _Record) -> bool:
         """Return whether a record may be written without a look at the other partitions."""
@@ -96,10 +104,15 @@ class KeyOrder:
         self._decoders = decoders
         self._topics: dict[str, _Topic | None] = {}  # None for those that need no care.
         self._searched: set[str] = set()  # The topics that were searched for a value.
+        self._examples: dict[str, bytes] = {}  # A key of each topic that has shown one spelling.
 
     def write(self, batch: Batch, write: Callable[[Sequence[int]], None]) -> dict[int, _Record]:
         """Write a batch in parts, and return the records that have to wait, by their indexes."""
-        found = map(self._topic_of, batch.examples())
+        keys = batch.keys()
+        found = (
+            self._topic_of(example) or self._mixed_topic(example, keys.get(example.topic, ()))
+            for example in batch.examples()
+        )
         if not (topics := {topic.name: topic for topic in found if topic}):
             write(range(len(batch)))
             return {}
@@ -109,7 +122,9 @@ class KeyOrder:
             lasts = {(record.topic, record.partition): record for record in map(rest.pop, ready)}
             for last in lasts.values():
                 if last.topic in topics:
-                    topics[last.topic].ends[_partition(last)] = (last.offset or 0) + 1
+                    topic = topics[last.topic]
+                    topic.ends[_partition(last)] = (last.offset or 0) + 1
+                    topic.newest = max(topic.newest, last.timestamp or 0)
         return rest
 
     def _ready(self, topics: Mapping[str, _Topic], rest: Mapping[int, _Record]) -> list[int]:
@@ -147,12 +162,14 @@ class KeyOrder:
         if spelling is None or topic.spelling(min([first, *others], key=topic.age)) != spelling:
             return
         is_doubtful = spelling in topic.spellings or len(topic.spellings) == _MOST_CHANGES
+        is_doubtful |= topic.is_mixed and (first.timestamp or 0) < topic.newest
         # The keys of several tables take turns too, and have had a warning that names them.
         if is_doubtful and len(starts) > 1 and not topic.history.doubt(topic.name, "the copy"):
+            forms = "spellings" if topic.is_mixed else "schemas"
+            remedy = _MIXED_REMEDY if topic.is_mixed else f"If the table was altered, {_REMEDY}"
             self._task.warn(
-                f"the keys of {topic.name} switch back and forth between schemas, so the changes "
-                "of a row may be in several partitions, and may be written out of order. If the "
-                f"table was altered, {_REMEDY}"
+                f"the keys of {topic.name} switch back and forth between {forms}, so the changes "
+                f"of a row may be in several partitions, and may be written out of order. {remedy}"
             )
         topic.add_spelling(spelling)
         self._note(topic, [first])
@@ -189,6 +206,21 @@ class KeyOrder:
             self._note(topic, self._first_keys(topic, self._starts(name)))
             self._topics[name] = topic
         return self._topics.setdefault(name, None)
+
+    def _mixed_topic(self, example: _Record, keys: Sequence[bytes]) -> _Topic | None:
+        """Return the state of a topic without schemas, once its keys have two spellings."""
+        name, topic = example.topic, _Topic(example.topic, bool(self._decoders), is_mixed=True)
+        if not keys or name in self.own_topics or _is_own(_document(example), example):
+            return None
+        if name not in self._examples:
+            # Other partitions may have older keys, and the sink may have written some before.
+            firsts = self._first_keys(topic, self._starts(name))
+            keys = [*(first.key or b"" for first in firsts), *keys]
+            self._examples[name] = keys[0]
+        if not _core.has_other_spelling(keys, self._examples[name]):
+            return None
+        self._topics[name] = topic
+        return topic
 
     def _decoded(self, record: _Record) -> _Record:
         with suppress(Rejected, RegistryError):  # These are reported if the record is written.

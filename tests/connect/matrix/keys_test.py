@@ -1,0 +1,266 @@
+"""Several writers fill one topic, and each reader has the rows of a dict, or says what to do."""
+
+import csv
+import itertools
+import json
+import subprocess
+import sys
+import time
+import warnings
+from dataclasses import make_dataclass
+from random import Random
+
+import pytest
+
+import pabal
+from connect.samples import QUICK_BROKERS
+from connect.sinks import targets
+from connect.waiting import wait_for
+from pabal.connect import CsvSource, JsonLinesSource
+from pabal.streams import col, record
+from support.seed import SEED, seeds
+
+CODES = ["250", "250.0", "250.00", "345.1", "345.10", "7", "7.5", "0.5", "0.50", "12"]
+KEYS = {
+    "integer": [{"id": number} for number in range(-3, 20)],
+    "code": [{"id": code} for code in CODES],
+    "text": [{"id": name} for name in ("ann", "Ann", "NA", "007", "7", "é", "a,b", 'a"b', "true")],
+    "pair": [{"id": number, "shop": shop} for number in range(8) for shop in ("a", "b")],
+}
+NAMES = (f"rows-{number}" for number in itertools.count())
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with pabal.Cluster(config=QUICK_BROKERS) as started:
+        yield started
+
+
+@pytest.fixture(scope="module")
+def worker(cluster):
+    return cluster.worker()
+
+
+def command(cluster, *words):
+    line = [sys.executable, "-m", "pabal", *map(str, words), "-b", cluster.bootstrap_servers]
+    return subprocess.run(line, capture_output=True, check=True, timeout=120).stdout
+
+
+class Trial:
+    """A topic, the writers that fill it, and the dict of what they have written."""
+
+    def __init__(self, cluster, worker, folder, keys, partitions=3):
+        self.cluster, self.worker, self.folder, self.keys = cluster, worker, folder, keys
+        self.topic = cluster.create_topic(next(NAMES), partitions=partitions)
+        self.names = list(keys[0])
+        self.rows, self.writers = {}, set()
+        fields = [(name, type(value)) for name, value in keys[0].items()]
+        self.row_class = make_dataclass("Row", [*fields, ("n", int)])
+        self._numbers = itertools.count()
+
+    def fill(self, writer, keys):
+        rows = [key | {"n": next(self._numbers)} for key in keys]
+        with warnings.catch_warnings():
+            warnings.filterwarnings("ignore", ".*stays text")
+            getattr(self, writer)(rows)
+        self.writers.add(writer)
+        for row in rows:
+            self.rows[self.key_of(row)] = None if writer == "deletes" else row["n"]
+        # Between partitions, only their timestamps order the records.
+        ended = time.time()
+        wait_for(lambda: time.time() > ended + 0.002)
+
+    def key_of(self, row):
+        return tuple(row[name] for name in self.names)
+
+    def check(self, rows, reader):
+        found = sorted((self.key_of(row), row["n"]) for row in rows)
+        assert found == sorted(pair for pair in self.rows.items() if pair[1] is not None), reader
+
+    def dicts(self, rows):
+        self.topic.write(rows, key=self.names)
+
+    def csv_file(self, rows):
+        self.topic.write(self._csv(rows), key=self.names)
+
+    def produce(self, rows):
+        key = ",".join(self.names)
+        command(
+            self.cluster, "produce", self.topic.name, self._csv(rows), "-f", "csv", "--key", key
+        )
+
+    def csv_source(self, rows):
+        self.run(CsvSource(self._csv(rows), self.topic.name, key=self.names))
+
+    def json_source(self, rows):
+        path = self.folder / f"{next(NAMES)}.jsonl"
+        path.write_text("".join(json.dumps(row) + "\n" for row in rows))
+        self.run(JsonLinesSource(path, self.topic.name, key=self.names))
+
+    def producer(self, rows, value_of=json.dumps):
+        with self.cluster.producer() as producer:
+            for row in rows:
+                key = json.dumps({name: row[name] for name in self.names})
+                producer.send(self.topic.name, value_of(row), key=key)
+
+    def deletes(self, rows):
+        self.producer(rows, lambda _: None)
+
+    def _csv(self, rows):
+        with (path := self.folder / f"{next(NAMES)}.csv").open("w", newline="") as file:
+            csv.writer(file).writerows([rows[0], *(row.values() for row in rows)])
+        return path
+
+    def run(self, connector, **settings):
+        self.worker.create(name := next(NAMES), connector, **settings)
+        self.worker.wait_until_caught_up(timeout=120)
+        self.worker.delete(name)
+
+    def program(self, name, *kind, **options):
+        program = self.cluster.streams(f"{self.topic.name}-{name}", application_server="off")
+        table = program.table(self.topic.name, *kind, **options)
+        table.group_by(*self.names, "n").agg(count=col("n").len()).to(program.id + "-out")
+        return program
+
+    def results(self, program):
+        program.run(until="end")
+        rows = self.cluster.topic(program.id + "-out").read(latest=True).values
+        assert {row["count"] for row in rows} <= {1}
+        return rows
+
+    def by_program(self, caplog, name, *kind):
+        """Run a table, and deploy each remedy that it names over its stored state."""
+        options = {}
+        while True:
+            caplog.clear()
+            rows = self.results(self.program(name, *kind, **options))
+            if "pass key=" in caplog.text and "key" not in options:
+                options["key"] = self.names
+            elif "time=record.timestamp" in caplog.text and "time" not in options:
+                options["time"] = record.timestamp
+            else:
+                return rows
+
+    def by_sink(self, caplog, kind):
+        """Copy the topic, and copy it again with each remedy that the sink names."""
+        name, settings = self.topic.name, {"mode": "upsert"} if kind == "delta" else {}
+        # A database appends the rows of `Topic.write`, unless its sink is given the key.
+        if kind != "delta" and self.writers <= {"dicts", "csv_file", "produce"}:
+            settings["key"] = self.names
+        while True:
+            caplog.clear()
+            (folder := self.folder / next(NAMES)).mkdir()
+            target = targets.make(kind, folder, None)
+            self.run(target.config | settings, topics=[name])
+            if "set key=" in caplog.text and "key" not in settings:
+                settings["key"] = self.names
+            elif "switch back and forth" in caplog.text and name == self.topic.name:
+                self.cluster.create_topic(name := next(NAMES)).write(self.topic.read(latest=True))
+            else:
+                return target.read(name)
+
+
+WRITERS = ["dicts", "csv_file", "produce", "csv_source", "json_source", "producer"]
+
+
+def check_readers(trial, caplog, sinks):
+    trial.check(trial.topic.read(latest=True).values, "latest")
+    trial.check(trial.topic.to_polars(latest=True).to_dicts(), "polars")
+    trial.check(trial.topic.to_pandas(latest=True).to_dict("records"), "pandas")
+    trial.check(trial.by_program(caplog, "plain"), "program without a class")
+    trial.check(trial.by_program(caplog, "typed", trial.row_class), "program with a class")
+    for sink in sinks:
+        trial.check(trial.by_sink(caplog, sink), sink)
+
+
+@pytest.mark.parametrize("seed", seeds(1, of=12, first=SEED))
+@pytest.mark.parametrize("kind", KEYS)
+def test_each_reader_has_the_last_row_of_each_key(cluster, worker, tmp_path, caplog, kind, seed):
+    random = Random(f"{kind} {seed}")
+    trial = Trial(cluster, worker, tmp_path, KEYS[kind], partitions=random.choice([1, 3, 3]))
+    for writer in random.sample(WRITERS, 3):
+        # A file must show that its column is text: alone, 7 and 7.5 are numbers.
+        is_text_file = kind in ("code", "text") and writer in ("csv_file", "produce", "csv_source")
+        count = len(trial.keys) if is_text_file else random.randint(2, len(trial.keys))
+        trial.fill(writer, random.sample(trial.keys, count))
+    if random.random() < 0.5:
+        trial.fill("deletes", random.sample(trial.keys, 3))
+    check_readers(trial, caplog, ["sqlite", random.choice(["duckdb", "delta"])])
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(("first", "second"), [*itertools.product(WRITERS, repeat=2)])
+def test_each_writer_corrects_each_other(cluster, worker, tmp_path, caplog, first, second):
+    trial = Trial(cluster, worker, tmp_path, KEYS["integer"])
+    trial.fill(first, trial.keys)
+    trial.fill(second, trial.keys[::2])
+    check_readers(trial, caplog, ["sqlite", "duckdb", "delta"])
+
+
+def test_a_corrected_file_needs_no_remedy_where_the_key_is_known(cluster, worker, tmp_path, caplog):
+    trial = Trial(cluster, worker, tmp_path, KEYS["integer"])
+    trial.fill("csv_source", trial.keys)
+    trial.fill("dicts", trial.keys[::2])
+    trial.check(trial.results(trial.program("keyed", trial.row_class, key="id")), "program")
+    assert "spellings" not in caplog.text
+    target = targets.make("sqlite", tmp_path, None)
+    trial.run(target.config, topics=[trial.topic.name])
+    trial.check(target.read(trial.topic.name), "sqlite")
+
+
+def test_one_spelling_causes_no_warning(cluster, worker, tmp_path, caplog):
+    keys = [{"id": 1.0, "shop": "a"}, {"id": 2.5, "shop": "7"}, {"id": 30.0, "shop": None}]
+    topic = cluster.create_topic(next(NAMES), partitions=2)
+    topic.write(keys, key=["id", "shop"])
+    program = cluster.streams(topic.name, application_server="off")
+    program.table(topic.name, dict).to(f"{topic.name}-copy")
+    program.run(until="end")
+    assert "spellings" not in caplog.text
+
+
+@pytest.mark.parametrize(("key", "words"), [(None, "pass key="), ("id", "time=record.timestamp")])
+def test_a_running_program_warns_and_goes_on(cluster, worker, tmp_path, caplog, key, words):
+    trial = Trial(cluster, worker, tmp_path, KEYS["integer"])
+    trial.fill("producer", trial.keys)
+    program = trial.program("running", trial.row_class, key=key)
+    program.run(until="end")
+    with program.start() as running:
+        trial.fill("dicts", trial.keys[:1])
+        running.wait_until_caught_up()
+    assert words in caplog.text
+    mended = trial.program("running", trial.row_class, key="id", time=record.timestamp)
+    trial.check(trial.results(mended), "program")
+
+
+def test_each_file_that_pabal_writes_loads_as_its_rows_or_warns(cluster, worker, tmp_path):
+    trial = Trial(cluster, worker, tmp_path, KEYS["code"], partitions=1)
+    trial.fill("dicts", trial.keys)
+    topic, files = trial.topic, {}
+    for name, metadata in itertools.product(("csv", "parquet"), (False, True)):
+        getattr(topic, f"to_{name}")(path := tmp_path / f"{metadata}.{name}", metadata=metadata)
+        files[path] = "key are written as fields" if metadata else None
+    for name, options, words in [("records", ["--json"], "--format json"), ("values", [], None)]:
+        printed = command(cluster, "consume", topic.name, *options)
+        (path := tmp_path / f"{name}.jsonl").write_bytes(printed)
+        files[path] = words
+    for kind, metadata in [*itertools.product(targets.TEXT, (False, True)), ("parquet", True)]:
+        settings = {"metadata": metadata} if kind in targets.TEXT else {}
+        folder = tmp_path / f"{kind}-{metadata}"
+        trial.run({"class": kind, "path": str(folder), **settings}, topics=[topic.name])
+        (path,) = (folder / topic.name).glob("[!.]*")
+        files[path] = 'key="_key"' if metadata else None
+    for path, words in files.items():
+        copy = cluster.create_topic(next(NAMES))
+        with warnings.catch_warnings(record=True) as caught:
+            warnings.simplefilter("always")
+            copy.write(path, key=None if words else "id")
+        assert not words or any(words in str(one.message) for one in caught), path
+        if words == "--format json":
+            copy = cluster.create_topic(next(NAMES))
+            command(cluster, "produce", copy.name, path, "--format", "json")
+        elif words:
+            copy = cluster.create_topic(next(NAMES))
+            with warnings.catch_warnings():
+                warnings.simplefilter("ignore")
+                copy.write(path, key="_key" if "_key" in words else "key")
+        assert sorted(copy.read(latest=True).keys) == sorted(CODES), path
