@@ -311,6 +311,7 @@ def pytest_configure(config: pytest.Config) -> None:
     from pabal.fixtures.forgotten_awaits import ForgottenAwaits
     from pabal.fixtures.options import EARLIER_MARKERS, MARKERS
     from pabal.fixtures.sharing import SharedClusters
+    from pabal.fixtures.unfinished_sends import UnfinishedSends
 
     keep_standard_error()  # Pytest does not capture during this hook.
     if _LikeKafkaFlag.give_back_paths(config.option):
@@ -325,6 +326,7 @@ def pytest_configure(config: pytest.Config) -> None:
     early = cast("EarlyCluster | None", config.pluginmanager.get_plugin(_EARLY))
     config.pluginmanager.register(SharedClusters(config, early), _SHARING)
     config.pluginmanager.register(ForgottenAwaits(), "pabal-forgotten-awaits")
+    config.pluginmanager.register(UnfinishedSends(), "pabal-unfinished-sends")
     search = FaultSearch(_shared(config))
     config.pluginmanager.register(search, _SEARCH)
 

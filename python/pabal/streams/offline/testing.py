@@ -10,6 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from pabal import _core
+from pabal._base import deferred_checks
 from pabal._base.arguments import INT32, TopicName, either, flag, text, whole
 from pabal._base.duration import Duration
 from pabal._base.real_time import since_1970
@@ -65,6 +66,7 @@ class TestDriver:
 
     The fixture ``pabal_streams`` is this class. If a record fails and the program has neither
     ``dead_letters`` nor ``on_error``, the call that processed it raises a `FailedRecordError`.
+    After a repartition, that is the call that follows `send`, or in pytest the end of the test.
     The functions of ``process`` and ``fold`` get their state as if each record were a batch.
 
     Parameters
@@ -288,6 +290,7 @@ class TestDriver:
         self._look_at_keys(topic, records)
         self._driver.append(topic, records)
         self._run(self._driver.process)
+        deferred_checks.defer(self._settle)
 
     def _look_at_keys(self, topic: str, records: list[in_memory.NewRecord]) -> None:
         """Plan anew for the first keys of a topic, as a start does for those that it finds."""
@@ -309,6 +312,7 @@ class TestDriver:
         self._run(self._driver.settle)
 
     def _run(self, action: Callable[[], None]) -> None:
+        deferred_checks.cancel(self._settle)
         action()
         self._version.failures.raise_overlooked()
 
