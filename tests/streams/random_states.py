@@ -75,6 +75,8 @@ VALUES: list[tuple[Any, Callable[[int], Any], list[Any]]] = [
     (Size, lambda n: list(Size)[n % 2], ["s"]),
     (Point, Point, [NamedPoint(1), {"x": 1}]),
     (tuple[int, ...], lambda n: (n, 1), [[1]]),
+    (tuple[float, float], lambda n: (n / 3, math.inf), [[0.5, 1.5], (1, 2)]),
+    (tuple[datetime, str], lambda n: (NOON, str(n)), [(NOON.replace(tzinfo=None), "")]),
     (int | float, lambda n: n / 2, [1]),
     (int | str, lambda n: [n, "1"][n % 2], [Rank.LOW]),
     (Any, lambda n: [n, 2**70, None, {"a": [n / 2]}][n % 4], [(1,), {1: 2}, math.inf, NOON]),
@@ -149,7 +151,8 @@ def mapping(random: Random, depth: int) -> Kind:
         old[key(n % 3)] = item.update(old.pop(key(n % 3), item.first()), n)
         return old
 
-    cls = random.choice([dict, Mapping])
+    cls = random.choice([dict, Mapping, OrderedDict, defaultdict])
+    first = OrderedDict if cls is OrderedDict else first
     return Kind(cls if random.random() < 0.15 else cls[key_type, item.annotation], first, update)
 
 

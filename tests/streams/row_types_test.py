@@ -192,7 +192,7 @@ def test_a_wrong_value_names_its_field(annotation: object, value: object, messag
     ("annotation", "message"),
     [
         (complex, "the type complex is not supported: use a number"),
-        (tuple[int, str], "the type tuple[int, str] is not supported"),
+        (tuple[int, complex], "the type complex is not supported"),
         (Item | int, "is not supported"),
         (Literal[1, "a"], "must all be of one type"),
         (dict[float, int], "must be texts, integers or times"),

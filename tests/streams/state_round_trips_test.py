@@ -63,6 +63,13 @@ def in_python(kind: Kind, rows: list[Order]) -> list[str]:
     return results
 
 
+def with_plain_numbers(result: str) -> str:
+    """Spell whole numbers alike, since those that come back equal need no warning."""
+    whole = r"(?:int|float) (-?\d+)(?:\.0)?(?![.\d])|Decimal Decimal\('(\d+)'\)"
+    result = result.replace("bool True", "int 1").replace("bool False", "int 0")
+    return re.sub(whole, lambda match: f"number {match[1] or match[2]}", result)
+
+
 def outcome_of(random: Random, step: str, caplog: pytest.LogCaptureFixture) -> str:
     caplog.clear()
     rows = [Order(random.choice("ab"), random.randrange(7)) for _ in range(10)]
@@ -94,7 +101,8 @@ def outcome_of(random: Random, step: str, caplog: pytest.LogCaptureFixture) -> s
         return "failed"
     if step == "fold" and results[0] != wanted[0] and not warnings:
         return "converted"  # The annotation decides the type of the initial value.
-    assert bool(warnings) == (results != wanted), (kind.annotation, warnings, results, wanted)
+    is_changed = list(map(with_plain_numbers, results)) != list(map(with_plain_numbers, wanted))
+    assert bool(warnings) == is_changed, (kind.annotation, warnings, results, wanted)
     assert len(set(warnings)) == len(warnings)
     if step == "process":
         one_by_one = TestDriver(program)
@@ -211,7 +219,7 @@ def test_declared_containers_come_back(annotation, factory, change, caplog):
         (list, lambda x, n: append(x, ("a", n)), "list[tuple]"),
         (list, lambda x, n: append(x, Point(n)), "list[Point]"),
         (list, lambda x, n: append(x, NOON), "list[datetime]"),
-        (list[float], lambda x, n: append(x, Decimal(n)), "list[Decimal]"),
+        (list, lambda x, n: append(x, (NOON, n)), "list[tuple[datetime, int]]"),
         (set, lambda x, n: x.add((n, n)) or len(x), "set[tuple[int, ...]]"),
     ],
 )
@@ -221,7 +229,7 @@ def test_the_first_record_names_the_annotation_that_mends_the_state(
     factory = getattr(annotation, "__origin__", annotation)
     program_with(state_class(annotation, factory, change)).apply(**{"in": orders(1)})
     (warning,) = caplog.messages
-    assert warning.endswith(f"annotate State.x as {advice}")
+    assert f"annotate State.x as {advice};" in f"{warning};"
     mended = state_class(eval(advice), factory, change)  # From the list above.
     assert one_by_one(mended) == by_python(mended)
     assert len(caplog.messages) == 1
@@ -281,7 +289,7 @@ class OwnConstructor:
         (OwnConstructor, "OwnConstructor cannot be read back"),
         (state_class(list[int], lambda: SHARED, lambda x, n: n), "the default of every other key"),
         (state_class(list[list], lambda: [[]] * 2, lambda x, n: n), "the same object as State.x"),
-        (state_class(float, lambda: 0, max), "store a float"),
+        (state_class(float, lambda: Decimal(1), max), "in the form in which it comes back"),
         (state_class(datetime, lambda: datetime(2026, 1, 1), lambda x, n: n), "has no time zone"),
         (
             state_class(

@@ -15,6 +15,7 @@ from datetime import date, datetime, time, timedelta
 from functools import partial
 from typing import Any
 
+from pabal._base.plurals import counted
 from pabal.rows.checks import checking
 from pabal.rows.class_fields import ClassField, ClassFields, class_fields, restored
 from pabal.rows.column_types import Kind, Type
@@ -37,7 +38,7 @@ from pabal.rows.value_types import (
     structure,
 )
 
-__all__ = ["unwrapped", "value_type"]
+__all__ = ["factory_for", "is_fixed_tuple", "unwrapped", "value_type"]
 
 _SCALARS: dict[object, Kind] = {
     bool: "boolean",
@@ -61,7 +62,18 @@ _SEQUENCES: dict[object, type | None] = {
     frozenset: frozenset,
     collections.deque: collections.deque,
 }
-_MAPPINGS = (dict, abc.Mapping, abc.MutableMapping, collections.Counter)
+# The containers that are kept as JSON objects, and the classes that are made of those.
+_MAPPINGS: dict[object, type] = {
+    dict: dict,
+    abc.Mapping: dict,
+    abc.MutableMapping: dict,
+    collections.Counter: collections.Counter,
+    collections.OrderedDict: collections.OrderedDict,
+    collections.defaultdict: collections.defaultdict,
+}
+_FACTORIES = (bool, int, float, str, list, set, dict, collections.deque, collections.Counter)
+# Parts of a tuple that `to_json` writes as a column of their type reads them.
+_WRITTEN_AS_THEY_ARE = (bool, int, float, str, date, datetime)
 _WRAPPERS = ("Annotated", "Required", "NotRequired", "ReadOnly")
 _SECONDS_OF_30_YEARS = 10**9
 # The columns for pydantic's own classes.
@@ -133,7 +145,9 @@ def _required(annotation: Any, outer: tuple[object, ...]) -> ValueType:
         return ValueType(name, _SCALARS[origin])
     if origin in (Any, object):
         return replace(JSON, is_optional=True)
-    if origin in _SEQUENCES and (origin is not tuple or arguments[1:] in ((...,), ())):
+    if is_fixed_tuple(annotation):
+        return _of_fixed_tuple(name, arguments, outer)
+    if origin in _SEQUENCES:
         item = Member("item", "item", value_type(arguments[0] if arguments else Any, outer))
         load = _SEQUENCES[origin]
         dump = _sorted_set if load in (set, frozenset) else None
@@ -296,7 +310,7 @@ def _of_mapping(
     """A JSON object whose keys or values need a conversion."""
     if origin is collections.Counter:
         arguments = (arguments[0] if arguments else str, int)
-    key, value = (value_type(each, outer) for each in arguments)
+    key, value = (value_type(each, outer) for each in arguments or (str, Any))
     if (
         key.kind not in ("text", "integer", "decimal", "date", "time", "timestamp")
         or key.is_optional
@@ -304,7 +318,9 @@ def _of_mapping(
         raise TypeError(f"the keys of {name} must be texts, integers or times")
     entry = Member("item", "item", structure({"key": key, "value": value}))
     entries = ValueType(name, "list", members=(entry,))
-    cls = collections.Counter if origin is collections.Counter else dict
+    cls: Callable[..., object] = _MAPPINGS[origin]
+    if cls is collections.defaultdict:
+        cls = partial(cls, factory_for(arguments[1] if arguments else Any))
     load = partial(_load_mapping, entries, cls, int if key.kind == "integer" else str)
     dump = partial(_dump_mapping, entries)
     rules = _checked(name) | entries.rules
@@ -312,7 +328,15 @@ def _of_mapping(
     return ValueType(name, "json", load=load, dump=dump, own_rules=rules, first_load=first_load)
 
 
-def _load_mapping(entries: ValueType, cls: type, key_type: type, text: str) -> object:
+def factory_for(annotation: object) -> type | None:
+    """Return the ``default_factory`` of a `defaultdict` with such values, if they imply one."""
+    origin: Any = typing.get_origin(annotation) or annotation
+    return origin if origin in _FACTORIES else None
+
+
+def _load_mapping(
+    entries: ValueType, cls: Callable[..., object], key_type: type, text: str
+) -> object:
     data = [{"key": key_type(key), "value": value} for key, value in from_json(text).items()]
     return cls({each["key"]: each["value"] for each in entries.from_json_data(data)})
 
@@ -322,6 +346,55 @@ def _dump_mapping(entries: ValueType, mapping: object) -> str:
         raise TypeError(f"expected {entries.name}, got {type(mapping).__name__}")
     data = entries.to_json_data([{"key": key, "value": value} for key, value in mapping.items()])
     return to_json({each["key"]: each.get("value") for each in data})
+
+
+def is_fixed_tuple(annotation: object) -> bool:
+    """Return whether an annotation names each part of a tuple, as ``tuple[int, str]`` does."""
+    arguments = typing.get_args(annotation)
+    return typing.get_origin(annotation) is tuple and arguments[1:] not in ((...,), ())
+
+
+def _of_fixed_tuple(name: str, arguments: tuple[Any, ...], outer: tuple[object, ...]) -> ValueType:
+    """A JSON array. If its parts have one type, expressions see it as a list."""
+    parts = [value_type(each, outer) for each in arguments]
+    if all(each == arguments[0] for each in arguments):
+        item, convert = Member("item", "item", parts[0]), partial(_sized, name, len(parts))
+        return ValueType(
+            name, "list", members=(item,), load=convert, dump=convert, own_rules=_checked(name)
+        )
+    fields = replace(structure({str(at): part for at, part in enumerate(parts)}), name=name)
+    plain = arguments if all(each in _WRITTEN_AS_THEY_ARE for each in arguments) else None
+    return ValueType(
+        name,
+        "json",
+        load=partial(_load_tuple, fields),
+        dump=partial(_dump_tuple, fields, plain),
+        own_rules=_checked(name) | fields.rules,
+        first_load=partial(_load_tuple, checking(fields)),
+    )
+
+
+def _sized(name: str, size: int, parts: object) -> tuple[object, ...]:
+    if not isinstance(parts, list | tuple):
+        raise TypeError(f"expected {name}, got {type(parts).__name__}")
+    if len(parts) != size:
+        raise TypeError(f"expected {name}, got {counted(len(parts), 'item')}")
+    return tuple(parts)
+
+
+def _by_index(fields: ValueType, parts: object) -> dict[str, object]:
+    return {str(at): x for at, x in enumerate(_sized(fields.name, len(fields.members), parts))}
+
+
+def _load_tuple(fields: ValueType, text: str) -> object:
+    return tuple(fields.from_json_data(_by_index(fields, from_json(text))).values())
+
+
+def _dump_tuple(fields: ValueType, plain: tuple[type, ...] | None, parts: object) -> str:
+    if type(parts) is tuple and tuple(map(type, parts)) == plain:  # Several times as fast.
+        return to_json(parts)
+    data = fields.to_json_data(_by_index(fields, parts))
+    return to_json([data.get(member.column) for member in fields.members])
 
 
 def _of_class(cls: type, found: ClassFields, outer: tuple[object, ...]) -> ValueType:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import dataclasses
 import functools
+import sys
 from collections import abc, defaultdict, deque
 from collections.abc import Iterator
 from datetime import datetime
@@ -25,11 +26,13 @@ __all__ = [
     "Path",
     "attribute_names",
     "is_same_factory",
+    "is_same_number",
     "plain_type",
+    "python_scalar",
     "slot_names",
 ]
 
-Cause = Literal["type", "int", "container", "shared", "attribute", "zone", "digits", "value"]
+Cause = Literal["type", "number", "container", "shared", "attribute", "zone", "digits", "value"]
 
 _ABSENT = object()
 _MUTABLE = (abc.MutableSequence, abc.MutableSet, abc.MutableMapping)
@@ -43,6 +46,7 @@ class Path(NamedTuple):
     first_field: str | None = None  # Empty if the value is a container.
     last_field: str = ""  # E.g. "Cart.items". Its annotation says how the part is stored.
     last_value: object = None  # Of that field, or the whole value.
+    last_owner: type | None = None  # The class that has that field.
 
     def of_items(self, text: str = "") -> Path:
         """Return the path of the items of a container."""
@@ -52,7 +56,7 @@ class Path(NamedTuple):
         """Return the path of an attribute."""
         first = name if self.first_field is None else self.first_field
         field = f"{type(owner).__name__}.{name}"
-        return Path(f"{self.text}.{name}", first, field, getattr(owner, name, None))
+        return Path(f"{self.text}.{name}", first, field, getattr(owner, name, None), type(owner))
 
 
 class Difference(NamedTuple):
@@ -146,8 +150,8 @@ def _own_difference(value: Any, copy: Any) -> tuple[Cause, str] | None:
     cls, copy_cls = plain_type(value), plain_type(copy)
     if cls is not copy_cls:
         text = f"has the type {cls.__name__}, but comes back as {copy_cls.__name__}"
-        if (cls, copy_cls) == (int, float):
-            return "int", text
+        if is_same_number(value, copy):
+            return "number", text
         are_alike = any(isinstance(value, base) and isinstance(copy, base) for base in _MUTABLE)
         return "container" if are_alike else "type", text
     if isinstance(value, deque) and value.maxlen != copy.maxlen:
@@ -184,6 +188,27 @@ def _zone(time: datetime) -> object:
 def plain_type(value: object) -> type:
     """Return the class of a value, but float for a number that was read from JSON."""
     return float if type(value) is ExactNumber else type(value)
+
+
+def is_same_number(value: object, copy: object) -> bool:
+    """Return whether a number or a scalar of NumPy equals its copy, and computes with it.
+
+    Examples
+    --------
+    >>> is_same_number(0, 0.0), is_same_number(2**53 + 1, 2.0**53), is_same_number(Decimal(1), 1.0)
+    (True, False, False)
+    """
+    value = python_scalar(value)
+    classes = {plain_type(value), plain_type(copy)}
+    is_number = classes <= {bool, int, float} or classes == {int, Decimal}
+    return (is_number or classes == {str}) and _is_equal(value, copy)
+
+
+def python_scalar(value: Any) -> Any:
+    """Return a number, truth value or text of NumPy as Python's, and other values as they are."""
+    numpy = sys.modules.get("numpy")
+    is_scalar = numpy and isinstance(value, numpy.generic) and value.dtype.kind in "biufU"
+    return value.item() if is_scalar else value
 
 
 def is_same_factory(first: Any, second: Any) -> bool:

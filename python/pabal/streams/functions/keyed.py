@@ -23,7 +23,7 @@ from pabal.streams.functions.context import RECORD_COLUMNS, Context
 from pabal.streams.functions.keyed_runner import KeyedRunner, Slot
 from pabal.streams.functions.signatures import UNKNOWN, Signature, item_of
 from pabal.streams.functions.state_checks import StateCheck
-from pabal.streams.functions.state_forms import Scope, form_of
+from pabal.streams.functions.state_remedies import Declared
 
 __all__ = ["KeyedCall", "fold_call", "process_call"]
 
@@ -92,8 +92,7 @@ def process_call(
     members = (Member("fields", "value", state), Member("timers", "timers", value_type(list[int])))
     stored = ValueType("state", "structure", members=members, build=Slot)
     slots = RowType(Slot, "state", stored.type.fields, "json", stored)
-    codec, scope = slots.codec, Scope(processor.__name__)
-    form = form_of(processor, None, scope)
+    codec, declared = slots.codec, Declared(processor.__name__, processor)
     row_type = methods["on_record"].rows(rows, 1)
 
     def encode(slot: Slot) -> bytes | None:
@@ -108,7 +107,7 @@ def process_call(
         return slot.value
 
     def open_runner(*, is_test: bool = False) -> KeyedRunner:
-        check = StateCheck(label, form, scope, decode_value, is_test=is_test)
+        check = StateCheck(label, declared, decode_value, is_test=is_test)
         return KeyedRunner(
             label,
             row_type,
@@ -206,20 +205,18 @@ def fold_call(
     except FieldError as error:
         raise TypeError(f"{label}: the initial value is invalid: {error}") from None
     start = _core.Frame.decode(result.format, result.schema, [first])
-    row_type, scope = signature.rows(rows, 1), Scope("total")
+    row_type = signature.rows(rows, 1)
     with contextlib.suppress(Exception):
         initial = copy.deepcopy(initial)  # The caller may change it before the program runs.
-    form = form_of(result.annotation, initial, scope)
+    declared = Declared("total", result.annotation, initial)
 
     def open_runner(*, is_test: bool = False) -> KeyedRunner:
-        check = StateCheck(
-            label, form, scope, lambda data: result.decode([data])[0], is_test=is_test
-        )
+        check = StateCheck(label, declared, lambda data: result.decode([data])[0], is_test=is_test)
         return KeyedRunner(
             label,
             row_type,
             None,
-            new_value=lambda: check.first_total(initial, result.objects(start)[0]),
+            new_value=lambda: check.first_total(result.objects(start)[0]),
             encode=encode,
             decode=lambda states: check.restored([Slot(x, []) for x in result.decode(states)]),
             needs_copy=check.needs_copy,

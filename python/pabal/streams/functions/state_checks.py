@@ -6,18 +6,15 @@ import contextlib
 import copy
 import logging
 import math
-import re
 import threading
-from collections import Counter, deque
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
-from typing import Any
 
-from pabal.rows.annotated_types import value_type
-from pabal.rows.round_trips import Cause, Comparison, Difference, Path, plain_type
-from pabal.rows.type_hints import shown
+from pabal.rows.round_trips import Comparison, Difference, Path
 from pabal.rows.value_types import FieldError
 from pabal.streams.functions.keyed_runner import Slot
-from pabal.streams.functions.state_forms import Form, Scope, form_of
+from pabal.streams.functions.state_forms import Scope, form_of, ignore_excess
+from pabal.streams.functions.state_remedies import Declared, remedy
 
 __all__ = ["StateCheck"]
 
@@ -32,23 +29,6 @@ SMALL_BYTES = 1000
 _EARLY_ALARMS = 20  # After them, the states that the form doubts wait for the batch's end too.
 _VAIN_BYTES = 1000 * SMALL_BYTES  # If as many were compared in vain there, the sample must do.
 
-_REMEDIES: dict[Cause, str] = {
-    "type": (
-        "store only values of the annotated type, and annotate what a container holds, as in "
-        "dict[int, str] or list[tuple]; for parts of different types, use a dataclass"
-    ),
-    "int": "store a float, such as 0.0, or annotate it as int",
-    "container": (
-        "keep the container that the field's default_factory, or the initial value of a fold, "
-        "declares; for containers in a dict, declare a defaultdict that makes them"
-    ),
-    "shared": "store a copy, or an index or key by which to find the object",
-    "attribute": "declare it as a field with an annotation, or keep it outside the state",
-    "zone": "store the time in UTC, and convert it where it is used",
-    "digits": "store it with a fixed number of decimal places, and without a negative zero",
-    "value": "store what the class declares, and let its constructor take the values unchanged",
-}
-
 
 class StateCheck:
     """Restores and checks the states of one step during one run. Several threads may use it.
@@ -59,15 +39,16 @@ class StateCheck:
     def __init__(
         self,
         label: str,
-        form: Form,
-        scope: Scope,
+        state: Declared,
         decode: Callable[[bytes], object],
         *,
         is_test: bool,
     ) -> None:
+        # A test hands the function every copy that differs at all, so that the test can show it.
+        scope = Scope(state.name, is_exact=is_test)
         self._label = label
-        self._name = scope.name
-        self._form = form
+        self._state = state
+        self._form = form = form_of(state.annotation, state.default, scope)
         self._watched = form  # Except in a test, without the fields that had their warning.
         self._shared = scope.shared
         self._shared_ids = [*{id(each) for each in scope.shared}]
@@ -90,14 +71,14 @@ class StateCheck:
             slot.value = self._form.restore(slot.value, self._warn_of_excess)
         return slots
 
-    def first_total(self, initial: object, decoded: object) -> object:
+    def first_total(self, decoded: object) -> object:
         """Restore the copy of a fold's initial value with which a key starts."""
-        total = self._form.restore(decoded, _ignore_excess)
+        initial, total = self._state.default, self._form.restore(decoded, ignore_excess)
         # It is usual to write 0 for a float and [] for a set; the annotation then decides.
         if not self._is_initial_checked and type(initial) is type(total):
             self._is_initial_checked = True
             with contextlib.suppress(Exception):  # The check must not fail the row.
-                self._warn(x for x in self._differences(initial, total) if x.cause != "int")
+                self._warn(self._differences(initial, total))
         return total
 
     def needs_copy(self, slot: Slot, data: bytes) -> bool:
@@ -138,9 +119,9 @@ class StateCheck:
             return False
 
     def _differs(self, value: object, data: bytes) -> bool:
-        """Return whether a state differs from its copy, and warn if it does."""
+        """Return whether a state differs from its copy; warn unless only equal numbers do."""
         try:
-            restored = self._form.restore(self._decode(data), _ignore_excess)
+            restored = self._form.restore(self._decode(data), ignore_excess)
             differences = self._differences(value, restored)
         except Exception as error:  # The row was handled, so it must not fail.
             differences = [self._unreadable(value, error)]
@@ -154,11 +135,11 @@ class StateCheck:
                 yield Difference(Path(name, name.partition(".")[2]), "attribute", text)
 
     def _differences(self, value: object, restored: object) -> list[Difference]:
-        path = Path(self._name, last_value=value)
+        path = Path(self._state.name, last_value=value)
         return list(Comparison(self._shared).differences(value, restored, path))
 
     def _unreadable(self, value: object, error: Exception) -> Difference:
-        path, reason = Path(self._name, last_value=value), str(error)
+        path, reason = Path(self._state.name, last_value=value), str(error)
         if isinstance(error, FieldError):
             reason = error.reason
             if hasattr(value, name := error.field.partition(".")[0]):
@@ -167,13 +148,14 @@ class StateCheck:
 
     def _warn(self, differences: Iterable[Difference]) -> None:
         for difference in differences:
-            if self._is_new(name := difference.path.first_field or ""):
+            name = difference.path.first_field or ""
+            if difference.cause != "number" and self._is_new(name):
                 _log.warning(
                     "%s: %s. The state is stored as JSON between batches, so results can depend on "
                     "where a batch ends. To mend this, %s",
                     self._label,
                     difference.text,
-                    _remedy(difference),
+                    remedy(difference, self._state),
                 )
                 if not self._is_test:
                     with self._lock:
@@ -201,46 +183,3 @@ def _has_changed(value: object, before: object) -> bool:
         return value != before
     except Exception:  # An item was replaced by one without a truth value.
         return True
-
-
-def _ignore_excess(field: str, limit: int) -> None:
-    """The comparison reports it."""
-
-
-def _remedy(difference: Difference) -> str:
-    path = difference.path
-    if difference.cause in ("type", "container") and (annotation := _mending(path.last_value)):
-        text = re.sub(r"[\w<>]+\.(?=[\w<])", "", shown(annotation))  # Without modules.
-        advice = f"annotate {path.last_field or 'the result of the function'} as {text}"
-        if difference.cause == "type":
-            return advice
-        unlimited = " that has no maxlen" if isinstance(path.last_value, deque) else ""
-        return f"{advice}, with a default of that type{unlimited}"
-    return _REMEDIES[difference.cause]
-
-
-def _annotation_for(values: list[Any]) -> Any:
-    """Return the narrowest annotation that describes all these values."""
-    present = [value for value in values if value is not None]
-    if len(classes := set(map(plain_type, present))) != 1:
-        return Any
-    annotation: Any = classes.pop()
-    if annotation in (list, tuple, set, frozenset, deque, dict, Counter):
-        item = _annotation_for([item for value in present for item in value])
-        if annotation is dict:
-            annotation = annotation[item, _annotation_for([x for v in present for x in v.values()])]
-        elif item is not Any:
-            annotation = annotation[item, ...] if annotation is tuple else annotation[item]
-    return annotation | None if len(present) < len(values) else annotation
-
-
-def _mending(value: object) -> object:
-    """Return an annotation with which the value comes back unchanged, or None."""
-    try:
-        annotation = _annotation_for([value])
-        stored = value_type(annotation)
-        decoded = stored.from_json_data(stored.to_json_data(value))
-        restored = form_of(annotation, None, Scope("")).restore(decoded, _ignore_excess)
-        return None if any(Comparison().differences(value, restored, Path(""))) else annotation
-    except Exception:  # Then it is bad advice.
-        return None

@@ -17,25 +17,35 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, is_dataclass, replace
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
+from functools import partial
 from types import NoneType
 from typing import Any
 from uuid import UUID
 
-from pabal.rows.annotated_types import unwrapped, value_type
+from pabal.rows.annotated_types import factory_for, is_fixed_tuple, unwrapped, value_type
 from pabal.rows.class_fields import ClassField, ClassFields, class_fields
 from pabal.rows.json_values import ExactNumber
-from pabal.rows.round_trips import Comparison, Path, attribute_names, is_same_factory, slot_names
+from pabal.rows.round_trips import (
+    Comparison,
+    Path,
+    attribute_names,
+    is_same_factory,
+    is_same_number,
+    python_scalar,
+    slot_names,
+)
 from pabal.rows.rules import class_rules, is_pydantic, metadata_rules
 from pabal.rows.type_hints import resolve, without_none
 from pabal.rows.unions import classes_of
 
-__all__ = ["Form", "Scope", "form_of"]
+__all__ = ["Form", "Scope", "form_of", "ignore_excess"]
 
 OnExcess = Callable[[str, int], None]  # Takes a field with too many items, and how many would fit.
 
 _ABSENT = object()
 _EXACT = (bool, int, str, bytes, date, time, timedelta, UUID)
-_STANDARD = (list, set, deque, dict, defaultdict, OrderedDict, Counter)
+_MAPPINGS = (dict, defaultdict, OrderedDict, Counter)
+_STANDARD = (list, set, deque, *_MAPPINGS)
 # The class in which a column's items are decoded, where it is not the annotated one.
 _DECODED_AS: dict[object, type] = {
     abc.Sequence: list,
@@ -50,8 +60,14 @@ _MUTABLE_BASES: dict[type, type] = {
     set: abc.MutableSet,
     dict: abc.MutableMapping,
     Counter: abc.MutableMapping,
+    OrderedDict: abc.MutableMapping,
+    defaultdict: abc.MutableMapping,
 }
 _MOST_LEVELS = 12  # Of containers. A `defaultdict` may make itself.
+
+
+def ignore_excess(field: str, limit: int) -> None:
+    """An `OnExcess` for a copy that is compared, since the comparison reports it."""
 
 
 @dataclass(frozen=True)
@@ -76,20 +92,24 @@ class Form:
 
 @dataclass(frozen=True)
 class _Scalar(Form):
-    test: Callable[[Any], bool] = bool
+    test: Callable[[Any], bool] = lambda value: False
 
     def keeps(self, value: Any, ids: list[int]) -> bool:
         return type(value) in self.types or self.test(value)
 
 
-class _JsonFloat(Form):
+class _JsonFloat(_Scalar):
     """JSON has only texts for NaN and the infinities."""
 
     def restore(self, value: Any, on_excess: OnExcess) -> Any:
         return float(value) if type(value) is str else value
 
 
+@dataclass(frozen=True)
 class _Json(Form):
+    types: frozenset[type] = frozenset({NoneType, bool, int, str, ExactNumber})
+    is_exact: bool = True
+
     def keeps(self, value: Any, ids: list[int]) -> bool:
         if (cls := type(value)) is float:
             return math.isfinite(value)
@@ -97,15 +117,16 @@ class _Json(Form):
             items = value.values()
         elif cls is list:
             items = value
-        else:
+        elif self.is_exact or (scalar := python_scalar(value)) is value:
             return cls in self.types
+        else:
+            return self.keeps(scalar, ids)
         ids.append(id(value))
         return _keeps_all(self, items, ids)
 
 
 _TEXT: frozenset[type] = frozenset({str})
 _FLOATS: frozenset[type] = frozenset({float, ExactNumber})
-_JSON = _Json(frozenset({NoneType, bool, int, str, ExactNumber}))
 
 
 def _keeps_all(form: Form, values: abc.Collection[Any], ids: list[int]) -> bool:
@@ -148,7 +169,8 @@ class _Container(Form):
         if type(value) is not self.decoded or getattr(value, "maxlen", None) is not None:
             return value  # It is None, or the class's constructor has made it.
         if self.item.needs_restoring and self.key is not None:
-            value = self.decoded({key: self.item.restore(x, on_excess) for key, x in value.items()})
+            for key, item in value.items():
+                value[key] = self.item.restore(item, on_excess)
         elif self.item.needs_restoring:
             value = self.decoded(self.item.restore(item, on_excess) for item in value)
         if self.empty is None:
@@ -167,6 +189,21 @@ class _Container(Form):
             on_excess(self.name, len(made))
             return value
         return made
+
+
+@dataclass(frozen=True)
+class _Tuple(Form):
+    parts: tuple[Form, ...] = ()
+
+    def keeps(self, value: Any, ids: list[int]) -> bool:
+        if type(value) is not tuple:
+            return type(value) in self.types
+        return all(form.keeps(part, ids) for form, part in zip(self.parts, value, strict=True))
+
+    def restore(self, value: Any, on_excess: OnExcess) -> Any:
+        if type(value) is not tuple:
+            return value
+        return tuple(form.restore(x, on_excess) for form, x in zip(self.parts, value, strict=True))
 
 
 @dataclass(frozen=True)
@@ -238,6 +275,7 @@ class Scope:
     class_variables: dict[str, object] = field(default_factory=dict)  # Such as "Cart.items".
     is_json: bool = False  # The values are written without regard to their annotation.
     is_coerced: bool = False  # Pydantic converts the decoded values.
+    is_exact: bool = True  # Otherwise a number may come back as an equal one of another class.
     level: int = 0
 
 
@@ -271,17 +309,21 @@ def _required(annotation: Any, default: Any, scope: Scope) -> Form:
         if isinstance(default, list | dict) and type(default) not in (list, dict):
             origin = list if isinstance(default, list) else dict
             return _of_container(origin, (), default, replace(scope, is_json=True))
-        return _JSON
+        return _Json(is_exact=scope.is_exact)
+    if is_fixed_tuple(annotation):
+        defaults = default if type(default) is tuple else [None] * len(arguments)
+        parts = tuple(map(partial(form_of, scope=scope), arguments, defaults))
+        return _Tuple(needs_restoring=any(part.needs_restoring for part in parts), parts=parts)
     decoded = _DECODED_AS.get(origin, origin)
-    if decoded in (list, tuple, set, frozenset, deque, dict, Counter):
+    if decoded in (tuple, frozenset, *_STANDARD):
         is_json = scope.is_json or _is_plain_json(annotation)
         return _of_container(decoded, arguments, default, replace(scope, is_json=is_json))
     if origin is typing.Literal:
         return Form(frozenset(map(type, arguments)))
     if arguments:  # A union of other types.
         if not (scope.is_json or _is_plain_json(annotation)):
-            return Form(_FLOATS)
-        return Form() if scope.is_coerced else _JSON
+            return _of_scalar(float, scope)
+        return Form() if scope.is_coerced else _Json(is_exact=scope.is_exact)
     return _of_scalar(origin, scope)
 
 
@@ -291,15 +333,23 @@ def _is_plain_json(annotation: object) -> bool:
 
 
 def _of_scalar(cls: type, scope: Scope) -> Form:
+    is_lenient = cls in (bool, int, float, str, Decimal) and not scope.is_exact
+    test = partial(_stays_equal, cls) if is_lenient else _Scalar.test
     if cls is float and scope.is_json:
-        return _JsonFloat(_FLOATS if scope.is_coerced else _FLOATS | {int}, needs_restoring=True)
+        types = _FLOATS if scope.is_coerced else _FLOATS | {int}
+        return _JsonFloat(types, needs_restoring=True, test=test)
     if cls is float:
-        return Form(_FLOATS)
+        return _Scalar(_FLOATS, test=test)
     if cls is datetime:
         return _Scalar(test=_is_in_utc)
     if cls is Decimal:
-        return _Scalar(test=_has_plain_digits)
-    return Form(frozenset([cls] if cls in _EXACT or isinstance(cls, enum.EnumMeta) else []))
+        return _Scalar(test=lambda value: _has_plain_digits(value) or test(value))
+    is_plain = cls in _EXACT or isinstance(cls, enum.EnumMeta)
+    return _Scalar(frozenset([cls] if is_plain else []), test=test)
+
+
+def _stays_equal(cls: type, value: object) -> bool:
+    return type(value) is not cls and is_same_number(value, cls(python_scalar(value)))
 
 
 def _is_in_utc(value: Any) -> bool:
@@ -314,7 +364,7 @@ def _has_plain_digits(value: object) -> bool:
 
 
 def _of_container(decoded: type, arguments: tuple[Any, ...], default: Any, scope: Scope) -> Form:
-    is_mapping = decoded in (dict, Counter)
+    is_mapping = decoded in _MAPPINGS
     empty = _declared(decoded, default)
     inner = replace(scope, level=scope.level + 1)
     first = arguments[0] if arguments else str if is_mapping else Any
@@ -322,6 +372,8 @@ def _of_container(decoded: type, arguments: tuple[Any, ...], default: Any, scope
     if is_mapping:
         key = Form(_TEXT) if scope.is_json else form_of(first, None, inner)
         first = int if decoded is Counter else arguments[1] if arguments else Any
+    if decoded is defaultdict and empty is None:
+        empty = defaultdict(factory_for(first))
     item_default = None
     factory = empty.default_factory if isinstance(empty, defaultdict) else None
     # A factory of numbers or texts declares nothing, and may hand out ids.
@@ -346,7 +398,8 @@ def _declared(decoded: type, default: Any) -> Any:
 
     A tuple declares nothing: it often stands for a list, which a dataclass refuses as a default.
     """
-    is_plain = type(default) in (list, dict, decoded) and getattr(default, "maxlen", None) is None
+    options = (getattr(default, name, None) for name in ("maxlen", "default_factory"))
+    is_plain = type(default) in (list, dict, decoded) and all(each is None for each in options)
     if is_plain or not isinstance(default, _MUTABLE_BASES.get(decoded, ())):
         return None
     try:
