@@ -231,7 +231,7 @@ def _csv_records(
 ) -> Iterator[_Line]:
     """The rows of a CSV file. If one is bad, none is sent."""
     key_fields = [] if options.key is None else [options.key, *options.key.split(",")]
-    table = CsvRows(reader, form, partitioned_by=key_fields)
+    table = CsvRows(reader, form, key_fields)
     for batch in _batches(table, reader):
         table.observe([row for _, row in batch])
     for note in (*reader.notes(), *table.notes()):
