@@ -144,7 +144,7 @@ private:
         if (term.function == if_field) return evaluate(term.operands[has_field(term.text) ? 0 : 1]);
         JsonValue left = evaluate(term.operands[0]);
         if (term.function == fill_null)
-            return left.kind == JsonValue::null ? evaluate(term.operands[1]) : left;
+            return left.kind == JsonValue::null ? filling(left, evaluate(term.operands[1])) : left;
         if (term.function == maybe) return JsonValue::of(!left.is(false));
         if (term.function == watch) {
             if (std::ranges::count(shared_names_, term.text) == 0 && has_field(term.text))
@@ -202,6 +202,13 @@ private:
     static JsonValue with_type(JsonValue untyped, const DeclaredType* type) {
         untyped.type = type;
         return untyped;
+    }
+
+    // A constant that stands in for a category has its rank, and for a 32-bit float its width.
+    static JsonValue filling(const JsonValue& null, const JsonValue& given) {
+        const bool has_ranks = null.type != nullptr && !null.type->categories.empty();
+        const bool adapts = given.type == nullptr && (has_ranks || is_float32(null));
+        return adapts ? with_type(given, null.type) : given;
     }
 
     JsonValue start(const FilterTerm& term) {

@@ -57,6 +57,9 @@ def random_filter(random):
         [
             lambda col: compare(col("level"), level),
             lambda col: col("level").is_in([level]),
+            lambda col: compare(col("level").fill_null("info"), level),
+            lambda col: compare(col("share"), round(share)),
+            lambda col: compare(col("share").fill_null(0.7), col("wide")),
             lambda col: compare(col("share"), share),
             lambda col: compare(share, col("share")),
             lambda col: compare(col("share"), col("wide")),

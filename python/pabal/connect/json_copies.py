@@ -26,6 +26,6 @@ def json_warning(name: str, value: object, copy: object, remedy: str = _JSON_VAL
         return None
     for difference in Comparison().differences(value, copy, Path(name)):
         # These values are only read, and an int in a float setting is as good as the float.
-        if difference.cause not in ("shared", "int"):
+        if difference.cause not in ("shared", "number"):
             return f"{difference.text}, because it is stored as JSON; {remedy}"
     return None

@@ -20,6 +20,7 @@ from pabal.streams.live.clients import Clients
 from pabal.streams.live.program_topic import ProgramTopic
 from pabal.streams.sources import Inferred, Reading, following_its_table, require_prefix
 from pabal.streams.steps import Step
+from pabal.streams.used_columns import KEY
 
 _SAMPLED_OFFSETS = 10_000  # At each end of a topic.
 
@@ -58,7 +59,7 @@ class ClusterCatalog:
 
     def guarded(self, step: Step, used: frozenset[str]) -> Step:
         following = following_its_table(step, used, self._described_later)
-        return ordered_across_key_schemas(following, self._clients)
+        return ordered_across_key_schemas(following, self._clients, is_key_used=KEY in used)
 
     def described(self, program_id: str, reading: Reading) -> Reading:
         """Return the reading of a source without a class, with the columns of its topic."""

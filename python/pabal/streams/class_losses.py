@@ -26,7 +26,8 @@ def class_warnings(steps: Iterable[Step], clients: Clients) -> Iterator[str]:
     """Yield one warning for each source whose columns lose something on their way to a result."""
     for source, copied in _copied_columns(steps).items():
         topic = source.options["topic"]
-        names = sorted(copied.intersection(_changed_columns(source, _headers(clients, topic))))
+        *_, newest = {}, *_headers(clients, topic)
+        names = sorted(copied.intersection(_changed_columns(source, newest)))
         if names:
             yield (
                 f"the results have {', '.join(names)} as the class of {topic} declares: without "
@@ -47,9 +48,9 @@ def _copied_columns(steps: Iterable[Step]) -> dict[Step, set[str]]:
 
 
 def written_types(clients: Clients, topic: str) -> Mapping[str, Type]:
-    """Return the types that a topic's newest record declares, unless a database has written it."""
-    headers = _headers(clients, topic)
-    return {} if POSITION in headers else layout_of(headers).columns
+    """Return the types that a topic's newest records declare, except for those of a database."""
+    sample = (headers for headers in _headers(clients, topic) if POSITION not in headers)
+    return {name: kind for headers in sample for name, kind in layout_of(headers).columns.items()}
 
 
 @contextmanager
@@ -63,13 +64,14 @@ def hasty(clients: Clients) -> Iterator[Clients]:
         yield readers
 
 
-def _headers(clients: Clients, topic: str) -> dict[str, bytes | None]:
-    """Return those of a topic's newest record, unless they are malformed."""
+def _headers(clients: Clients, topic: str) -> list[dict[str, bytes | None]]:
+    """Return those of a topic's newest records, unless they are malformed."""
+    found = []
     with hasty(clients) as readers:
-        for record in topic_types.describe(readers, topic).sample[-1:]:
+        for record in topic_types.describe(readers, topic).sample:
             layout_of(record.headers)
-            return dict(record.headers)
-    return {}
+            found.append(dict(record.headers))
+    return found
 
 
 def _changed_columns(source: Step, headers: dict[str, bytes | None]) -> Iterator[str]:

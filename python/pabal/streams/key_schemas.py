@@ -1,8 +1,8 @@
-"""Looks after a table whose topic has the same key with different bytes.
+"""Looks after a source whose topic has the same key with different bytes.
 
 A key's bytes include its schema or the schema's id, and the way in which its writer spells it. They
 choose the partition, so the old records of a key may be in another partition than the new ones, and
-be read later. A table with key columns therefore orders its updates by their time. A table without
+be read later. A table with key columns therefore orders its updates by their time. A source without
 them compares bytes, and can only warn.
 """
 
@@ -33,27 +33,29 @@ _NOT_ORDERED = (
     "the keys of %s have several schemas or spellings, so a table with everywhere=True may keep an "
     "outdated row; read it without that option"
 )
-_TWO_SPELLINGS = 'the keys of {} have two spellings, such as 1 and {{"id":1}}, so its table may '
-_TWO_ROWS = _TWO_SPELLINGS + (
-    "have two rows for one key; pass key= with the key's columns to compare their values. If the "
-    "table is used with a stream, also run `pabal streams reset`"
+_TWO_SPELLINGS = 'the keys of {} have two spellings, such as 1 and {{"id":1}}, '
+_TWO_KEYS = _TWO_SPELLINGS + (
+    "which the program takes for different keys; pass key= with the key's columns to compare their "
+    "values. If these results come from a stream too, also run `pabal streams reset`"
 )
 _OUTDATED_ROW = _TWO_SPELLINGS + (
-    "keep an outdated row if the program lags behind; give the table time=record.timestamp"
+    "so its table may keep an outdated row if the program lags behind; give the table "
+    "time=record.timestamp"
 )
 
 _log = logging.getLogger("pabal.streams")
 
 
-def ordered_across_key_schemas(step: Step, clients: Clients) -> Step:
+def ordered_across_key_schemas(step: Step, clients: Clients, *, is_key_used: bool) -> Step:
     """Return a table's source with ``time=`` if its keys need that, or else on guard for it."""
     options = step.options
-    if step.kind != "source" or not options["is_table"]:
+    if step.kind != "source" or not (options["is_table"] or is_key_used):
         return step
     if not options["key"]:
         return step if options["is_key_declared"] else _comparing_bytes(step, clients)
     topic = options["topic"]
-    if options["time"] is not None or _partition_count(clients, topic) <= 1:
+    is_in_log_order = options["is_table"] and options["time"] is None
+    if not is_in_log_order or _partition_count(clients, topic) <= 1:
         return step
     translation = options["translator"]
     deserializer = translation.key_deserializer
@@ -77,8 +79,8 @@ def _comparing_bytes(source: Step, clients: Clients) -> Step:
     with hasty(clients) as readers:
         sample = _sample(readers, source.options["topic"])
     if not _is_mixed(sample):
-        return _watching(source, sample, _TWO_ROWS)
-    _log.warning("%s", _TWO_ROWS.format(source.options["topic"]))
+        return _watching(source, sample, _TWO_KEYS)
+    _log.warning("%s", _TWO_KEYS.format(source.options["topic"]))
     return source
 
 

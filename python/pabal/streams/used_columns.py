@@ -5,12 +5,14 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Mapping
 
+from pabal.rows.column_types import hidden
 from pabal.streams.expressions.expr import Expr, column
 from pabal.streams.lineage import columns_in, right_name
 from pabal.streams.steps import Step
 
-__all__ = ["KEEP_VALUES", "columns_in", "used_columns"]
+__all__ = ["KEEP_VALUES", "KEY", "columns_in", "used_columns"]
 
+KEY = hidden("key")  # Among the used columns, it stands for the record's key.
 _PASS_COLUMNS_ON = ("filter", "explode", "with_key", "to_stream", "unique", "merge", "table")
 KEEP_VALUES = ("implode", "top_k_by", "bottom_k_by", "min_by", "max_by")
 
@@ -75,7 +77,7 @@ def _read(step: Step, side: int, wanted: set[_Path]) -> set[_Path]:
         own.add((step.options["column"], ""))
     if step.kind in _PASS_COLUMNS_ON:
         return wanted | own
-    return {(name,) for name in step.inputs[side].names}
+    return {(name,) for name in step.inputs[side].names} | ({(KEY,)} & (wanted | own))
 
 
 def _in_options(step: Step, *names: str) -> set[_Path]:

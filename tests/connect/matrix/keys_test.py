@@ -232,6 +232,19 @@ def test_a_running_program_warns_and_goes_on(cluster, worker, tmp_path, caplog, 
     trial.check(trial.results(mended), "program")
 
 
+@pytest.mark.parametrize("key", [None, "id"])
+def test_a_stream_that_is_grouped_by_its_key_warns(cluster, worker, tmp_path, caplog, key):
+    trial = Trial(cluster, worker, tmp_path, KEYS["integer"])
+    for writer in ("producer", "dicts"):
+        trial.fill(writer, trial.keys)
+    program = cluster.streams(trial.topic.name, application_server="off")
+    rows = program.stream(trial.topic.name, trial.row_class, key=key).map(lambda row: row)
+    rows.group_by(record.key).agg(count=col("n").len()).to(out := next(NAMES))
+    program.run(until="end")
+    counts = {row["count"] for row in cluster.topic(out).read(latest=True).values}
+    assert (counts, "pass key=" in caplog.text) == (({2}, False) if key else ({1}, True))
+
+
 def test_each_file_that_pabal_writes_loads_as_its_rows_or_warns(cluster, worker, tmp_path):
     trial = Trial(cluster, worker, tmp_path, KEYS["code"], partitions=1)
     trial.fill("dicts", trial.keys)

@@ -10,7 +10,7 @@ import threading
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 
-from pabal.rows.round_trips import Comparison, Difference, Path
+from pabal.rows.round_trips import Cause, Comparison, Difference, Path
 from pabal.rows.value_types import FieldError
 from pabal.streams.functions.keyed_runner import Slot
 from pabal.streams.functions.state_forms import Scope, form_of, ignore_excess
@@ -144,7 +144,8 @@ class StateCheck:
             reason = error.reason
             if hasattr(value, name := error.field.partition(".")[0]):
                 path = path.of_attribute(value, name)
-        return Difference(path, "type", f"{path.text} cannot be read back ({reason})")
+        cause: Cause = "type" if isinstance(error, FieldError) and error.field else "value"
+        return Difference(path, cause, f"{path.text} cannot be read back ({reason})")
 
     def _warn(self, differences: Iterable[Difference]) -> None:
         for difference in differences:

@@ -19,7 +19,7 @@ __all__ = ["Declared", "remedy"]
 _AS_IT_COMES_BACK = "store it in the form in which it comes back, and convert it where it is used"
 # None of these changes the type of a stored field, which would stop a deployed program.
 _REMEDIES: dict[Cause, str] = {
-    "type": _AS_IT_COMES_BACK,
+    "type": f"{_AS_IT_COMES_BACK}; or keep it in a new field that is annotated with its type",
     "container": (
         "store the container that the field's default_factory, or the initial value of a fold, "
         "declares, or declare the one that you store; for containers in a dict, declare a "
