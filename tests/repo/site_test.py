@@ -37,7 +37,7 @@ QUESTIONS = {
     "FastAPI": "web-servers.html#fastapi",
     "commit offset": "consuming.html#commit-offsets-manually",
     "read from beginning": "admin.html#reset-a-groups-offsets",
-    "delete topic": "Cluster.html#pabal.Cluster.delete_topic",
+    "delete topic": "admin.html#delete-a-topic",
     "check connection": "troubleshooting.html#check-the-connection",
     "custom partitioner": "partitioning.html#write-a-custom-partitioner",
     "rename topic": "admin.html#copy-messages",
@@ -78,6 +78,8 @@ QUESTIONS = {
     "rename consumer group": "admin.html#copy-a-groups-offsets",
     "dump topic to file and load": "cli.html#dump-a-topic",
     "consumer idle timeout": "reading.html#stop-when-the-consumer-is-idle",
+    "count messages in topic": "admin.html#get-the-size-of-a-topic",
+    "what is high watermark": "concepts.html#the-isr",
     "global table": "streams-joins.html#give-every-instance",
 }
 
@@ -163,7 +165,7 @@ def test_the_search_box_shows_and_marks_the_answer(address: str, tab) -> None:  
 def test_the_menu_of_the_guides_fits_on_a_laptops_screen(address: str, tab) -> None:  # noqa: F811
     tab.set_viewport_size({"width": 1366, "height": 850})
     menu = tab.locator(".md-sidebar--primary")
-    for guide in ("install", "partitioning", "testing", "servers"):
+    for guide in ("install", "admin", "partitioning", "testing", "queues"):
         tab.goto(f"{address}/guides/{guide}.html")
         for group in ("Scripts", "Partitioning and notebooks", "Testing", "Operations"):
             entry = menu.get_by_text(group, exact=True).locator("visible=true")
