@@ -205,10 +205,10 @@ private:
     }
 
     // A constant that stands in for a category has its rank, and for a 32-bit float its width.
-    static JsonValue filling(const JsonValue& null, const JsonValue& given) {
-        const bool has_ranks = null.type != nullptr && !null.type->categories.empty();
-        const bool adapts = given.type == nullptr && (has_ranks || is_float32(null));
-        return adapts ? with_type(given, null.type) : given;
+    static JsonValue filling(const JsonValue& field, const JsonValue& given) {
+        const bool has_ranks = field.type != nullptr && !field.type->categories.empty();
+        const bool adapts = given.type == nullptr && (has_ranks || is_float32(field));
+        return adapts ? with_type(given, field.type) : given;
     }
 
     JsonValue start(const FilterTerm& term) {

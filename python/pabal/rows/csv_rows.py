@@ -75,11 +75,9 @@ class CsvRows(FileRows):
         reader: LineReader,
         form: CsvFormat,
         key: Sequence[str] | None = (),
-        partitioned_by: Sequence[str] = (),
         *,
         requires_key: bool = False,
     ) -> None:
-        key = partitioned_by or key
         lines, is_cut = _sample(reader, _SAMPLE_LINES + (form.header_line or 0))
         self.layout = layout_of(lines, form.delimiter, form.header_line, form.columns)
         if self.layout is None and is_cut:
