@@ -307,7 +307,7 @@ class Group(GroupHandle):
         pabal.errors.NonEmptyGroupError
             If there are offsets to reset, and the group has members.
         ValueError
-            If ``to`` is a group that has no offset to copy.
+            If ``to`` is a group of another cluster, or has no offset to copy.
 
         Examples
         --------
@@ -320,10 +320,10 @@ class Group(GroupHandle):
         limit = seconds(timeout, "timeout")
         admin = self._admin()
         committed: dict[str, dict[int, int]] = {}
-        source, place = (to, "current") if isinstance(to, Group) else (self, to)
-        stored = _requests.group_offsets.read(source._admin().within(limit), source.id)
-        if isinstance(to, Group) and not stored:
-            raise ValueError(f"group {to.id} has no committed offsets to copy: check its name")
+        if isinstance(to, Group):
+            stored = to._offsets_to_copy(admin, limit)
+        else:
+            stored = _requests.group_offsets.read(admin.within(limit), self._id)
         for (topic, partition), offset in stored.items():
             committed.setdefault(topic, {})[partition] = offset
         chosen = (
@@ -340,6 +340,7 @@ class Group(GroupHandle):
                 if not which:
                     where = topic if chosen is None else f"partitions {chosen} of {topic}"
                     raise ValueError(f"group {to.id} has no committed offset in {where} to copy")
+            place = "current" if isinstance(to, Group) else to
             offsets = new_offsets(
                 admin, topic, place, partitions=which, committed=stands, timeout=limit
             )
@@ -357,6 +358,18 @@ class Group(GroupHandle):
             )
             warn_without_raising(f"nothing was reset for group {self._id}: {reason}")
         return places
+
+    def _offsets_to_copy(self, target: Client, timeout: float) -> dict[TopicPartition, int]:
+        client = self._admin().within(timeout)
+        here, there = map(_requests.cluster.describe, (client, target.within(timeout)))
+        if here.cluster_id != there.cluster_id:
+            raise ValueError(
+                f"group {self._id} is in another cluster, where the same offsets may be other "
+                "records: reset to a time instead, or let a link copy the group"
+            )
+        if not (stored := _requests.group_offsets.read(client, self._id)):
+            raise ValueError(f"group {self._id} has no committed offsets to copy: check its name")
+        return stored
 
     def delete(self, *, timeout: Duration = 30.0) -> None:
         """Delete the group and its committed offsets.

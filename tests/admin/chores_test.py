@@ -99,3 +99,13 @@ def test_a_group_without_offsets_is_not_copied(cluster):
     with pytest.raises(ValueError, match=f"no committed offset in {bills.name}"):
         new.reset(orders, bills, to=old)
     assert new.id not in cluster.groups()
+
+
+def test_a_group_of_another_cluster_is_not_copied(cluster):
+    name = fresh()
+    cluster.create_topic(name)
+    with pabal.Cluster() as other:
+        other.group("old").reset(other.create_topic(name), to="earliest")
+        with pytest.raises(ValueError, match="group old is in another cluster"):
+            cluster.group(fresh()).reset(to=other.group("old"))
+        assert pabal.Group("new", other.bootstrap_servers).reset(to=other.group("old"))

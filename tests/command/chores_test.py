@@ -81,10 +81,10 @@ def test_the_offsets_of_the_groups_cannot_be_cleared(run, pabal_topic):
 
 
 def test_json_has_letters_on_a_terminal_and_escapes_in_a_pipe(run, pabal_topic, monkeypatch):
-    pabal_topic.write(["한글"])
-    assert r'"\ud55c\uae00"' in run(f"consume {pabal_topic.name} --json")
+    pabal_topic.write(["한글\x9b\u202e\x7f"])
+    assert r'"\ud55c\uae00\u009b\u202e\u007f"' in run(f"consume {pabal_topic.name} --json")
     monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
-    assert '"한글"' in run(f"consume {pabal_topic.name} --json")
+    assert r'"한글\u009b\u202e\u007f"' in run(f"consume {pabal_topic.name} --json")
 
 
 @pytest.mark.parametrize(

@@ -253,7 +253,8 @@ def _keyed(options: Namespace, columns: Collection[str]) -> Recipe:
 
     names = [options.key] if options.key in columns else options.key.split(",")
     if missing := [name for name in names if name not in columns]:
-        raise PabalError(f"--key: there is no column {missing[0]!r}, only {', '.join(columns)}")
+        part = "column" if options.format == "csv" else "field"
+        raise PabalError(f"--key: there is no {part} {missing[0]!r}, only {', '.join(columns)}")
     return Recipe(options.topic, names)
 
 

@@ -116,7 +116,7 @@ def add_options(parser: CommandParser) -> None:
     )
     _add_retention(alter)
 
-    clear = parser.add_request("clear", "delete all records of topics, and keep the topics", _clear)
+    clear = parser.add_request("clear", "delete all records of topics, even compacted ones", _clear)
     clear.add_argument("names", nargs="+", metavar="TOPIC")
 
     delete = parser.add_request("delete", "delete topics and their records", _delete)
