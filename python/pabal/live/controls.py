@@ -9,6 +9,7 @@ from pabal.console.markup.elements import Child, Element, tag
 from pabal.console.markup.forms import target
 from pabal.display import text_width
 from pabal.partitioning.key_counts import key_text
+from pabal.partitioning.key_words import key_label
 from pabal.partitioning.labels import shortened
 from pabal.partitioning.svg import key_color
 
@@ -60,7 +61,7 @@ def chip(
     key: str, *classes: str | None, offset: int | None = None, **attributes: object
 ) -> Element:
     """Return a record, in the color of its key."""
-    label = "null" if key == key_text(None) else shortened(key, _LONG_KEY)
+    label = "null" if key == key_text(None) else shortened(key_label(key), _LONG_KEY)
     size = "long" if text_width(label) > _SHORT_KEY else None
     return tag(
         "span",

@@ -15,7 +15,7 @@ from pabal.partitioning.sheet import Sheet
 
 __all__ = ["key_card"]
 
-_WIDTH = 500  # Pixels. The style sheet scales the drawing to its card.
+_WIDTH = 548  # Pixels. The style sheet scales the drawing to its card.
 
 
 def key_card(bench: Bench, scene: Scene, controls: Controls) -> Child:

@@ -10,6 +10,7 @@ from pabal.partitioning.filling import Bar, Filling
 from pabal.partitioning.key_row import BAR_HEIGHT, OTHERS_OPACITY, TEXT_SIZE, Axis, KeyRow
 from pabal.partitioning.key_words import KeyWords, share_text
 from pabal.partitioning.labels import shortened
+from pabal.partitioning.lanes import MOST_LANES
 from pabal.partitioning.sheet import MARGIN, SMALL, Sheet
 from pabal.partitioning.svg import INK, box, caption, label, line, pixels, polygon
 
@@ -64,9 +65,10 @@ class KeyBars:
         """Add the headings, the bars, and the partitions without a bar."""
         filling, sheet = self._filling, self._sheet
         sheet.add(20, *self._headings())
-        for bar in filling.bars:
+        bars = [bar for bar in filling.bars if bar.records or len(filling.counts) <= MOST_LANES]
+        for bar in bars:
             sheet.add(_ROW_HEIGHT, '<g class="partition">', *self._row(bar), "</g>")
-        drawn = {bar.partition for bar in filling.bars}
+        drawn = {bar.partition for bar in bars}
         if rest := [count for index, count in enumerate(filling.counts) if index not in drawn]:
             sheet.add(_ROW_HEIGHT, *self._wedge(sorted(rest, reverse=True)))
         if scattered := filling.scattered_count:
@@ -140,7 +142,7 @@ class KeyBars:
         width, x = pixels(each, TEXT_SIZE), max(outline[0][0], axis.even) + 6
         x = x if x + width < axis.right else _LEFT + 6
         yield caption(x, 14, name, TEXT_SIZE)
-        yield caption(x, 27, each if counts[0] else "empty", SMALL)
+        yield caption(x, 27, each if counts[0] else self._words.emptiness, SMALL)
         yield self._even_line(0, 2 if x < axis.even < x + width else BAR_HEIGHT)
 
 

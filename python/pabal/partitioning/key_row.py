@@ -23,7 +23,8 @@ BAR_HEIGHT, TEXT_SIZE = 32, 12
 OTHERS_OPACITY = 0.1
 _PADDING, _DOT_WIDTH, _LABEL_GAP, _HATCH_STEP = 5, 12, 14, 6
 _FARTHEST = 100  # From the end of a bar to its labels.
-_SHORTEST_NAME = 14  # Columns. A name is cut further only if its bar would otherwise name no key.
+# Names are cut to so many columns at most; to the second only if a busy key would be left out.
+_SHORT_NAME, _SHORTEST_NAME = 14, 6
 _MOST_OUTSIDE = 3
 
 
@@ -64,15 +65,25 @@ class KeyRow:
         self.parts: list[str] = []
         self.covers_line = False
         if not bar.records:
-            self.parts.append(caption(axis.left + _PADDING, 20, "empty", TEXT_SIZE))
+            self.parts.append(caption(axis.left + _PADDING, 20, words.emptiness, TEXT_SIZE))
             return
         for count in range(len(bar.keys), 0, -1):
-            if self._lay_out(bar.keys[:count], _SHORTEST_NAME):
+            keys = bar.keys[:count]
+            is_needed = count == 1 or words.is_busy(keys[-1], bar)
+            if self._lay_out(keys, _SHORT_NAME, needs_others=True) or (
+                is_needed and self._squeeze(keys)
+            ):
                 return
-        if not self._lay_out(bar.keys[:1], 1):
-            self._lay_out((), 1)
+        self._lay_out((), _SHORT_NAME, needs_others=False)
 
-    def _lay_out(self, keys: Sequence[KeyPart], shortest: int) -> bool:
+    def _squeeze(self, keys: Sequence[KeyPart]) -> bool:
+        """Draws the bar without a label for the other keys, or with shorter names."""
+        return any(
+            self._lay_out(keys, shortest, needs_others=False)
+            for shortest in (_SHORT_NAME, _SHORTEST_NAME)
+        )
+
+    def _lay_out(self, keys: Sequence[KeyPart], shortest: int, *, needs_others: bool) -> bool:
         """Draws the bar with these keys, unless their labels do not fit."""
         bar, axis, x = self._bar, self._axis, self._axis.left
         shapes, inside, outside = [], [], list[KeyPart]()
@@ -89,7 +100,10 @@ class KeyRow:
         others = _Label(others_text(bar, len(keys)), self._words.share(rest, bar)) if rest else None
         if len(outside) > _MOST_OUTSIDE or not all(map(self._deserves_label, outside)):
             return False
-        labels = self._placed(outside, others, x, x + axis.scale * rest, shortest)
+        end = x + axis.scale * rest
+        labels = self._placed([self._label(part) for part in outside], others, x, end)
+        if labels is None and not needs_others:
+            labels = self._placed_alone(outside, x, end, shortest)
         if labels is None:
             return False
         if others:
@@ -108,35 +122,37 @@ class KeyRow:
         bar = self._bar
         is_largest = part is bar.keys[0] and part.records > 1
         is_one_of_few = (bar.key_count or 0) in range(1, _MOST_OUTSIDE + 1)
-        return is_largest or is_one_of_few or self._words.is_busy(part)
+        return is_largest or is_one_of_few or self._words.is_busy(part, bar)
+
+    def _rooms(self, gray: float, end: float) -> list[tuple[float, float]]:
+        """Returns the free stretches: the gray part, and then those after the end of the bar."""
+        even, right = self._axis.even, self._axis.right
+        # Labels beside a short bar stand before the line or after it, if they can.
+        sides = [(end, even), (even, right)] if end < even < end + _FARTHEST else []
+        return [(gray, end), *sides, (end, right)]
 
     def _placed(
-        self, keys: list[KeyPart], others: _Label | None, gray: float, end: float, shortest: int
+        self, texts: list[_Label], others: _Label | None, gray: float, end: float
     ) -> list[tuple[float, _Label]] | None:
         """Finds room for the labels of keys whose parts are too small, and for that of the rest."""
-        axis = self._axis
-        # Labels beside a short bar stand before the line or after it, if they can.
-        rooms = [(gray, end), (end, axis.right)]
-        if end < axis.even < end + _FARTHEST:
-            rooms[1:1] = [(end, axis.even), (axis.even, axis.right)]
-        texts = [self._label(part) for part in keys]
-        if others and others.width + 2 * _PADDING <= end - gray:
-            last = end - others.width - _PADDING
-            if within := _in_a_row(texts, [(gray, last - _PADDING)]):
-                return [*within, (last, others)]
-            if beside := _in_a_row(texts, rooms[1:]):
-                return [(gray + _PADDING, others), *beside]
-            if not keys:
-                return [(gray + _PADDING, others)]
-        elif together := _in_a_row([*texts, *filter(None, [others])], rooms[1:]):
-            return together
-        if not keys:
-            return []  # The legend says what gray is.
-        if keys[0] is not self._bar.keys[0] or keys[1:]:
-            return None
-        left, right = max(rooms, key=lambda room: room[1] - room[0])
-        text = self._fitted(keys[0], right - left - 2 * _PADDING - _DOT_WIDTH, shortest)
-        return [(left + _PADDING, text)] if text else None
+        _, *beside = self._rooms(gray, end)
+        if others is None or others.width + 2 * _PADDING > end - gray:
+            return _in_a_row([*texts, others] if others else texts, beside)
+        last = end - others.width - _PADDING
+        if texts and (within := _in_a_row(texts, [(gray, last - _PADDING)])):
+            return [*within, (last, others)]
+        after = _in_a_row(texts, beside)
+        return None if after is None else [(gray + _PADDING, others), *after]
+
+    def _placed_alone(
+        self, keys: list[KeyPart], gray: float, end: float, shortest: int
+    ) -> list[tuple[float, _Label]] | None:
+        """Finds room for the labels of keys only. The legend says what gray is."""
+        for columns in range(NAME_COLUMNS, shortest - 1, -2):
+            texts = [self._label(part, columns) for part in keys]
+            if (placed := _in_a_row(texts, self._rooms(gray, end))) is not None:
+                return placed
+        return None
 
     def _fitted(self, part: KeyPart, width: float, shortest: int) -> _Label | None:
         """Returns the label with the longest name that fits."""
@@ -164,7 +180,7 @@ def _in_a_row(
     """Places labels side by side in the first room that is wide enough."""
     widths = [text.width + _DOT_WIDTH * bool(text.color) + _LABEL_GAP for text in texts]
     for left, right in rooms:
-        if sum(widths) - _LABEL_GAP + 2 * _PADDING <= right - left:
+        if not texts or sum(widths) - _LABEL_GAP + 2 * _PADDING <= right - left:
             starts = (left + _PADDING + 1 + sum(widths[:index]) for index in range(len(texts)))
             return list(zip(starts, texts, strict=True))
     return None

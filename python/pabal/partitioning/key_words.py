@@ -16,11 +16,11 @@ from pabal.partitioning.skew import HOT, is_hot_key
 
 __all__ = ["NAME_COLUMNS", "KeyWords", "key_label", "others_text", "share_text"]
 
-NAME_COLUMNS = 32
+NAME_COLUMNS, _LISTED_COLUMNS = 32, 24
 _LONGEST_READ = 2000  # The letters of a key that its label depends on, at each end.
 _EVEN = 1.25  # Up to this skew, no key is worth blaming.
-_BUSY = 0.15  # A busy key has this fraction of the even share.
-_COLLIDING = 0.3  # A busy key with this fraction of its partition's largest key collides with it.
+# A busy key has these fractions of the even share, and of its partition's largest key.
+_BUSY, _COLLIDING = 0.15, 0.3
 _MOST_LISTED = 4
 
 
@@ -39,14 +39,19 @@ class KeyWords:
             self._names[columns] = distinct_labels(self._labels.values(), columns)
         return self._names[columns][self._labels[part.serialized]]
 
+    @property
+    def emptiness(self) -> str:
+        """What to call a partition without records. It may still get scattered ones."""
+        return "no key goes here" if self._filling.scattered_count else "empty"
+
     def share(self, records: int, bar: Bar) -> str:
         """Return the share that some records of a bar have of all records."""
         sign = "≈" if bar.key_count is None else ""
         return f"{sign}{share_text(records / self._total)}".replace("≈<", "<")
 
-    def is_busy(self, part: KeyPart) -> bool:
-        """Return whether a few keys of this size would fill a partition."""
-        return part.records >= max(2, _BUSY * self._even_share)
+    def is_busy(self, part: KeyPart, bar: Bar) -> bool:
+        """Return whether a key is large, both for a partition and beside its bar's largest key."""
+        return part.records >= max(2, _BUSY * self._even_share, _COLLIDING * bar.keys[0].records)
 
     def verdict(self) -> tuple[str, str]:
         """Return why the fullest partition is full, and a sentence with the figures."""
@@ -79,7 +84,7 @@ class KeyWords:
     def _cause(self, bar: Bar) -> tuple[str, str] | None:
         """Returns the verdict if one key or a few explain why the partition is full."""
         largest = max((part.records for part in bar.keys), default=0)
-        busy = [at for at in bar.keys if self.is_busy(at) and at.records >= _COLLIDING * largest]
+        busy = [part for part in bar.keys if self.is_busy(part, bar)]
         if 2 * sum(part.records for part in busy) < bar.records and largest < self._even_share:
             return None
         if not busy:
@@ -129,7 +134,7 @@ class KeyWords:
         return is_hot_key(part.records, self._total, len(self._filling.counts))
 
     def _with_share(self, part: KeyPart, bar: Bar) -> str:
-        return f"{self.name(part)} ({self.share(part.records, bar)})"
+        return f"{self.name(part, _LISTED_COLUMNS)} ({self.share(part.records, bar)})"
 
 
 def others_text(bar: Bar, named_count: int) -> str:
