@@ -1,4 +1,4 @@
-"""A learner can change the cells of the basic notebooks, and go on afterwards.
+"""A learner can change the cells of the notebooks, and go on afterwards.
 
 A changed cell and the one after it have to show a result, or an error of pabal that says what is
 wrong. Then both run as they were written, and have to pass their checks.
@@ -12,7 +12,7 @@ import nbformat
 import pytest
 
 from pabal import errors
-from support.notebooks import BASICS, code_cells, read, run, shown
+from support.notebooks import NOTEBOOKS, code_cells, read, run, shown
 from support.seed import SEED, seeds
 
 # Below the 30 seconds after which pabal's calls time out, so such a wait fails the test.
@@ -36,11 +36,12 @@ OPTIONS = {
 ACCIDENTS = {"AssertionError", "AttributeError", "IndexError", "KeyError", "ZeroDivisionError"}
 # The numbers of a lesson, but not those of a format, an index or a time limit.
 NUMBER = r'(?<![\w."\[-])(?<!timeout=)(?<!timeout-ms )\d[\d_]*(?![\w.\]])'
+CHART = r"(?m:^.*\b(plt|pyplot|ax|axes|figsize)\b.*)"
 
 
 def changes(source):
-    """Yields the source with one change at a time. Comments stay as they are."""
-    code = re.sub(r"#.*", lambda comment: " " * len(comment[0]), source)
+    """Yields the source with one change at a time. Comments and charts stay as they are."""
+    code = re.sub(f"{CHART}|#.*", lambda kept: " " * len(kept[0]), source)
     for pattern, replacements in [*OPTIONS.items(), (NUMBER, None)]:
         for found in re.finditer(pattern, code):
             for new in replacements or near(int(found[0])):
@@ -70,7 +71,7 @@ def is_explained(error):
 
 
 @pytest.mark.parametrize("seed", seeds(1, of=10, first=SEED))
-@pytest.mark.parametrize("name", BASICS)
+@pytest.mark.parametrize("name", NOTEBOOKS)
 def test_a_changed_cell_shows_what_happens_and_harms_no_other(name, seed, tmp_path):
     dice, notebook = random.Random(f"{name} {seed}"), read(name)
     cells = [cell for cell in code_cells(notebook) if not is_exercise(cell)]
@@ -95,3 +96,29 @@ def test_a_changed_cell_shows_what_happens_and_harms_no_other(name, seed, tmp_pa
         for output in cell.outputs:
             if output.output_type == "error":
                 assert is_explained(output), f"{output.ename}: {output.evalue}\n{story}"
+
+
+@pytest.mark.parametrize(
+    ("name", "old", "new", "effect"),
+    [
+        ("07-connectors", 'cents = order["cups"]', 'cents = 1000 * order["cups"]', r"\d{3}000 "),
+        (
+            "07-connectors",
+            "set cups = 9 where id = 1 ",
+            "set cups = 77 where id = 5 ",
+            "'cups': 77",
+        ),
+        ("09-queues", "tries = 3", "tries = 5", "try 5"),
+    ],
+)
+def test_a_change_after_the_first_run_has_its_effect(name, old, new, effect, tmp_path):
+    notebook = read(name)
+    cells = code_cells(notebook)
+    (index,) = [index for index, cell in enumerate(cells) if old in cell.source]
+    changed = copy_of(cells[index], cells[index].source.replace(old, new))
+    notebook.cells = [*cells[: index + 1], changed, copy_of(cells[index])]
+
+    *_, before, after, _ = run(notebook, tmp_path).cells
+
+    assert re.search(effect, shown(after)), shown(after)
+    assert not re.search(effect, shown(before))
