@@ -115,17 +115,7 @@ def traffic(cluster: pabal.Cluster, topic: pabal.Topic) -> Iterator[Traffic]:
     assert under_way.failures == []
     found = everything(cluster, topic)
     # With an idempotent producer, acks=all and no failures, the log equals the acknowledged values.
-    # But librdkafka raises its epoch if a new leader gets a batch after it has refused the previous
-    # one. It then sends all unacknowledged records as new ones, which no broker can recognize.
-    if found != under_way.acknowledged and has_raised_epoch(cluster, topic):
-        found = {partition: list(dict.fromkeys(values)) for partition, values in found.items()}
     assert found == under_way.acknowledged
-
-
-def has_raised_epoch(cluster: pabal.Cluster, topic: pabal.Topic) -> bool:
-    with cluster.admin() as admin:
-        producers = admin.describe_producers((topic.name, i) for i in range(topic.partitions))
-    return any(state.producer_epoch > 0 for states in producers.values() for state in states)
 
 
 def everything(cluster: pabal.Cluster, topic: pabal.Topic) -> dict[int, list[int]]:

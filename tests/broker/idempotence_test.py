@@ -88,6 +88,21 @@ def test_a_refusal_is_forgotten_once_another_leader_has_taken_the_batch(cluster)
         assert send(follower, "taken", batch(cluster, 1)) == ["none"]
 
 
+@pytest.mark.parametrize("replicated", [1, 2, 3])
+def test_refusals_are_remembered_until_all_their_batches_have_arrived(cluster, replicated):
+    topic = f"partly-taken-{replicated}"
+    create(cluster, topic, replicas=2)
+    batches = [batch(cluster, sequence) for sequence in range(5)]
+    with connect(cluster.brokers[0]) as leader, connect(cluster.brokers[1]) as follower:
+        assert set(send(follower, topic, *batches[:4])) == {"not_leader_or_follower"}
+        assert set(send(leader, topic, *batches[:replicated])) == {"none"}
+        cluster.move_leader(topic)
+        assert send(follower, topic, batches[4]) == ["not_leader_or_follower"]
+        assert set(send(follower, topic, *batches[replicated:])) == {"none"}
+        assert send(follower, topic, batch(cluster, 6)) == ["out_of_order_sequence_number"]
+    assert stored(cluster, topic) == [0, 1, 2, 3, 4]
+
+
 def test_a_batch_that_is_split_for_its_size_is_not_overtaken(cluster):
     create(cluster, "split", config={"max.message.bytes": 1000})
     large = batch(cluster, 0, count=2, size=600)

@@ -43,9 +43,13 @@ bool RefusedBatch::precedes(const RefusedBatch& other) const {
 }
 
 void RefusedBatches::add(RefusedBatch batch, const log::PartitionLog* log) {
-    const Awaited* earlier = find(batch, log);
-    if (earlier != nullptr && earlier->batch.precedes(batch)) return;
+    Awaited* earlier = find(batch, log);
+    if (earlier != nullptr && earlier->batch.precedes(batch)) {
+        if (is_retriable(batch.error)) earlier->extend_to(batch);
+        return;
+    }
     if (log != nullptr && is_written_or_fenced(batch, *log)) return;
+    const RefusedBatch last = earlier != nullptr ? earlier->last : batch;
     if (earlier != nullptr) awaited_.erase(batch.producer);
     if (!batch.comes_again()) return;
     if (batch.error == ErrorCode::message_too_large || batch.error == ErrorCode::corrupt_message) {
@@ -53,7 +57,7 @@ void RefusedBatches::add(RefusedBatch batch, const log::PartitionLog* log) {
         if (log != nullptr && log->active_producer(batch.producer)) return;
         batch.error = plain_retry;
     }
-    await(batch, retries_after_refusal);
+    await(batch, retries_after_refusal).extend_to(last);
 }
 
 bool RefusedBatches::concern(const record::ValidatedBatch& batch,
@@ -75,6 +79,7 @@ ErrorCode RefusedBatches::check(const record::ValidatedBatch& batch, const log::
     if (awaited == nullptr || !awaited->batch.precedes(*arrived)) return ErrorCode::none;
     const bool begins_retry = awaited->last_behind && !awaited->last_behind->precedes(*arrived);
     awaited->last_behind = arrived;
+    awaited->extend_to(*arrived);
     if (!begins_retry || --awaited->patience > 0) return awaited->batch.error;
     awaited_.erase(arrived->producer);
     return ErrorCode::none;
@@ -82,25 +87,34 @@ ErrorCode RefusedBatches::check(const record::ValidatedBatch& batch, const log::
 
 void RefusedBatches::forget_written(const log::PartitionLog& log) {
     std::erase_if(awaited_,
-                  [&](const auto& entry) { return is_written_or_fenced(entry.second.batch, log); });
+                  [&](const auto& entry) { return is_written_or_fenced(entry.second.last, log); });
 }
 
-void RefusedBatches::await(const RefusedBatch& batch, int patience) {
+RefusedBatches::Awaited& RefusedBatches::await(const RefusedBatch& batch, int patience) {
     // The smallest id is that of the oldest producer.
     if (awaited_.size() == most_awaited_batches) awaited_.erase(awaited_.begin());
-    awaited_.try_emplace(batch.producer, Awaited{batch, patience, std::nullopt});
+    const Awaited awaited{batch, batch, patience, std::nullopt};
+    return awaited_.try_emplace(batch.producer, awaited).first->second;
 }
 
 RefusedBatches::Awaited* RefusedBatches::find(const RefusedBatch& batch,
                                               const log::PartitionLog* log) {
     const auto found = awaited_.find(batch.producer);
     if (found == awaited_.end()) return nullptr;
-    const RefusedBatch& missing = found->second.batch;
-    if (missing.epoch < batch.epoch || (log != nullptr && is_written_or_fenced(missing, *log))) {
+    Awaited& awaited = found->second;
+    if (awaited.batch.epoch < batch.epoch ||
+        (log != nullptr && is_written_or_fenced(awaited.last, *log))) {
         awaited_.erase(found);
         return nullptr;
     }
-    return missing.epoch == batch.epoch ? &found->second : nullptr;
+    if (log != nullptr && is_written_or_fenced(awaited.batch, *log)) {
+        // The first batches have arrived, perhaps by replication, but others are still missing.
+        const std::int64_t written = log->active_producer(batch.producer)->last_sequence;
+        awaited.batch.sequence = static_cast<std::int32_t>((written + 1) & INT32_MAX);
+        awaited.last_behind.reset();
+        awaited.patience = retries_after_refusal;
+    }
+    return awaited.batch.epoch == batch.epoch ? &awaited : nullptr;
 }
 
 }  // namespace pabal::runtime

@@ -51,13 +51,18 @@ public:
 
 private:
     struct Awaited {
-        RefusedBatch batch;
+        void extend_to(const RefusedBatch& refused) {
+            if (last.precedes(refused)) last = refused;
+        }
+
+        RefusedBatch batch;  // The first that is missing.
+        RefusedBatch last;   // The last that was refused.
         // A producer retries in order. After this many retries that lack the batch, it is given up.
         int patience = 0;
         std::optional<RefusedBatch> last_behind;
     };
 
-    void await(const RefusedBatch& batch, int patience);
+    Awaited& await(const RefusedBatch& batch, int patience);
     // Returns the batch that is missing in the epoch of `batch`, or null.
     Awaited* find(const RefusedBatch& batch, const log::PartitionLog* log);
 
