@@ -129,16 +129,21 @@ int recover(const Properties& properties, const pabal::embedded::BrokerOptions& 
 
 int report_dry_run(const Properties& properties, const pabal::embedded::BrokerOptions& options,
                    const pabal::Logger& log) {
-    const auto advertised = pabal::embedded::dry_run(properties, options, log);
-    if (!advertised.ok()) {
+    const auto forecast = pabal::embedded::dry_run(properties, options, log);
+    if (!forecast.ok()) {
         const bool is_login =
-            advertised.error().code == pabal::ErrorCode::sasl_authentication_failed;
+            forecast.error().code == pabal::ErrorCode::sasl_authentication_failed;
         std::fprintf(stderr, "pabal-server: %s: %s\n",
                      is_login ? "logins would fail" : "this node would not start",
-                     advertised.error().message.c_str());
+                     forecast.error().message.c_str());
         return exit_failure;
     }
-    for (const auto& listener : *advertised) {
+    for (const std::string& path : forecast->formatted)
+        fmt::print("This node would format the empty directory {}\n", path);
+    if (forecast->founds_cluster) std::puts("This node would found a new cluster.");
+    for (const std::string& address : forecast->busy_ports)
+        fmt::print("Another process listens at {}, and would have to stop first.\n", address);
+    for (const auto& listener : forecast->advertised) {
         const bool is_ipv6 = listener.host.find(':') != std::string::npos;
         const std::string host = is_ipv6 ? '[' + listener.host + ']' : listener.host;
         fmt::print("This node would advertise {}://{}:{}\n", listener.name, host, listener.port);
@@ -228,7 +233,11 @@ int main(int argument_count, char** arguments) try {
                    "A further line to write when the broker is ready, for tools that wait for one");
     app.set_version_flag(
         "--version", fmt::format("pabal-server {} (commit {})", PABAL_VERSION, pabal::bin::commit));
-    CLI11_PARSE(app, argument_count, arguments);
+    try {
+        app.parse(argument_count, arguments);
+    } catch (const CLI::ParseError& error) {
+        return app.exit(error) == 0 ? 0 : exit_usage;  // --help and --version end up here too.
+    }
     if (app.count("--cluster-id") > 0 && !is_storable(cluster_id.value_or("")))
         return refuse("invalid --cluster-id '" + cluster_id.value_or("") +
                       "': expected an id as pabal kafka-storage random-uuid prints it");

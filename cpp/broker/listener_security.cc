@@ -62,12 +62,18 @@ bool asks_for_certificate(const Settings& settings) {
     return settings.text("ssl.client.auth", "none") != "none";
 }
 
+// Returns the roles in which the node shows its certificate to other nodes.
+std::vector<security::TlsRole> roles_among_nodes(const ListenerSecurity& listener) {
+    std::vector<security::TlsRole> roles;
+    if (!listener.own_login || !listener.own_login->tls) return roles;
+    if (listener.tls) roles.push_back(security::TlsRole::server);
+    if (asks_for_certificate(*listener.settings.client)) roles.push_back(security::TlsRole::client);
+    return roles;
+}
+
 // A node's peers are assumed to have its trust store.
 Status check_peers_trust(const ListenerSecurity& current, const ListenerSecurity& renewed) {
-    using enum security::TlsRole;
-    for (const auto role : {server, client}) {
-        if (role == server ? !renewed.tls : !asks_for_certificate(*renewed.settings.client))
-            continue;
+    for (const auto role : roles_among_nodes(renewed)) {
         if (security::check_own_trust(*current.own_login->tls, role).ok())
             PABAL_TRY(security::check_own_trust(*renewed.own_login->tls, role));
     }
@@ -159,6 +165,12 @@ Status ListenerSecurity::check_renewal(const ListenerSecurity& current, WallTime
         return security::invalid_setting("the renewed certificate " + after.subject +
                                          " would take this node out of super.users");
     return check_peers_trust(current, *this);
+}
+
+Status ListenerSecurity::check_own_certificate() const {
+    for (const auto role : roles_among_nodes(*this))
+        PABAL_TRY(security::check_own_trust(*own_login->tls, role));
+    return {};
 }
 
 Result<std::shared_ptr<const ListenerSecurity>> ListenerSecurity::make(ListenerSettings settings) {

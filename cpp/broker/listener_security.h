@@ -29,6 +29,8 @@ struct ListenerSecurity {
     static Result<std::shared_ptr<const ListenerSecurity>> make(ListenerSettings settings);
     // Checks whether clients and other nodes would still connect if this replaced `current`.
     Status check_renewal(const ListenerSecurity& current, WallTime now) const;
+    // Checks whether nodes with the same trust store would accept this node's certificate.
+    Status check_own_certificate() const;
 
     struct Mechanism {
         security::SaslServer server;

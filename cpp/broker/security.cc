@@ -122,6 +122,15 @@ void Security::review_trust_stores() const {
     }
 }
 
+void Security::review_own_certificates() const {
+    for (const Listener& each : listeners_) {
+        const Status accepted = each.current->check_own_certificate();
+        if (accepted.ok()) continue;
+        log_->warning("other nodes may refuse this node's certificate",
+                      {{"listener", each.name}, {"why", accepted.error().message}});
+    }
+}
+
 void Security::add_metrics(Metrics* sum) const {
     for (const Listener& each : listeners_) {
         if (!each.current || !each.current->tls) continue;

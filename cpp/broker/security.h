@@ -38,6 +38,8 @@ public:
     void want_new_keys();
     // Warns of trusted authorities whose certificates Java accepts and OpenSSL refuses.
     void review_trust_stores() const;
+    // Warns of this node's certificates that other nodes would refuse.
+    void review_own_certificates() const;
     void add_metrics(Metrics* sum) const;
 
 private:

@@ -236,6 +236,7 @@ node::NodeOptions node_options_of(const BrokerOptions& options) {
     node_options.compares_clocks = !options.policy_time;
     node_options.host_name = os::host_name();
     node_options.find_canonical_host_name = os::find_canonical_host_name;
+    node_options.is_own_host = os::is_own_host;
     node_options.on_failure = options.on_failure;
     node_options.read_provided = options.read_provided;
     node_options.faults = options.faults;
@@ -262,18 +263,18 @@ Result<metadata::BrokerConfig> parse_and_review(
     return config;
 }
 
-using Advertised = Result<std::vector<node::Endpoint>>;
+using Forecast = Result<node::DryRun>;
 
-io::Task<void> dry_run_node(node::Node* node, std::shared_ptr<std::promise<Advertised>> result) {
-    Advertised advertised = co_await node->dry_run();
-    result->set_value(std::move(advertised));
+io::Task<void> dry_run_node(node::Node* node, std::shared_ptr<std::promise<Forecast>> result) {
+    Forecast forecast = co_await node->dry_run();
+    result->set_value(std::move(forecast));
 }
 
-Advertised start_on_dry_disk(os::NodePorts& ports, const metadata::BrokerConfig& config,
+Forecast start_on_dry_disk(os::NodePorts& ports, const metadata::BrokerConfig& config,
                              const BrokerOptions& options, const Logger& log) {
     os::DryDisk disk(&ports.disk(0));
     std::optional<node::Node> node;
-    const auto result = std::make_shared<std::promise<Advertised>>();
+    const auto result = std::make_shared<std::promise<Forecast>>();
     auto ended = result->get_future();
     ports.shard().run([&] {
         io::Ports& own = ports.ports();
@@ -282,9 +283,9 @@ Advertised start_on_dry_disk(os::NodePorts& ports, const metadata::BrokerConfig&
         node.emplace(std::vector{dry}, config, node_options_of(options), log);
         io::detach(dry_run_node(&*node, result));
     });
-    Advertised advertised = ended.get();
+    Forecast forecast = ended.get();
     ports.shard().run([&] { node.reset(); });
-    return advertised;
+    return forecast;
 }
 
 std::vector<std::string> metadata_file_names(io::Disk& disk, const metadata::BrokerConfig& config) {
@@ -297,7 +298,7 @@ std::vector<std::string> metadata_file_names(io::Disk& disk, const metadata::Bro
 
 }  // namespace
 
-Advertised dry_run(const std::map<std::string, std::string>& properties,
+Forecast dry_run(const std::map<std::string, std::string>& properties,
                    const BrokerOptions& options, const Logger& log) {
     PABAL_TRY_ASSIGN(const auto config, parse_and_review(properties, log));
     os::raise_descriptor_limit();
@@ -307,10 +308,10 @@ Advertised dry_run(const std::map<std::string, std::string>& properties,
     constexpr int most_attempts = 10;
     for (int attempt = 1;; ++attempt) {
         const std::vector<std::string> names = metadata_file_names(ports.disk(0), config);
-        Advertised advertised = start_on_dry_disk(ports, config, options, dry_log);
-        if (advertised.ok() || advertised.error().code != ErrorCode::kafka_storage_error ||
+        Forecast forecast = start_on_dry_disk(ports, config, options, dry_log);
+        if (forecast.ok() || forecast.error().code != ErrorCode::kafka_storage_error ||
             attempt == most_attempts || names == metadata_file_names(ports.disk(0), config))
-            return advertised;
+            return forecast;
         dry_log.info("the running server has changed its metadata files; starting over");
     }
 }

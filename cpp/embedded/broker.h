@@ -57,10 +57,9 @@ struct BrokerOptions {
 PABAL_EXPORTED std::optional<std::string> unknown_setting(std::string_view name);
 
 // Checks and logs what a start would, but writes nothing, so another server may be running on the
-// same settings. Returns the addresses that the node would advertise.
-PABAL_EXPORTED Result<std::vector<node::Endpoint>> dry_run(
-    const std::map<std::string, std::string>& properties, const BrokerOptions& options,
-    const Logger& log);
+// same settings.
+PABAL_EXPORTED Result<node::DryRun> dry_run(const std::map<std::string, std::string>& properties,
+                                            const BrokerOptions& options, const Logger& log);
 
 // Formats the empty log directories of a node as its first start would, and checks the others.
 PABAL_EXPORTED Status format_log_directories(const std::map<std::string, std::string>& properties,

@@ -273,26 +273,6 @@ Status BrokerConfig::settle_quorum() {
     return {};
 }
 
-bool BrokerConfig::asks_other_controllers() const {
-    auto is_loopback = [](const std::string& host) {
-        return host == "localhost" || host == "127.0.0.1" || host == "::1";
-    };
-    auto is_here = [&](const Endpoint& endpoint, const QuorumVoter& server) {
-        const bool same_host = endpoint.host.empty() || endpoint.host == server.host ||
-                               (is_loopback(endpoint.host) && is_loopback(server.host));
-        return same_host && endpoint.port == server.port;
-    };
-    auto is_own = [&](const QuorumVoter& server) {
-        return std::any_of(listeners_.begin(), listeners_.end(), [&](const ListenerConfig& each) {
-            return each.controller &&
-                   (is_here(each.bind, server) ||
-                    (each.advertised.port != 0 && is_here(each.advertised, server)));
-        });
-    };
-    return is_controller_ && quorum_voters_.empty() &&
-           !std::all_of(quorum_bootstrap_servers_.begin(), quorum_bootstrap_servers_.end(), is_own);
-}
-
 Status BrokerConfig::settle_listeners() {
     PABAL_TRY_ASSIGN(std::vector<Endpoint> bound, parse_listeners("listeners", list("listeners")));
     PABAL_TRY_ASSIGN(std::vector<Endpoint> advertised,

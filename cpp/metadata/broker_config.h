@@ -73,9 +73,6 @@ public:
     const std::vector<QuorumVoter>& quorum_bootstrap_servers() const {
         return quorum_bootstrap_servers_;
     }
-    // Returns true for a controller without static voters whose bootstrap servers include other
-    // nodes.
-    bool asks_other_controllers() const;
     // The first of controller.listener.names. Nodes use it among themselves.
     const std::string& controller_listener() const { return controller_listener_; }
     const std::vector<ListenerConfig>& listeners() const { return listeners_; }

@@ -10,8 +10,10 @@
 #include "metadata/snapshot.h"
 #include "node/foreign_data.h"
 #include "node/node.h"
+#include "node/other_controllers.h"
 #include "node/reserve.h"
 #include "raft/voters.h"
+#include "runtime/quorum/quorum_files.h"
 #include "runtime/storage/log_directories.h"
 #include "runtime/storage/partition_directory.h"
 
@@ -228,11 +230,15 @@ Result<std::optional<raft::Voters>> first_voters(const metadata::BrokerConfig& c
     return voters;
 }
 
+bool was_only_voter(io::Disk& disk, const std::string& metadata_folder, BrokerId node) {
+    const auto stored = runtime::QuorumFiles(&disk, metadata_folder).read_state();
+    return stored.ok() && stored->state && stored->state->voters == std::vector{node};
+}
+
 // If there are other controllers to ask, the first voters must be given explicitly.
-Status check_who_votes(const metadata::BrokerConfig& config, const NodeOptions& options,
-                       const std::string& path) {
+Status check_who_votes(bool names_others, const NodeOptions& options, const std::string& path) {
     const bool silent = options.first_voters == NodeOptions::FirstVoters::by_configuration;
-    if (!silent || !config.asks_other_controllers()) return {};
+    if (!silent || !names_others) return {};
     return refused(
         ErrorCode::invalid_config, path,
         "is empty, and controller.quorum.bootstrap.servers names other controllers, but no "
@@ -350,8 +356,11 @@ Result<LogDirectories> claim_log_directories(io::Disk& disk, const metadata::Bro
     }
 
     PABAL_TRY_ASSIGN(std::optional<raft::Voters> first, first_voters(config, options));
+    const std::string metadata_folder = metadata_path + "/" + std::string(metadata_log);
+    const bool names_others = !was_only_voter(disk, metadata_folder, config.node_id()) &&
+                              names_other_controllers(config, options);
     const bool has_company = config.quorum_voters().size() > 1 || !config.is_controller() ||
-                             config.asks_other_controllers() || (first && first->size() > 1);
+                             names_others || (first && first->size() > 1);
     if (!cluster_id && has_company)
         return refused(ErrorCode::invalid_config, metadata_path,
                        "is empty, and all nodes of a cluster need the same cluster id: pass it to "
@@ -359,7 +368,7 @@ Result<LogDirectories> claim_log_directories(io::Disk& disk, const metadata::Bro
 
     LogDirectories result;
     result.cluster_id = cluster_id ? *cluster_id : Uuid::random(random).text();
-    const std::string metadata_folder = metadata_path + "/" + std::string(metadata_log);
+    result.joins = names_others || options.first_voters == NodeOptions::FirstVoters::nobody_yet;
     const auto has_state = disk.exists(metadata_folder + "/quorum-state");
     if (has_state.ok() && !*has_state)
         for (const std::string& path : paths)
@@ -381,7 +390,7 @@ Result<LogDirectories> claim_log_directories(io::Disk& disk, const metadata::Bro
             if (claimed.properties && !unnamed)
                 properties.directory_id = claimed.properties->directory_id;
             if (claimed.path == metadata_path && !claimed.properties) {
-                PABAL_TRY(check_who_votes(config, options, claimed.path));
+                PABAL_TRY(check_who_votes(names_others, options, claimed.path));
                 auto formatted = write_first_voters(disk, claimed.path, config, &first,
                                                     &properties.directory_id, now);
                 if (!formatted.ok()) return failed(claimed.path, formatted.error());
@@ -389,8 +398,8 @@ Result<LogDirectories> claim_log_directories(io::Disk& disk, const metadata::Bro
             std::string file = claimed.path + "/" + std::string(metadata::meta_properties_file);
             auto written = io::replace_file(disk, file, properties.text());
             if (!written.ok()) return failed(claimed.path, written.error());
+            if (!claimed.properties) result.formatted.push_back(claimed.path);
             claimed.properties = std::move(properties);
-            result.formatted = true;
         }
         DirectoryId id = claimed.properties->directory_id;
         if (claimed.path == metadata_path) result.metadata_directory = id;

@@ -27,8 +27,9 @@ struct LogDirectories {
     DirectoryId metadata_directory;
     std::string cluster_id;
     HostNames host_names;
-    bool formatted = false;     // At least one directory was formatted.
-    bool ignores_case = false;  // The file system of at least one does.
+    std::vector<std::string> formatted;  // The directories that were empty.
+    bool joins = false;                  // The node must not make itself the only voter.
+    bool ignores_case = false;           // The file system of at least one directory does.
     bool holds_partitions = false;  // Only looked for if the metadata log has no quorum-state.
 };
 

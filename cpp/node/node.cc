@@ -73,6 +73,13 @@ private:
     static IoError refusal() { return {ENETUNREACH, "a dry run contacts no other node"}; }
 };
 
+// Returns whether two listeners on these hosts need different ports. The system's rules for
+// wildcards and IP versions decide that, so it is tried on a free port.
+bool hosts_overlap(io::Network& network, const std::string& first, const std::string& second) {
+    const auto held = network.listen({first, 0});
+    return held.ok() && !network.listen({second, (*held)->local().port}).ok();
+}
+
 struct Bound {
     metadata::ListenerConfig config;
     std::unique_ptr<io::Listener> listener;
@@ -112,9 +119,11 @@ struct Node::Parts {
     }
 
     io::Ports with_checked_clock(const io::Ports& shard);
-    Result<std::unique_ptr<io::Listener>> listen(const std::string& name, io::Address address);
+    Result<std::unique_ptr<io::Listener>> listen(const std::string& name,
+                                                 const io::Address& address);
     Status bind();
     void review_advertised_hosts() const;
+    void review_absent_disks(const metadata::ClusterImage& image) const;
     // The part of the start that needs nothing but this node's settings and files.
     io::Task<Status> prepare(runtime::ControllerOptions* controller_options);
     // Opens the node's files, and starts its part in the quorum.
@@ -191,7 +200,7 @@ struct Node::Parts {
     Uuid incarnation;  // Identifies this run of the broker.
     std::int32_t last_applied_fault = 0;
     bool knows_partitions = false;
-    bool is_dry_run = false;
+    std::optional<DryRun> forecast;  // Only in a dry run.
     bool starting = false;
     bool stopping = false;
     bool killed = false;
@@ -235,15 +244,12 @@ io::Task<Status> Node::start() {
     co_return status;
 }
 
-io::Task<Result<std::vector<Endpoint>>> Node::dry_run() {
+io::Task<Result<DryRun>> Node::dry_run() {
     Parts* parts = parts_.get();
     const Status status = co_await parts->dry_run();
-    std::vector<Endpoint> advertised;
-    for (const Bound& each : parts->bound)
-        advertised.push_back({each.advertised.name, each.advertised.host, each.advertised.port});
     co_await parts->kill();
     if (!status.ok()) co_return status.error();
-    co_return advertised;
+    co_return *parts->forecast;
 }
 
 io::Task<void> Node::stop() {
@@ -267,15 +273,24 @@ io::Ports Node::Parts::with_checked_clock(const io::Ports& shard) {
     return {checked, network, disk, random, open_store, compute, give_way};
 }
 
-// In a dry run, returns null for an address that is in use.
+// In a dry run, returns null for an address that another process uses.
 Result<std::unique_ptr<io::Listener>> Node::Parts::listen(const std::string& name,
-                                                          io::Address address) {
-    auto listening = ports.network.listen(std::move(address));
+                                                          const io::Address& address) {
+    auto listening = ports.network.listen(address);
     if (listening.ok()) return std::move(*listening);
-    if (is_dry_run && listening.error().errno_value == EADDRINUSE)
-        return std::unique_ptr<io::Listener>();
-    return Error{ErrorCode::invalid_config,
-                 name + " cannot be opened: " + listening.error().message};
+    const auto refused = [&name](const std::string& why) {
+        return Error{ErrorCode::invalid_config, name + " cannot be opened: " + why};
+    };
+    if (listening.error().errno_value != EADDRINUSE) return refused(listening.error().message);
+    for (const Bound& each : bound) {
+        const metadata::Endpoint& own = each.config.bind;
+        if (own.port == address.port && hosts_overlap(ports.network, own.host, address.host))
+            return refused("listener " + own.name + " has port " + std::to_string(own.port) +
+                           " too; give each its own");
+    }
+    if (!forecast) return refused(listening.error().message);
+    forecast->busy_ports.push_back(io::text(address));
+    return std::unique_ptr<io::Listener>();
 }
 
 Status Node::Parts::bind() {
@@ -289,7 +304,6 @@ Status Node::Parts::bind() {
         made.advertised.host = advertised_host(listener, directories.host_names);
         if (made.advertised.port == 0)
             made.advertised.port = made.listener ? made.listener->local().port : address.port;
-        if (is_dry_run) made.listener.reset();
         bound.push_back(std::move(made));
     }
     std::string metrics_address = config.text("pabal.metrics.listener");
@@ -300,7 +314,6 @@ Status Node::Parts::bind() {
                          "pabal.metrics.listener is '" + metrics_address + "'; expected HOST:PORT"};
         }
         PABAL_TRY_ASSIGN(metrics_listener, listen("pabal.metrics.listener", *address));
-        if (is_dry_run) metrics_listener.reset();
     }
     return Status();
 }
@@ -358,10 +371,16 @@ io::Task<Status> Node::Parts::prepare(runtime::ControllerOptions* controller_opt
 // start meets the partitions' metadata and the dynamic settings only after it has joined its
 // cluster, so they are read from the disk here.
 io::Task<Status> Node::Parts::dry_run() {
-    is_dry_run = true;
+    forecast.emplace();
     runtime::ControllerOptions controller_options;
     Status prepared = co_await prepare(&controller_options);
     if (!prepared.ok()) co_return prepared;
+    metrics_listener.reset();
+    for (Bound& each : bound) {
+        each.listener.reset();
+        const metadata::Endpoint& endpoint = each.advertised;
+        forecast->advertised.push_back({endpoint.name, endpoint.host, endpoint.port});
+    }
     const StoredMetadata stored(ports.disk, config, StoredMetadata::Scope::whole);
     Status status = co_await open(std::move(controller_options));
     if (status.ok()) status = refuse_foreign_data(ports.disk, config, stored);
@@ -376,13 +395,27 @@ io::Task<Status> Node::Parts::dry_run() {
                     "can send it a copy; check metadata.log.dir",
                     {{"directory", stored.folder()}});
     }
+    forecast->formatted = directories.formatted;
+    forecast->founds_cluster = quorum->is_leader() && stored.image().offset() < Offset(0);
+    review_absent_disks(stored.image());
     security.apply(stored.image());
     co_await security.reload();
     log_unusable_settings(metadata::ClusterDelta::all_of(stored.image()), stored.image(), log);
     review_advertised_hosts();
     security.review_trust_stores();
+    if (!quorum->is_leader() || stored.image().brokers().size() > 1)
+        security.review_own_certificates();
     co_return co_await try_kerberos_logins(&ports, &config, &security, &directories.host_names,
                                            &log);
+}
+
+void Node::Parts::review_absent_disks(const metadata::ClusterImage& image) const {
+    if (!config.is_broker()) return;
+    const std::size_t count = first->partitions->count_on_absent_disks(image);
+    if (count == 0) return;
+    log.warning("a disk with replicas of this broker is absent; check log.dirs, and mount the disk "
+                "before the start unless it is lost",
+                {{"replicas", count}});
 }
 
 // A file that this process may not use takes its log directory offline, at the start or soon after.
@@ -472,20 +505,19 @@ io::Task<Status> Node::Parts::open(runtime::ControllerOptions controller_options
     quorum_options.cluster_id = directories.cluster_id;
     quorum_options.directory_id = directories.metadata_directory;
     quorum_options.holds_partitions = directories.holds_partitions;
-    quorum_options.joins = config.asks_other_controllers() ||
-                           options.first_voters == NodeOptions::FirstVoters::nobody_yet;
+    quorum_options.joins = directories.joins;
     for (const metadata::Endpoint& each : controller_options.controller_endpoints)
         quorum_options.settings.endpoints.push_back({each.name, each.host, each.port});
     quorum_options.credentials = credentials;
     quorum_options.log = &log;
-    io::Network& network = is_dry_run ? no_network : ports.network;
+    io::Network& network = forecast ? no_network : ports.network;
     const io::Ports to_nodes{ports.clock,      network,       ports.disk,    ports.random,
                              ports.open_store, ports.compute, ports.give_way};
     quorum = std::make_unique<runtime::Quorum>(to_nodes, std::move(quorum_options));
     publisher = std::make_unique<runtime::MetadataPublisher>(ports, config, quorum.get(), &log);
     controller = std::make_unique<runtime::Controller>(to_nodes, config, quorum.get(),
                                                        publisher.get(), controller_options);
-    if (config.is_broker() && !is_dry_run) {
+    if (config.is_broker() && !forecast) {
         publisher->subscribe([this](std::shared_ptr<const metadata::ClusterDelta> delta,
                                     runtime::ImagePointer image) {
             return tell_shards(std::move(delta), std::move(image));
@@ -539,7 +571,7 @@ io::Task<Status> Node::Parts::start() {
                          {"topics", controller->image()->topic_count()},
                          {"partitions", controller->image()->partition_count()},
                          {"shards", shards.size()},
-                         {"formatted", directories.formatted}});
+                         {"formatted", !directories.formatted.empty()}});
     co_return Status();
 }
 
@@ -857,7 +889,7 @@ void Node::Parts::failed(const std::string& why) {
     log.error("this node failed and stops serving", {{"reason", why}});
     if (lifecycle) lifecycle->give_up();
     // Ends the wait for the registration. In a real start, `on_failure` stops the node.
-    if (lifecycle && is_dry_run) io::detach(lifecycle->stop());
+    if (lifecycle && forecast) io::detach(lifecycle->stop());
     if (options.on_failure) options.on_failure(why);
 }
 

@@ -50,6 +50,10 @@ struct NodeOptions {
     std::string host_name = "localhost";
     // Looks up the name that Kafka uses for that purpose. Called on the disk pool, if it is set.
     std::function<std::optional<std::string>()> find_canonical_host_name;
+    // Looks up whether a host is this machine; nothing if it is unknown. Called on the disk pool.
+    std::function<std::optional<bool>(const std::string&)> is_own_host = [](const std::string&) {
+        return std::nullopt;
+    };
     // Called once, on the first shard, when the node can no longer serve because its metadata log
     // or its last log directory failed. The owner must then stop the node.
     std::function<void(const std::string& why)> on_failure;
@@ -72,6 +76,14 @@ struct Endpoint {
     io::Address bound;       // The address of its socket.
 };
 
+// What a start would do.
+struct DryRun {
+    std::vector<Endpoint> advertised;
+    std::vector<std::string> formatted;   // The log directories that are empty.
+    std::vector<std::string> busy_ports;  // The addresses at which another process listens.
+    bool founds_cluster = false;
+};
+
 class Node {
 public:
     // `ports` has one entry for each shard.
@@ -85,10 +97,10 @@ public:
     // Returns once clients are served. After an error everything is released, and the node cannot
     // be started again. The error says what to do.
     io::Task<Status> start();
-    // Takes the place of start(), but opens no partition's log and meets no other node. Returns the
-    // addresses that the node would advertise, or the error of the start. Another server may have
-    // the ports. The caller passes a disk that only pretends to write.
-    io::Task<Result<std::vector<Endpoint>>> dry_run();
+    // Takes the place of start(), but opens no partition's log and meets no other node. Fails with
+    // the error of the start. Another server may have the ports. The caller passes a disk that only
+    // pretends to write.
+    io::Task<Result<DryRun>> dry_run();
     // Shuts the node down cleanly: it accepts no new connections, completes waiting requests, sends
     // their responses, flushes the logs and writes Kafka's checkpoint files. Takes a limited time.
     // If start() is still running, it ends as soon as it has to wait for another node.

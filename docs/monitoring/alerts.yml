@@ -33,6 +33,15 @@ groups:
           summary: "The cluster has no active controller"
           description: "Start the controllers that are down: a majority of them has to run."
 
+      - alert: PabalSeveralActiveControllers
+        expr: sum by (job) (pabal_active_controller{job="pabal"}) > 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "A node has founded a second cluster"
+          description: "Stop the node that was started on an empty disk, before you restart any other."
+
       - alert: PabalNotEnoughReplicas
         expr: |
           sum by (job, instance) (

@@ -4,6 +4,7 @@ import os
 import shutil
 import socket
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -150,6 +151,83 @@ def test_a_certificate_for_another_host_gets_a_warning(server):
     assert "does not cover the advertised host" in warning
     start(server)
     assert "does not cover the advertised host" in server.process.log_tail()
+
+
+def test_it_says_that_the_node_would_format_and_found_a_cluster(server, tmp_path):
+    said = dry_run(server.properties).stdout
+    assert f"would format the empty directory {tmp_path / '0'}\n" in said
+    assert "would found a new cluster" in said
+    start(server)
+    said = dry_run(server.properties).stdout
+    assert "would format" not in said
+    assert "would found" not in said
+    assert f"Another process listens at {server.address}" in said
+
+
+def test_a_disk_that_is_not_mounted_gets_a_warning(server, tmp_path):
+    server.properties["log.dirs"] += f",{tmp_path / 'second'}"
+    start(server)
+    with pabal.Cluster.connect(server.address) as cluster:
+        cluster.create_topic("orders", partitions=4)
+        cluster.wait_until(lambda: len([*tmp_path.glob("second/orders-*")]) == 2)
+    server.stop()
+    assert warnings_in(dry_run(server.properties)) == []
+    (tmp_path / "second").rename(tmp_path / "away")
+    (warning,) = warnings_in(dry_run(server.properties))
+    assert "is absent" in warning
+    assert "replicas=2" in warning
+
+
+@pytest.mark.parametrize("host", ["127.0.0.1", "localhost", "0.0.0.0"])
+def test_two_equal_ports_are_refused_even_while_the_server_runs(server, host):
+    port = server.address.rpartition(":")[2]
+    mistaken = server.properties | {"pabal.metrics.listener": f"{host}:{port}"}
+    start(server)
+    beside = dry_run(mistaken)
+    assert f"listener PLAINTEXT has port {port} too" in beside.stderr
+    server.stop()
+    server.properties = mistaken
+    with pytest.raises(PabalError) as failure:
+        start(server)
+    for done in (beside, dry_run(mistaken)):
+        assert done.returncode == 1
+        assert_agree(done, failure.value)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="needs a second loopback address")
+def test_equal_ports_on_different_addresses_pass(server):
+    server.properties["pabal.metrics.listener"] = server.address.replace(".1:", ".2:")
+    start(server)
+    assert warnings_in(dry_run(server.properties)) == []
+
+
+@pytest.mark.parametrize(
+    ("usage", "trusted", "reason"),
+    [
+        ("serverAuth,clientAuth", "node.pem", None),
+        ("serverAuth", "node.pem", "purpose"),
+        ("serverAuth,clientAuth", "stranger.pem", "self-signed"),
+    ],
+)
+def test_a_certificate_that_other_nodes_would_refuse_gets_a_warning(server, usage, trusted, reason):
+    Path("stranger.pem").write_text(issue("stranger", None))
+    command = "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=node -keyout - -addext"
+    extensions = [f"extendedKeyUsage={usage}", "-addext", "subjectAltName=IP:127.0.0.1"]
+    made = subprocess.run([*command.split(), *extensions], capture_output=True, check=True)
+    Path("node.pem").write_bytes(made.stdout)
+    Path("trusted.pem").write_text(certificate_in(Path(trusted).read_text()))
+    server.properties |= TRUSTING
+    assert warnings_in(dry_run(server.properties)) == [], "a single node has no peers"
+    server.properties["controller.quorum.voters"] += ",1@127.0.0.1:1"
+    warnings = warnings_in(dry_run(server.properties, "--cluster-id", CLUSTER_ID))
+    assert [reason in warning for warning in warnings] == ([True] if reason else [])
+
+
+@pytest.mark.parametrize(
+    "words", ["--clusterid x", "--log-level warn", "--standalone --no-initial-controllers"]
+)
+def test_an_invalid_command_line_exits_with_2(server, words):
+    assert dry_run(server.properties, *words.split()).returncode == 2
 
 
 def self_signed(*options):

@@ -1,4 +1,4 @@
-"""Prometheus' own tool evaluates the rules for consumer lag."""
+"""Prometheus' own tool evaluates the rules for consumer lag and controllers."""
 
 import json
 import shutil
@@ -36,13 +36,15 @@ def assert_after_20_minutes(folder, series, lags, stuck):
         return {"expr": expression, "eval_time": "20m", "exp_samples": samples}
 
     firing = 'ALERTS{alertname="PabalGroupStuck",alertstate="firing"}'
+    expected = [expect("pabal:consumergroup_lag", lags), expect(firing, dict.fromkeys(stuck, 1))]
+    assert_rules(folder, series, expected)
+
+
+def assert_rules(folder, series, expectations):
     test = {
         "interval": "1m",
         "input_series": [{"series": name, "values": values} for name, values in series.items()],
-        "promql_expr_test": [
-            expect("pabal:consumergroup_lag", lags),
-            expect(firing, dict.fromkeys(stuck, 1)),
-        ],
+        "promql_expr_test": expectations,
     }
     path = folder / "test.yml"
     path.write_text(json.dumps({"rule_files": [str(ALERTS)], "tests": [test]}), encoding="utf-8")
@@ -118,3 +120,20 @@ def test_an_alert_fires_while_groups_are_left_out(tmp_path, gauges, fires):
     path = tmp_path / "test.yml"
     path.write_text(json.dumps({"rule_files": [str(ALERTS)], "tests": [test]}), encoding="utf-8")
     subprocess.run(["promtool", "test", "rules", path], check=True)
+
+
+@pytest.mark.parametrize(
+    ("active", "alerts"),
+    [(0, ["PabalNoActiveController"]), (1, []), (2, ["PabalSeveralActiveControllers"])],
+)
+def test_exactly_one_controller_has_to_be_active(tmp_path, active, alerts):
+    series = {
+        f'pabal_active_controller{{job="pabal",instance="{node}"}}': f"{int(node < active)}x5"
+        for node in range(3)
+    }
+    expectation = {
+        "expr": 'sum by (alertname) (ALERTS{alertname=~".*Controller.*",alertstate="firing"})',
+        "eval_time": "3m",
+        "exp_samples": [{"labels": f'{{alertname="{name}"}}', "value": 1} for name in alerts],
+    }
+    assert_rules(tmp_path, series, [expectation])

@@ -123,6 +123,8 @@ public:
     const std::vector<std::unique_ptr<LogDirectory>>& log_directories() const {
         return storage_.directories.all();
     }
+    // Counts the replicas that `image` has in log directories which this broker lacks.
+    std::size_t count_on_absent_disks(const metadata::ClusterImage& image) const;
     // Known once `start` has ended; -1 unless the last run ended with a clean shutdown.
     BrokerEpoch previous_broker_epoch() const { return last_run_.broker_epoch(); }
     std::int32_t fetch_max_bytes() const { return fetch_max_bytes_; }

@@ -145,6 +145,16 @@ void Partitions::place(Update* update) {
     }
 }
 
+std::size_t Partitions::count_on_absent_disks(const metadata::ClusterImage& image) const {
+    const auto is_absent = [this](const metadata::PartitionImage& partition) {
+        return is_on_absent_disk(partition, context_.broker_id, storage_.directories);
+    };
+    std::size_t count = 0;
+    for (const auto& topic : image.topics())
+        count += static_cast<std::size_t>(std::ranges::count_if(topic->partitions, is_absent));
+    return count;
+}
+
 // Invariant: unknown-data-is-kept.
 void Partitions::withdraw_tiered(const std::string& topic, TopicPartition id) {
     storage_.log->error(

@@ -51,6 +51,7 @@ io::Task<void> Quorum::follow() {
         // The state has changed again during the wait.
         if (saved_version_ < state_version_) continue;
         warn_while_incomplete();
+        if (failed_) break;
         const std::optional<raft::FetchAsk> ask = machine_.next_fetch();
         if (!ask) {
             co_await fetch_wanted_.wait(&ports_.clock);
@@ -201,8 +202,12 @@ io::Task<void> Quorum::fetch_once(raft::FetchAsk ask) {
     carry_out();
     if (!taken.ok()) {
         fail(IoError{0, directory_ + ": " + taken.error().message +
-                            ". If the other voters have lost data, this folder may be the last "
-                            "copy. To give it up, move it out of the log directory and restart"});
+                            ". If that leader was started on an empty disk, it has probably "
+                            "founded a second cluster with the same id: stop it, empty its log "
+                            "directories, start it with --no-initial-controllers, and restart "
+                            "this node. If the other voters have lost data, this folder may be "
+                            "the last copy. To give it up, move it out of the log directory and "
+                            "restart"});
         co_return;
     }
     if (reply.error != ErrorCode::none) {

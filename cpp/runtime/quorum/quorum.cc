@@ -351,8 +351,13 @@ Status Quorum::start() {
     for (const QuorumOptions::Member& voter : options_.voters) voters.push_back(voter.id);
     // With this version of quorum-state, the voters are in the log.
     const bool dynamic = found_state_ && found_state_->data_version >= raft::dynamic_voters;
-    if (voters.empty() && options_.votes && !options_.joins && !dynamic && !marked_incomplete_)
+    if (voters.empty() && options_.votes && !options_.joins && !dynamic && !marked_incomplete_) {
         voters.push_back(options_.node_id);
+        if (options_.log && options_.bootstrap.size() > 1 && !found_voters_.voters())
+            options_.log->warning(
+                "this node is the only voter of its cluster, and ignores the other addresses in "
+                "controller.quorum.bootstrap.servers");
+    }
     started_ = true;
     // The first sync, which covers the directory's name, also writes quorum-state.
     new_directory_ = !found_state_;
