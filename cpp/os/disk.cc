@@ -51,6 +51,7 @@ int remove_tree(int parent, const char* name) {
     if (unlinkat(parent, name, 0) == 0 || errno == ENOENT) return 0;
     if (errno != EISDIR && errno != EPERM) return errno;
     const int descriptor = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (descriptor < 0 && errno == ENOTDIR) return EPERM;  // It is a file, and has to stay.
     if (descriptor < 0) return errno == ENOENT ? 0 : errno;
     DIR* directory = fdopendir(descriptor);
     if (!directory) {

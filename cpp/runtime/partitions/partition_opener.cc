@@ -1,6 +1,8 @@
 #include "runtime/partitions/partition_opener.h"
 
 #include <algorithm>
+#include <cerrno>
+#include <utility>
 
 #include "base/log.h"
 #include "io/disk_error.h"
@@ -27,6 +29,33 @@ IoStatus put_back(io::Disk& disk, const PartitionOpening& opening) {
     return sync_partition_names(disk, partition.directory()->path, opening.path);
 }
 
+// Returns whether the folder, if there is one, already has the partition's id.
+IoResult<bool> claim_folder(io::Disk& disk, PartitionOpening* opening) {
+    const TopicId& id = opening->partition->id().topic;
+    PABAL_TRY_ASSIGN(const bool exists, disk.exists(opening->path));
+    if (!exists) return false;
+    PABAL_TRY_ASSIGN(const auto stored, read_partition_metadata(disk, opening->path));
+    const bool is_foreign = opening->is_new || (stored && !resembles(*stored, id));
+    if (!is_foreign) return stored == id;
+    // The directory of an earlier topic with the same name.
+    const auto slash = opening->path.rfind('/');
+    const std::string name =
+        set_aside_name(opening->path.substr(slash + 1), opening->unique, "stray");
+    const std::string stray = opening->path.substr(0, slash + 1) + name;
+    if (const auto moved = set_partition_directory_aside(disk, opening->path, stray); !moved.ok()) {
+        // Another program may have a file open, which says nothing about the rest of the disk.
+        return IoError{io::means_bad_block(moved.error()) ? EIO : EAGAIN,
+                       "the directory has the records of a deleted topic; remove it by hand: " +
+                           moved.error().message};
+    }
+    opening->set_aside = name;
+    if (std::exchange(opening->on_disk, false)) {
+        opening->checkpoint = {.copies = opening->checkpoint.copies,
+                               .tail = log::LogTail::State::doubtful};
+    }
+    return false;
+}
+
 }  // namespace
 
 io::Task<void> PartitionOpener::open(std::vector<PartitionOpening>* openings) {
@@ -44,29 +73,13 @@ void PartitionOpener::open_log(PartitionOpening* opening) const {
     auto& disk = storage_->ports->disk;
     const auto& id = opening->partition->id();
     const auto attempt = [&]() -> IoResult<std::unique_ptr<log::PartitionLog>> {
-        bool marked = false;
         if (!opening->kept_folder.empty()) PABAL_TRY(put_back(disk, *opening));
-        if (opening->on_disk) {
-            const auto stored = read_partition_metadata(disk, opening->path);
-            // An unreadable file is written anew, like a missing one.
-            if (!stored.ok() && !io::is_unreadable(stored.error())) return stored.error();
-            const auto topic = stored.ok() ? *stored : std::nullopt;
-            marked = topic == id.topic;
-            log::LogCheckpoint& checkpoint = opening->checkpoint;
-            if (!checkpoint.clean_shutdown && !checkpoint.writes_survived &&
-                opening->config->log.flush_messages != 1)
-                checkpoint.tail = log::LogTail::State::doubtful;
-            if (topic && !resembles(*topic, id.topic)) {
-                // The directory of an earlier topic with the same name.
-                const auto slash = opening->path.rfind('/');
-                opening->set_aside =
-                    set_aside_name(opening->path.substr(slash + 1), opening->unique, "stray");
-                PABAL_TRY(disk.rename(opening->path,
-                                      opening->path.substr(0, slash + 1) + opening->set_aside));
-                opening->on_disk = false;
-                checkpoint = {.copies = checkpoint.copies, .tail = log::LogTail::State::doubtful};
-            }
-        }
+        log::LogCheckpoint& checkpoint = opening->checkpoint;
+        if (opening->on_disk && !checkpoint.clean_shutdown && !checkpoint.writes_survived &&
+            opening->config->log.flush_messages != 1)
+            checkpoint.tail = log::LogTail::State::doubtful;
+        PABAL_TRY_ASSIGN(const bool marked, claim_folder(disk, opening));
+        opening->is_new = false;
         auto log = log::PartitionLog::open(disk, opening->path, opening->config->log,
                                            opening->checkpoint, storage_->ports->clock.wall_now());
         if (!log.ok()) return log.error();
@@ -132,14 +145,14 @@ void PartitionOpener::finish(PartitionOpening* opening) {
                           {"why", error.message}});
     if (storage_->background.stopping()) return;
     if (io::may_pass(error) && opening->kept_folder.empty()) {
-        reopen_soon(partition, opening->checkpoint);
+        reopen_soon(*opening);
     } else if (io::is_disk_failure(error)) {
         storage_->directories.fail_soon(partition.directory(), error.message);
     } else {
         damaged_(partition.id());
         if (!io::is_unreadable(error)) return;
         storage_->directories.test_soon(partition.directory());
-        if (opening->kept_folder.empty()) reopen_soon(partition, opening->checkpoint);
+        if (opening->kept_folder.empty()) reopen_soon(*opening);
     }
 }
 
@@ -156,25 +169,27 @@ void PartitionOpener::write_failed(Partition& partition, const IoError& error) {
         storage_->directories.fail_soon(partition.directory(), error.message);
     } else if (!partition.check_disk() && !partition.log()->usable() &&
                !storage_->background.stopping()) {
-        reopen_soon(partition, log::LogCheckpoint());
+        reopen_soon({.partition = partition.shared_from_this()});
     }
 }
 
-void PartitionOpener::reopen_soon(Partition& partition, const log::LogCheckpoint& checkpoint) {
-    if (reopening_.insert(&partition).second)
-        io::detach(reopen(partition.shared_from_this(), checkpoint));
+void PartitionOpener::reopen_soon(const PartitionOpening& failed) {
+    if (!reopening_.insert(failed.partition.get()).second) return;
+    io::detach(reopen({.partition = failed.partition,
+                       .on_disk = failed.on_disk,
+                       .is_new = failed.is_new,
+                       .checkpoint = failed.checkpoint,
+                       .unique = failed.unique}));
 }
 
-io::Task<void> PartitionOpener::reopen(std::shared_ptr<Partition> partition,
-                                       log::LogCheckpoint checkpoint) {
+io::Task<void> PartitionOpener::reopen(PartitionOpening opening) {
+    const std::shared_ptr<Partition> partition = opening.partition;
     const BackgroundWork::Running task(&storage_->background);
     // The failed append has to return first.
     io::Turn turn(storage_->ports->clock);
     co_await turn;
     io::Turnstile::Pass pass(partition->writers(), &storage_->ports->clock);
     co_await pass.admitted();
-    PartitionOpening opening;
-    opening.partition = partition;
     if (partition->log()) {
         opening.path = partition->log()->directory();
         opening.checkpoint = partition->log()->checkpoint();
@@ -184,7 +199,6 @@ io::Task<void> PartitionOpener::reopen(std::shared_ptr<Partition> partition,
     } else {
         opening.path = partition->directory()->path + '/' +
                        partition_directory_name(partition->topic_name(), partition->id().partition);
-        opening.checkpoint = checkpoint;
     }
     pass.leave();
     const auto wanted = [&] {

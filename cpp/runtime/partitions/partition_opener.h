@@ -29,6 +29,7 @@ struct PartitionOpening {
     std::shared_ptr<const TopicConfig> config;
     std::string path;
     bool on_disk = false;  // The last run left this directory.
+    bool is_new = false;   // Whatever the directory holds was left by an earlier partition.
     std::string kept_folder;  // Of a topic that is undeleted.
     log::LogCheckpoint checkpoint;
     Uuid unique;  // Part of the directory's new name, if it belongs to another topic.
@@ -53,9 +54,9 @@ public:
 private:
     void open_log(PartitionOpening* opening) const;
     void finish(PartitionOpening* opening);
-    void reopen_soon(Partition& partition, const log::LogCheckpoint& checkpoint);
-    // `checkpoint` is of a log that was not open yet; an open one has its own.
-    io::Task<void> reopen(std::shared_ptr<Partition> partition, log::LogCheckpoint checkpoint);
+    // The checkpoint in `failed` is of a log that was not open yet; an open one has its own.
+    void reopen_soon(const PartitionOpening& failed);
+    io::Task<void> reopen(PartitionOpening opening);
 
     Storage* storage_;
     std::function<void(const TopicPartition&)> damaged_;

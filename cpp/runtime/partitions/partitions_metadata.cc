@@ -343,7 +343,7 @@ void Partitions::add(Topic* topic, PartitionIndex index, const Placement& placem
     opening.on_disk = placement.on_disk;
     opening.kept_folder = placement.kept_folder;
     opening.checkpoint = placement.checkpoint;
-    if (!opening.on_disk) return;
+    opening.is_new = !placement.on_disk && placement.kept_folder.empty();
     opening.unique = Uuid::random(storage_.ports->random);
 }
 
@@ -403,7 +403,8 @@ io::Task<void> Partitions::remove(std::vector<Leaving> partitions,
             auto& each = renamings[i];
             if (each.kept) each.keeping = each.kept->take_folder(*disk, each.from);
             const auto exists = disk->exists(each.from);
-            if (exists.ok() && *exists) each.status = disk->rename(each.from, each.to);
+            if (exists.ok() && *exists && !disk->rename(each.from, each.to).ok())
+                each.status = remove_partition_directory(*disk, each.from);
         }
     };
     const std::size_t count = renamings.size();
@@ -418,7 +419,8 @@ io::Task<void> Partitions::remove(std::vector<Leaving> partitions,
             each.kept.reset();
         }
         if (!each.status.ok()) {
-            storage_.log->error("cannot rename a deleted partition; the next start sets it aside",
+            storage_.log->error("cannot remove a deleted partition, so its space is not freed; "
+                                "remove the directory by hand",
                                 {{"directory", each.from}, {"why", each.status.error().message}});
             continue;
         }

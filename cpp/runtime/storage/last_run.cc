@@ -185,14 +185,10 @@ IoStatus LastRun::replay_journal(Contents* contents) const {
         const auto name = parse_partition_directory_name(directory_name);
         const auto found = name ? found_.find(*name) : found_.end();
         if (found == found_.end() || found->second.directory != &directory) return absent;
-        const auto topic = read_partition_metadata(disk, directory.path + '/' + directory_name);
-        if (!topic.ok()) {
-            return IoError{topic.error().errno_value,
-                           topic.error().message +
-                               ". The commit journal may hold acknowledged records of this "
-                               "partition: restore the file, or remove it and lose them"};
-        }
-        if (!*topic || !resembles(**topic, id.topic)) return absent;
+        // A folder without an id is opened as this partition's, so it needs the journal's records.
+        PABAL_TRY_ASSIGN(const auto topic,
+                         read_partition_metadata(disk, directory.path + '/' + directory_name));
+        if (topic && !resembles(*topic, id.topic)) return absent;
         const auto checkpoint = saved(id, *name);
         return std::optional(checkpoint ? checkpoint->recovery_point : Offset(0));
     };
@@ -261,7 +257,8 @@ void LastRun::set_other_case_aside(const NamedPartition& name) {
         const std::string to =
             directory->path + '/' +
             set_aside_name(folder, Uuid::random(storage_->ports->random), "stray");
-        if (const auto renamed = storage_->ports->disk.rename(from, to); !renamed.ok()) {
+        const auto renamed = set_partition_directory_aside(storage_->ports->disk, from, to);
+        if (!renamed.ok()) {
             storage_->directories.fail(directory.get(), renamed.error().message);
             continue;
         }
@@ -338,7 +335,7 @@ io::Task<void> LastRun::set_strays_aside(std::function<bool(const TopicPartition
         io::Disk* disk = &storage_->ports->disk;
         std::function<void()> work = [disk, &renamings] {
             for (auto& each : renamings) {
-                const auto renamed = disk->rename(each.from, each.to);
+                const auto renamed = set_partition_directory_aside(*disk, each.from, each.to);
                 if (!renamed.ok()) each.failure = renamed.error().message;
             }
         };

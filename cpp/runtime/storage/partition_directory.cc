@@ -4,12 +4,22 @@
 #include <charconv>
 
 #include "io/disk.h"
+#include "io/disk_error.h"
 
 namespace pabal::runtime {
 namespace {
 
 constexpr std::string_view metadata_file = "/partition.metadata";
 constexpr std::size_t longest_file_name = 255;
+
+// The topic id comes last, so that whatever stays behind is not taken for a later topic's.
+IoResult<std::vector<io::DirectoryEntry>> list_with_id_last(io::Disk& disk,
+                                                            const std::string& directory) {
+    PABAL_TRY_ASSIGN(auto entries, disk.list(directory));
+    std::ranges::stable_partition(
+        entries, [](const auto& entry) { return entry.name != metadata_file.substr(1); });
+    return entries;
+}
 
 }  // namespace
 
@@ -72,7 +82,10 @@ IoResult<std::optional<TopicId>> read_partition_metadata(io::Disk& disk,
     const std::string path = directory + std::string(metadata_file);
     PABAL_TRY_ASSIGN(const bool exists, disk.exists(path));
     if (!exists) return std::optional<TopicId>();
-    PABAL_TRY_ASSIGN(const std::string content, io::read_file(disk, path, 4096));
+    const auto read = io::read_file(disk, path, 4096);
+    if (!read.ok() && io::is_damage(read.error())) return std::optional<TopicId>();
+    if (!read.ok()) return read.error();
+    const std::string& content = *read;
     constexpr std::string_view field = "topic_id: ";
     const auto found = content.find(field);
     if (found == std::string::npos) return std::optional<TopicId>();
@@ -106,6 +119,25 @@ IoStatus empty_partition_directory(io::Disk& disk, const std::string& directory,
     PABAL_TRY_ASSIGN(const auto entries, disk.list(directory));
     for (const auto& entry : entries) PABAL_TRY(disk.remove(directory + '/' + entry.name));
     return write_partition_metadata(disk, directory, topic);
+}
+
+IoStatus remove_partition_directory(io::Disk& disk, const std::string& directory) {
+    PABAL_TRY_ASSIGN(const auto entries, list_with_id_last(disk, directory));
+    for (const auto& entry : entries) PABAL_TRY(disk.remove(directory + '/' + entry.name));
+    PABAL_TRY(disk.sync_directory(directory));
+    (void)disk.remove(directory);  // An empty folder does no harm.
+    return {};
+}
+
+IoStatus set_partition_directory_aside(io::Disk& disk, const std::string& from,
+                                       const std::string& to) {
+    if (disk.rename(from, to).ok()) return {};
+    PABAL_TRY_ASSIGN(const auto entries, list_with_id_last(disk, from));
+    PABAL_TRY(disk.make_directories(to));
+    for (const auto& entry : entries)
+        PABAL_TRY(disk.rename(from + '/' + entry.name, to + '/' + entry.name));
+    PABAL_TRY(disk.sync_directory(to));
+    return remove_partition_directory(disk, from);
 }
 
 IoStatus sync_partition_names(io::Disk& disk, const std::string& log_directory,

@@ -45,7 +45,7 @@ bool is_stray_directory_name(std::string_view name);
 std::string set_aside_name(std::string_view directory_name, const Uuid& unique,
                            std::string_view suffix);
 
-// The topic id in partition.metadata; nothing if the file is missing or incomplete after a crash.
+// The topic id in partition.metadata; nothing if the file is missing, damaged or unreadable.
 IoResult<std::optional<TopicId>> read_partition_metadata(io::Disk& disk,
                                                          const std::string& directory);
 // Topic ids are random, so one that is mostly equal to another is a damaged copy of it.
@@ -56,6 +56,11 @@ IoStatus write_partition_metadata(io::Disk& disk, const std::string& directory,
 // Removes everything from the directory, and writes its partition.metadata. Not synced.
 IoStatus empty_partition_directory(io::Disk& disk, const std::string& directory,
                                    const TopicId& topic);
+// Some file systems refuse to rename a folder: overlayfs one of a container's image, and Windows
+// one with an open file. These two then go file by file.
+IoStatus remove_partition_directory(io::Disk& disk, const std::string& directory);
+IoStatus set_partition_directory_aside(io::Disk& disk, const std::string& from,
+                                       const std::string& to);
 // Makes the directory's name and its partition.metadata durable. Required before any record in it
 // may be called durable.
 IoStatus sync_partition_names(io::Disk& disk, const std::string& log_directory,

@@ -172,24 +172,25 @@ TEST(Durability, a_kill_ends_a_deletion_that_waits_for_the_journal) {
     EXPECT_EQ(world.partitions->topic("orders"), nullptr);
 }
 
-TEST(Durability, the_journal_is_kept_if_a_topic_id_cannot_be_read) {
-    DataWorld world;
-    ASSERT_TRUE(world.start().ok());
-    world.create_topic("orders", 1, synced_topic);
-    const Values written{"flushed", "journaled", "journaled too"};
-    for (const auto& value : written)
-        ASSERT_EQ(world.produce(world.partition("orders"), {value}), ErrorCode::none);
-    world.crash(sim::Death::power_lost);
-    ASSERT_TRUE(world.machine.disk().spoil("/data/orders-0/partition.metadata", 0));
+TEST(Durability, the_journal_is_replayed_although_a_topic_id_is_lost) {
+    const std::string path = "/data/orders-0/partition.metadata";
+    for (const std::string_view loss : {"unreadable", "zeroed", "missing"}) {
+        DataWorld world;
+        ASSERT_TRUE(world.start().ok());
+        world.create_topic("orders", 1, synced_topic);
+        const Values written{"flushed", "journaled", "journaled too"};
+        for (const auto& value : written)
+            ASSERT_EQ(world.produce(world.partition("orders"), {value}), ErrorCode::none);
+        io::Disk& disk = world.ports->disk;
+        if (loss == "zeroed") ASSERT_TRUE(io::replace_file(disk, path, std::string(43, '\0')).ok());
+        if (loss == "missing") ASSERT_TRUE(disk.remove(path).ok());
+        ASSERT_TRUE(disk.sync_directory("/data/orders-0").ok());
+        world.crash(sim::Death::power_lost);
+        if (loss == "unreadable") ASSERT_TRUE(world.machine.disk().spoil(path, 0));
 
-    const Status refused = world.start();
-    ASSERT_FALSE(refused.ok());
-    EXPECT_NE(refused.error().message.find("partition.metadata"), std::string::npos);
-
-    world.crash(sim::Death::power_lost);
-    world.machine.disk().mend_sectors();
-    ASSERT_TRUE(world.start().ok());
-    EXPECT_EQ(world.values(world.partition("orders")), written);
+        ASSERT_TRUE(world.start().ok()) << loss;
+        EXPECT_EQ(world.values(world.partition("orders")), written) << loss;
+    }
 }
 
 TEST(Durability, the_journal_is_replayed_although_a_topic_id_is_damaged) {
