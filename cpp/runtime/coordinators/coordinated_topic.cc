@@ -101,6 +101,8 @@ void CoordinatedTopic::follow(PartitionIndex index, const std::shared_ptr<Partit
         if (leads && known->log_->epoch() == partition->leader_epoch()) return;
         unload(known, ErrorCode::not_coordinator);
     }
+    // A log that could not be opened may open later, without a change of the metadata.
+    if (!partition->log() && partition->directory()->online()) follow_soon();
     if (!leads) return;
     auto log = std::make_shared<CoordinatorLog>(ports_, partition, partition->leader_epoch());
     const Pointer made = make_(index, std::move(log));
@@ -125,7 +127,7 @@ io::Task<void> CoordinatedTopic::load(Pointer partition) {
     const Instant began = ports_->clock.now();
     Status status = co_await CoordinatorLog::settled(partition->log_);
     if (status.ok()) {
-        status = co_await partition->resident_->load();
+        status = co_await load_patiently(partition);
     }
     if (!partition->log_->closed()) {
         if (status.ok()) {
@@ -147,8 +149,42 @@ io::Task<void> CoordinatedTopic::load(Pointer partition) {
                  {"partition", partition->index_},
                  {"reason", status.error().message}});
             unload(partition, ErrorCode::not_coordinator);
+            follow_soon();
         }
     }
+}
+
+// Damage can be repaired, given up or pass by itself. Until then the partition counts as loading,
+// so that a list of groups or transactions does not leave it out in silence.
+io::Task<Status> CoordinatedTopic::load_patiently(Pointer partition) {
+    for (bool is_first = true;; is_first = false) {
+        const Instant began = ports_->clock.now();
+        Status status = co_await partition->resident_->load();
+        if (status.ok() || partition->log_->closed() ||
+            status.error().code == ErrorCode::not_coordinator)
+            co_return status;
+        if (is_first) {
+            log_->error("cannot load a partition of a coordinator; its groups or transactions are "
+                        "unavailable until it can be read",
+                        {{"topic", options_.topic},
+                         {"partition", partition->index_},
+                         {"reason", status.error().message}});
+        }
+        // A long replay must not occupy the disk all the time.
+        const Instant now = ports_->clock.now();
+        const Duration pause = Duration::nanoseconds(4 * (now - began).to_nanoseconds());
+        const Instant deadline = now + std::max(pause, pause_before_reload);
+        co_await partition->load_ended_.wait(&ports_->clock, deadline);
+        if (partition->log_->closed()) co_return status;
+    }
+}
+
+void CoordinatedTopic::follow_soon() {
+    if (reload_timer_ != 0 || stopped_) return;
+    reload_timer_ = ports_->clock.at(ports_->clock.now() + pause_before_reload, [this] {
+        reload_timer_ = 0;
+        follow();
+    });
 }
 
 void CoordinatedTopic::reload(const Pointer& failed) {
@@ -249,11 +285,7 @@ void CoordinatedTopic::recover(const Pointer& partition, const std::string* id,
     }
     for (const std::string& each : partition->resident_->resident()) partition->discard(each);
     unload(partition, ErrorCode::not_coordinator);
-    if (reload_timer_ != 0) return;
-    reload_timer_ = ports_->clock.at(ports_->clock.now() + pause_before_reload, [this] {
-        reload_timer_ = 0;
-        follow();
-    });
+    follow_soon();
 }
 
 io::Task<void> CoordinatedTopic::restore(Pointer partition, std::string id) {

@@ -206,7 +206,9 @@ private:
     void share_cache(const Topic& topic);
     void follow(PartitionIndex index, const std::shared_ptr<Partition>& partition);
     void unload(const Pointer& partition, ErrorCode error);
+    void follow_soon();
     io::Task<void> load(Pointer partition);
+    io::Task<Status> load_patiently(Pointer partition);
     // Replaces a failed machine by a newly loaded one if this broker still leads.
     void reload(const Pointer& failed);
     static io::Task<void> run_sweeps(Pointer partition);

@@ -244,8 +244,10 @@ io::Task<std::optional<Cleaner::Choice>> Cleaner::choose() {
         };
         co_await partition->without_blocking(find_range);
         if (storage_->background.stopping()) break;
-        if (!may_clean(*partition)) continue;
         const auto& id = partition->id();
+        // The log knows when this damage is gone, even without a repair.
+        if (partition->log() && partition->log()->is_damaged()) uncleanable_.erase(id);
+        if (!may_clean(*partition)) continue;
         uncleanable_.erase(id);
         if (passed_over_.contains(id)) continue;
         if (!range.ok()) {
@@ -267,12 +269,12 @@ void Cleaner::refused(const Partition& partition, const IoError& error) {
         storage_->directories.fail_soon(partition.directory(), error.message);
         return;
     }
-    // Damage remains; a full disk may not.
-    const bool damaged = io::is_damage(error);
-    if (damaged) uncleanable_[partition.id()] = partition.repair_count();
-    if (damaged && partition.log()) partition.log()->suspect_all();
-    storage_->log->warning(damaged ? "a partition cannot be compacted until the next start"
-                                   : "a partition cannot be compacted now",
+    // Invalid content remains; a full disk or a read error may not.
+    const bool is_invalid = io::is_damage(error) && !io::is_unreadable(error);
+    if (is_invalid) uncleanable_[partition.id()] = partition.repair_count();
+    if (io::is_damage(error) && partition.log()) partition.log()->suspect_all();
+    storage_->log->warning(is_invalid ? "a partition cannot be compacted until it is repaired"
+                                      : "a partition cannot be compacted now",
                            {{"topic", partition.topic_name()},
                             {"partition", partition.id().partition.value()},
                             {"why", error.message}});

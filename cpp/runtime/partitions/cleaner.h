@@ -95,7 +95,7 @@ private:
     Prng random_;
     std::vector<OffsetsByName> written_;  // The checkpoint of each log directory.
     const Partition* cleaning_ = nullptr;
-    // Damaged logs, until the next start or until their count of repairs differs from this one.
+    // Logs with invalid content, until their count of repairs differs from this one.
     std::map<TopicPartition, std::int32_t> uncleanable_;
     // Has the partition that is being cleaned, if it was truncated meanwhile.
     std::set<TopicPartition> truncated_;

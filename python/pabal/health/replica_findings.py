@@ -14,6 +14,11 @@ __all__ = ["of_leaderless", "of_replicas"]
 
 _SHOWN = 3
 _ELECT = "pabal cluster elect-leaders --unclean"
+_COORDINATED = {
+    "__consumer_offsets": "groups",
+    "__transaction_state": "transactions",
+    "__share_group_state": "queues",
+}
 
 Logs = Mapping[int, ReplicaLog]  # Of one partition, by broker.
 
@@ -115,6 +120,8 @@ def _damaged(partition: TopicPartition, layout: Layout, logs: Logs, kafkas: set[
     broker, span = (lost or damage)[0]
     more = f", and in {counted(len(damage) - 1, 'other range')}" if damage[1:] else ""
     text = f"{_name(partition)} is damaged on broker {broker} at {span}{more}."
+    if lost and partition.topic in _COORDINATED:
+        text += f" Its {_COORDINATED[partition.topic]} may be unavailable."
     command = f"pabal cluster give-up {partition.topic} {partition.partition}"
     if not lost:
         advice = "The broker copies these records from another replica: keep the others running."
