@@ -102,6 +102,10 @@ public:
     virtual IoStatus make_directories(const std::string& path) = 0;
     // Replaces an existing file at `to`. Open handles follow the renamed file.
     virtual IoStatus rename(const std::string& from, const std::string& to) = 0;
+    // Gives a file a second name. Fails where the file system has no hard links.
+    virtual IoStatus link(const std::string& from, const std::string& to) {
+        return IoError{ENOSYS, "cannot link " + from + " to " + to};
+    }
     // Removes a file, or a directory with its content. A missing path is not an error. Open handles
     // stay readable.
     virtual IoStatus remove(const std::string& path) = 0;

@@ -5,6 +5,19 @@
 
 namespace pabal::io {
 
+bool means_bad_block(const IoError& error) {
+    switch (error.errno_value) {
+        case EIO:
+        case ENODATA:
+        case EBADMSG:  // A checksum of the file system is wrong.
+#ifdef EUCLEAN
+        case EUCLEAN:  // Its structures are damaged.
+#endif
+            return true;
+        default: return false;
+    }
+}
+
 // Linux has this code for a medium error, but mostly reports EIO, as for a failed write or sync.
 IoError unreadable(std::string message) { return {ENODATA, std::move(message)}; }
 

@@ -7,6 +7,9 @@
 
 namespace pabal::io {
 
+// Returns true if the system's error of a read means a bad block. A wrong owner or mode, for
+// example, says nothing about the file's content.
+bool means_bad_block(const IoError& error);
 // Returns the error for bytes of a file that the disk cannot read.
 IoError unreadable(std::string message);
 bool is_unreadable(const IoError& error);

@@ -25,8 +25,7 @@ thread_local CacheMisses* current_misses = nullptr;
 IoResult<std::size_t> read_from_disk(const File& file, std::uint64_t position,
                                      MutableByteView into) {
     auto count = file.read(position, into);
-    if (count.ok() || !is_disk_failure(count.error()) || count.error().errno_value == ENOENT)
-        return count;
+    if (count.ok() || !means_bad_block(count.error())) return count;
     return unreadable(count.error().message);
 }
 

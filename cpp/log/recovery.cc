@@ -737,6 +737,7 @@ IoStatus Recovery::note_legacy_gap(BatchScanner& scanner) {
 // Invariant: recovery-is-prefix.
 IoResult<bool> Recovery::damaged(std::size_t index, std::int64_t position, std::int64_t file_size,
                                  const std::string& reason, std::string read_failure) {
+    if (!notes_damage() && !read_failure.empty()) return io::unreadable(read_failure);
     Segment& segment = *log_.segments[index];
     const bool is_last = index + 1 == log_.segments.size();
     const bool is_synced = expected_ < checkpoint_.recovery_point;

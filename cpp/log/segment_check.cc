@@ -1,6 +1,7 @@
 #include "log/segment_check.h"
 
 #include <algorithm>
+#include <cerrno>
 
 #include "io/disk.h"
 #include "io/disk_error.h"
@@ -24,8 +25,10 @@ IoResult<std::int64_t> SegmentCheck::step(std::int64_t bytes) {
     const Extent& rest = batches_->rest();
     const std::int64_t begin = rest.position;
     if (const IoStatus read = read_up_to(std::min(begin + bytes, rest.end_position)); !read.ok()) {
-        if (!io::is_damage(read.error()) && !io::is_disk_failure(read.error())) return read.error();
-        finish(rest, read.error().message);
+        const IoError& error = read.error();
+        if (!io::is_damage(error) && !io::means_bad_block(error) && error.errno_value != ENOENT)
+            return error;
+        finish(rest, error.message);
     } else if (rest.position == rest.end_position) {
         // An open file stays readable when its name is removed.
         PABAL_TRY_ASSIGN(const bool exists, plan_.disk->exists(plan_.file->path()));

@@ -354,6 +354,12 @@ IoStatus Disk::rename(const std::string& from, const std::string& to) {
     return machine_->open_files.rename(from, to);
 }
 
+IoStatus Disk::link(const std::string& from, const std::string& to) {
+    const std::string action = "cannot link " + from + " to " + to;
+    if (power_->is_off()) return killed_error(action);
+    return ::link(from.c_str(), to.c_str()) == 0 ? IoStatus() : system_error(errno, action);
+}
+
 IoStatus Disk::remove(const std::string& path) {
     if (power_->is_off()) return killed_error("cannot remove " + path);
     const auto removed = hold_on_shard(machine_->open_files, path);

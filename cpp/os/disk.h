@@ -57,6 +57,7 @@ public:
     IoResult<std::vector<io::DirectoryEntry>> list(const std::string& path) override;
     IoStatus make_directories(const std::string& path) override;
     IoStatus rename(const std::string& from, const std::string& to) override;
+    IoStatus link(const std::string& from, const std::string& to) override;
     IoStatus remove(const std::string& path) override;
     IoStatus sync_directory(const std::string& path) override;
     IoStatus sync_file_system(const std::string& path) override;

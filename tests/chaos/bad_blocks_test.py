@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -10,6 +11,8 @@ import pytest
 
 import pabal
 from chaos.slow_disk import SlowDisk
+from pabal.cluster.process import ServerProcess
+from pabal.health.findings import check_cluster
 from support import damage
 from support.clients_world import PATIENCE, eventually
 from support.server_processes import Server, Servers, start
@@ -181,3 +184,134 @@ def test_an_only_controller_replaces_unreadable_metadata_with_a_snapshot(
         broker.process.wait(PATIENCE)
         with pabal.Admin(broker.address) as admin:
             assert len(admin.describe_topic("orders").partitions) == 1
+
+
+def test_a_segment_that_is_given_up_is_kept_with_its_bad_block(make_world: MakeWorld) -> None:
+    world = make_world([1])
+    before = damage.files(world.folder)[0].read_bytes()
+    world.spoil()
+    with pytest.raises(pabal.errors.CorruptMessageError):
+        world.read()
+    with pabal.Admin(world.peer.address) as admin:
+        admin.give_up_damage("orders", 0)
+    eventually(lambda: world.has_logged("replaced a damaged segment"))
+    assert world.read() == VALUES[:BAD_BATCH] + VALUES[BAD_BATCH + 1 :]
+    (kept,) = world.folder.parent.glob("orders-0.*-removed-stray/*.log")
+    assert kept.read_bytes() == before
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can give up its rights")
+@pytest.mark.parametrize("finder", ["consumer", "scan"])
+def test_a_file_with_the_wrong_mode_is_not_damaged(make_world: MakeWorld, finder: str) -> None:
+    world = make_world([1])
+    world.server.stop()
+    segment = damage.files(world.folder)[1]
+    segment.chmod(0)
+    scan = {"pabal.scrub.bytes.per.second": "100000000", "pabal.scrub.interval.ms": "1000"}
+    properties = world.server.properties | (scan if finder == "scan" else {})
+    launcher = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"]
+    world.server.process = ServerProcess(properties, None, (), launcher)
+    world.server.process.wait(PATIENCE)
+    with pabal.Consumer(world.peer.address) as consumer:
+        consumer.assign([("orders" if finder == "consumer" else "other", 0)])
+        if finder == "consumer":
+            consumer.seek(("orders", 0), int(segment.stem))
+        eventually(lambda: not consumer.poll(0.1) and world.has_logged("this node failed"))
+    assert world.has_logged("permission denied")
+    assert not world.has_logged("is damaged")
+    world.server.kill()
+    segment.chmod(0o644)
+    start(world.server)
+    assert world.read() == VALUES
+
+
+def test_compaction_goes_on_when_the_block_can_be_read(make_world: MakeWorld) -> None:
+    world = make_world([1])
+    world.write("orders", VALUES)
+    world.spoil()
+    with pabal.Admin(world.peer.address) as admin:
+        admin.alter_configs("topic", "orders", {"cleanup.policy": "compact"})
+    eventually(lambda: world.has_logged("a segment is damaged"))
+    world.disk.heal()
+    with pabal.Admin(world.peer.address) as admin:
+        eventually(lambda: not admin.describe_log_dirs([1])[1][0].logs["orders", 0].damage)
+    eventually(lambda: world.read().count(VALUES[0]) == 1)
+
+
+@pytest.mark.parametrize("end", ["passes", "is given up"])
+def test_groups_go_on_when_the_damage_is_gone(tmp_path: Path, disk: SlowDisk, end: str) -> None:
+    with Servers(tmp_path) as servers:
+        settings = {"offsets.topic.num.partitions": "1"}
+        (server,) = servers.cluster("broker,controller", settings=settings)
+        start(server)
+        with pabal.Admin(server.address) as admin:
+            admin.create_topic("orders")
+            for offset in range(100):
+                admin.alter_group_offsets("kitchen", {("orders", 0): offset})
+            server.stop()
+            disk.spoil(damage.files(tmp_path / "0" / "__consumer_offsets-0")[0], 4096)
+            start(server)
+            eventually(lambda: "a segment is damaged" in server.process.log_tail(1 << 20))
+            assert any("groups may be unavailable" in each.text for each in check_cluster(admin, 2))
+            if end == "passes":
+                disk.heal()
+            else:
+                admin.give_up_damage("__consumer_offsets", 0)
+            assert admin.list_group_offsets("kitchen", timeout=PATIENCE) == {("orders", 0): 99}
+
+
+@pytest.fixture
+def controllers(tmp_path: Path) -> Iterator[list[Server]]:
+    """Three stopped servers with a topic."""
+    with Servers(tmp_path) as servers:
+        nodes = servers.cluster(*["broker,controller"] * 3)
+        start(*nodes)
+        with pabal.Cluster.connect(nodes[0].address) as cluster:
+            cluster.create_topic("orders", replication_factor=3).write(["tea"])
+        for node in nodes:
+            node.kill()
+        yield nodes
+
+
+def begin_with_bad_metadata(server: Server, monkeypatch: pytest.MonkeyPatch) -> SlowDisk:
+    folder = Path(server.properties["log.dirs"])
+    folder.with_suffix(".disk").mkdir()
+    disk = SlowDisk(folder.with_suffix(".disk"))
+    disk.spoil(damage.files(folder / "__cluster_metadata-0")[0], 100)
+    with monkeypatch.context() as patch:
+        for name, value in disk.environment.items():
+            patch.setenv(name, value)
+        server.begin()
+    eventually(lambda: "set damaged metadata aside" in server.process.log_tail(1 << 20))
+    return disk
+
+
+def assert_orders_are_back(server: Server) -> None:
+    with pabal.Cluster.connect(server.address) as cluster:
+        cluster.topic("orders").write(["mate"])
+        assert cluster.topic("orders").read().values == ["tea", "mate"]
+
+
+def test_a_controller_with_a_bad_block_copies_the_metadata(
+    controllers: list[Server], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    begin_with_bad_metadata(controllers[0], monkeypatch)
+    start(*controllers[1:])
+    controllers[0].process.wait(PATIENCE)
+    assert_orders_are_back(controllers[0])
+
+
+@pytest.mark.parametrize("count", [2, 3])
+def test_a_read_error_that_passes_does_not_end_the_quorum(
+    controllers: list[Server], monkeypatch: pytest.MonkeyPatch, count: int
+) -> None:
+    disks = [begin_with_bad_metadata(server, monkeypatch) for server in controllers[:count]]
+    for server in controllers[count:]:
+        server.begin()
+    for disk in disks:
+        disk.heal()
+    for server in controllers[:count]:
+        with pytest.raises(pabal.errors.PabalError, match="can be read again"):
+            server.process.wait(PATIENCE)
+    start(*controllers[:count])
+    assert_orders_are_back(controllers[0])

@@ -339,7 +339,7 @@ public:
     // Whether a follower may take the step now. It removes committed records only after an unclean
     // election, and once they are set aside, which this call begins.
     bool may_truncate(const replication::FollowerStep& step);
-    io::Task<IoStatus> set_aside(Offset first, Offset end, SetAside why = SetAside::removed);
+    io::Task<IoStatus> set_aside(Offset first, Offset end, SetAside why);
 
     // --- the in-sync replicas
     // The change to request from the controller, if any. It is pending from then on.

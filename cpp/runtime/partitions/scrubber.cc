@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "io/disk_error.h"
 #include "log/segment_check.h"
 #include "metadata/broker_config.h"
 #include "runtime/partitions/topics.h"
@@ -49,7 +50,13 @@ io::Task<std::unique_ptr<log::SegmentCheck>> read_segment(CheckedSegment checked
         IoResult<std::int64_t> read = IoError{ECANCELED, {}};
         const std::function<void()> step = [&] { read = check->step(check_step_bytes); };
         co_await disk->run_in(io::DiskQueue::background, step);
-        if (!read.ok() || !checked.is_open()) co_return nullptr;
+        if (!checked.is_open()) co_return nullptr;
+        if (!read.ok()) {
+            const IoError& error = read.error();
+            if (io::is_disk_failure(error))
+                storage->directories.fail_soon(checked.partition->directory(), error.message);
+            co_return nullptr;
+        }
         if (bytes_per_second == 0) continue;
         storage->traffic.bytes_scrubbed += static_cast<std::uint64_t>(*read);
         const auto pause = Duration::microseconds(std::max(*read, least_step_bytes) * 1'000'000 /

@@ -17,7 +17,11 @@ IoError without_other_voters(const std::string& damage, const std::string& advic
     return {0, damage + ". There is no other voter to copy the metadata from: " + advice};
 }
 
-constexpr char restore_metadata[] = "restore this node's log directories from a backup";
+IoError without_other_voters(const IoError& damage) {
+    const std::string condition = io::is_unreadable(damage) ? "if the read error lasts, " : "";
+    return without_other_voters(damage.message,
+                                condition + "restore this node's log directories from a backup");
+}
 
 }  // namespace
 
@@ -38,6 +42,13 @@ IoStatus Quorum::open() {
         if (loaded.ok() && options_.log)
             options_.log->warning("rebuilt the indexes of the metadata log", {{"reason", reason}});
     }
+    if (const std::string folder = loaded.ok() ? recovered_log() : ""; !folder.empty()) {
+        if (options_.log) options_.log->info("the metadata can be read again", {{"from", folder}});
+        log_.reset();
+        PABAL_TRY(files_.move_back(folder));
+        mark_ = SyncedMark(&ports_.disk, directory_);
+        return open();
+    }
     // A disk that refuses a call says nothing about the files.
     if (!loaded.ok() && !io::is_damage(loaded.error())) return loaded;
     if (loaded.ok() && fresh_ && !found_state_ && options_.holds_partitions && !marked_incomplete_)
@@ -45,7 +56,7 @@ IoStatus Quorum::open() {
 
     const auto notes = mark ? mark->notes : std::nullopt;
     if (!found_other_voters(loaded.ok(), notes)) {
-        if (!loaded.ok()) return without_other_voters(loaded.error().message, restore_metadata);
+        if (!loaded.ok()) return without_other_voters(loaded.error());
         if (stored.damage.empty()) return {};
         return without_other_voters(stored.damage, "remove the file; an only voter rebuilds it");
     }
@@ -60,7 +71,7 @@ IoStatus Quorum::open() {
         }
     }
     if (loaded.ok() && stored.damage.empty()) return {};
-    return set_aside(loaded.ok() ? "" : loaded.error().message, stored.damage);
+    return set_aside(loaded, stored.damage);
 }
 
 // Opens the newest snapshot and the log after it, and checks every batch.
@@ -108,15 +119,27 @@ bool Quorum::found_other_voters(bool log_is_intact,
     return names_other || options_.joins || std::ranges::any_of(options_.voters, is_other);
 }
 
-// Gives up the log, quorum-state, or both: each whose damage is not empty. Blocks.
-IoStatus Quorum::set_aside(const std::string& log_damage, const std::string& state_damage) {
+// Returns the folder with this voter's own log if the disk reads it again, or "". The voter has
+// confirmed no other record as long as its new log is empty, so it is whole with the old one.
+std::string Quorum::recovered_log() const {
+    if (!marked_incomplete_ || log_end_offset() > Offset(0) || latest_snapshot_) return {};
+    std::string folder = files_.unread_log();
+    return !folder.empty() && files_.try_reading(folder).ok() ? folder : std::string();
+}
+
+// Gives up the log unless it was loaded, and quorum-state if its damage is not empty. Blocks.
+IoStatus Quorum::set_aside(const IoStatus& loaded, const std::string& state_damage) {
     REACHED("damaged-metadata-is-set-aside");
+    const std::string log_damage = loaded.ok() ? "" : loaded.error().message;
+    const bool may_be_whole = options_.votes && !marked_incomplete_ && state_damage.empty() &&
+                              !loaded.ok() && io::is_unreadable(loaded.error());
     if (options_.votes) {
-        PABAL_TRY(files_.mark_incomplete(true));
+        PABAL_TRY(files_.note_unread_log(""));
         marked_incomplete_ = true;
     }
     PABAL_TRY_ASSIGN(const std::string folder,
                      files_.move_aside(!log_damage.empty(), !state_damage.empty()));
+    if (may_be_whole) PABAL_TRY(files_.note_unread_log(folder));
     for (const std::string& damage : {log_damage, state_damage}) {
         if (damage.empty() || !options_.log) continue;
         // The advice after the first sentence is for a node that cannot heal.
@@ -147,6 +170,10 @@ void Quorum::warn_while_incomplete() {
     if (!options_.log || !machine_.state().incomplete || time < next_incomplete_warning_) return;
     next_incomplete_warning_ = time + Duration::seconds(10);
     options_.log->warning(why_incomplete(), {{"marker", files_.marker_path()}});
+    // No leader has sent a record yet. The other voters may be waiting for the same reason, and
+    // only a start takes the log back.
+    if (const std::string folder = recovered_log(); !folder.empty())
+        fail(IoError{0, folder + " can be read again: start this node again to go on with it"});
 }
 
 IoError Quorum::unreadable(Offset offset, IoError error) {
@@ -221,10 +248,14 @@ IoStatus Quorum::start_over_if_unreadable(Offset offset, const std::string& reas
         if (options_.log) options_.log->info("the metadata can be read again");
         return {};
     }
-    PABAL_TRY_ASSIGN(const std::string path, damaged_file());
-    if (path.empty()) return IoError{0, reason + "; check the disk, and restart this node"};
-    if (!has_other_voters()) return without_other_voters(reason, restore_metadata);
-    PABAL_TRY(set_aside(reason, ""));
+    const auto path = damaged_file();
+    if (!path.ok() && !io::is_unreadable(path.error())) return path.error();
+    if (path.ok() && path->empty())
+        return IoError{0, reason + "; check the disk, and restart this node"};
+    const IoError damage = path.ok() ? IoError{0, reason} : io::unreadable(reason);
+    if (!has_other_voters()) return without_other_voters(damage);
+    PABAL_TRY(set_aside(damage, ""));
+    next_incomplete_warning_ = ports_.clock.now() + options_.settings.fetch_timeout;
     machine_.log_lost(now());
     caught_up_ = false;
     abandon_fetch();

@@ -248,7 +248,8 @@ private:
     IoStatus load_log();
     bool found_other_voters(bool log_is_intact,
                             const std::optional<SyncedMark::Notes>& notes) const;
-    IoStatus set_aside(const std::string& log_damage, const std::string& state_damage);
+    IoStatus set_aside(const IoStatus& loaded, const std::string& state_damage);
+    std::string recovered_log() const;
     void warn_while_incomplete();
     // Starts to heal after a failed read at `offset`, and returns `error`.
     IoError unreadable(Offset offset, IoError error);

@@ -4,6 +4,7 @@
 
 #include "base/crc32c.h"
 #include "io/disk.h"
+#include "io/disk_error.h"
 #include "log/batch_scanner.h"
 #include "log/file_name.h"
 #include "log/partition_log.h"
@@ -37,6 +38,8 @@ IoResult<Offset> end_of_intact_batches(const io::File& file, Offset base,
                               log::BatchScanner::recovery_window);
     for (Offset next = base;;) {
         PABAL_TRY_ASSIGN(const bool found, scanner.next());
+        if (scanner.stop() == log::BatchScanner::Stop::unreadable)
+            return io::unreadable(scanner.reason());
         if (!found) return next;
         PABAL_TRY_ASSIGN(const record::RecordBatchView batch, scanner.whole());
         if (batch.base_offset() != next || metadata_batch_flaw(batch, next, log)) return next;
@@ -160,6 +163,41 @@ IoResult<std::string> QuorumFiles::move_aside(bool with_log, bool with_state) co
     PABAL_TRY(disk_->sync_directory(folder));
     PABAL_TRY(disk_->sync_directory(directory_));
     return folder;
+}
+
+IoStatus QuorumFiles::note_unread_log(const std::string& folder) const {
+    return io::replace_file(*disk_, marker_path(), folder.substr(folder.rfind('/') + 1));
+}
+
+std::string QuorumFiles::unread_log() const {
+    const auto name = io::read_file(*disk_, marker_path(), state_limit_bytes);
+    return name.ok() && name->starts_with("damaged-") ? directory_ + "/" + *name : "";
+}
+
+IoStatus QuorumFiles::try_reading(const std::string& folder) const {
+    PABAL_TRY_ASSIGN(const auto entries, disk_->list(folder));
+    if (entries.empty()) return IoError{ENOENT, folder + " is empty"};
+    Buffer buffer(1 << 20);
+    for (const io::DirectoryEntry& entry : entries) {
+        PABAL_TRY_ASSIGN(const auto file,
+                         disk_->open(folder + "/" + entry.name, io::OpenMode::read_only));
+        for (std::uint64_t at = 0; at < entry.size; at += buffer.size())
+            PABAL_TRY(file->read(at, buffer.view()));
+    }
+    return {};
+}
+
+IoStatus QuorumFiles::move_back(const std::string& folder) const {
+    // If this is interrupted, the node stays incomplete, and does not try again.
+    PABAL_TRY(note_unread_log(""));
+    PABAL_TRY(remove_derived());
+    PABAL_TRY(disk_->remove(log::file_path(directory_, Offset(0), log::log_suffix)));
+    PABAL_TRY_ASSIGN(const auto entries, disk_->list(folder));
+    for (const io::DirectoryEntry& entry : entries)
+        PABAL_TRY(disk_->rename(folder + "/" + entry.name, directory_ + "/" + entry.name));
+    PABAL_TRY(disk_->sync_directory(directory_));
+    PABAL_TRY(disk_->remove(folder));
+    return mark_incomplete(false);
 }
 
 IoResult<std::string> QuorumFiles::copy_aside(const std::string& path) const {

@@ -63,6 +63,14 @@ public:
     IoResult<std::string> move_aside(bool with_log, bool with_state) const;
     IoResult<std::string> copy_aside(const std::string& path) const;
 
+    // A read error may pass. So the marker names the folder with a log that was whole until it
+    // could not be read. It is "" if there is no such log.
+    IoStatus note_unread_log(const std::string& folder) const;
+    std::string unread_log() const;
+    IoStatus try_reading(const std::string& folder) const;
+    // Replaces the empty log with the one in `folder`, and removes the marker.
+    IoStatus move_back(const std::string& folder) const;
+
 private:
     IoResult<std::string> make_folder() const;
 

@@ -160,7 +160,7 @@ io::Task<IoStatus> Healer::rewrite(Offset segment, BrokerId preferred) {
     const std::function<IoStatus()> finish = [rewrite] { return rewrite->finish(); };
     if (status.ok()) status = co_await on_pool(finish);
     if (status.ok() && rewrite->has_given_up())
-        status = co_await partition_->set_aside(segment, rewrite->end());
+        status = co_await partition_->set_aside(segment, rewrite->end(), SetAside::given_up);
     if (status.ok()) {
         io::Turnstile::Pass pass(partition_->writers(), &partitions_->clock());
         co_await pass.admitted();

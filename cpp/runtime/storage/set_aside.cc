@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "io/disk.h"
+#include "io/disk_error.h"
 #include "log/checkpoint_text.h"
 #include "log/file_name.h"
 
@@ -11,20 +12,31 @@ namespace {
 
 constexpr std::size_t longest_stem_bytes = 220;  // Leaves room for the time and the suffix.
 constexpr std::int64_t set_aside_step_bytes = 1 << 20;
+constexpr std::int64_t set_aside_block_bytes = 4096;
 
 std::string_view suffix_of(SetAside why) {
-    return why == SetAside::removed ? "-removed-stray" : "-replaced-stray";
+    return why == SetAside::replaced ? "-replaced-stray" : "-removed-stray";
 }
 
-IoStatus copy_part(io::Disk& disk, const log::SegmentBytes& part, const std::string& folder) {
-    PABAL_TRY_ASSIGN(const auto copy, disk.open(log::file_path(folder, part.base, log::log_suffix),
-                                                io::OpenMode::create));
-    for (std::int64_t at = part.position; at < part.end; at += set_aside_step_bytes) {
-        Buffer buffer(static_cast<std::size_t>(std::min(set_aside_step_bytes, part.end - at)));
+IoStatus copy_part(io::Disk& disk, const log::SegmentBytes& part, const std::string& path) {
+    PABAL_TRY_ASSIGN(const auto copy, disk.open(path, io::OpenMode::create));
+    std::int64_t failed_end = 0;  // A step with a bad block is repeated block by block.
+    for (std::int64_t at = part.position; at < part.end;) {
+        const bool is_block = at < failed_end;
+        const std::int64_t end =
+            std::min(at + (is_block ? set_aside_block_bytes : set_aside_step_bytes), part.end);
+        Buffer buffer(static_cast<std::size_t>(end - at));
         const auto read = part.file->read(static_cast<std::uint64_t>(at), buffer.view());
-        if (!read.ok()) continue;  // Unreadable bytes may be why the segment is given up.
-        const ByteView bytes = buffer.view().first(*read);
-        PABAL_TRY(copy->write(static_cast<std::uint64_t>(at - part.position), {&bytes, 1}));
+        if (read.ok()) {
+            const ByteView bytes = buffer.view().first(*read);
+            PABAL_TRY(copy->write(static_cast<std::uint64_t>(at - part.position), {&bytes, 1}));
+        } else if (!io::means_bad_block(read.error()) && read.error().errno_value != ENOENT) {
+            return read.error();
+        } else if (!is_block) {
+            failed_end = end;
+            continue;
+        }
+        at = end;
     }
     return copy->sync();
 }
@@ -42,7 +54,11 @@ IoResult<std::string> set_aside(io::Disk& disk, const std::string& directory,
                          std::to_string(now.milliseconds) + std::string(suffix_of(why));
     const auto copy = [&]() -> IoStatus {
         PABAL_TRY(disk.make_directories(folder));
-        for (const log::SegmentBytes& part : parts) PABAL_TRY(copy_part(disk, part, folder));
+        for (const log::SegmentBytes& part : parts) {
+            const std::string path = log::file_path(folder, part.base, log::log_suffix);
+            if (why == SetAside::given_up && disk.link(part.file->path(), path).ok()) continue;
+            PABAL_TRY(copy_part(disk, part, path));
+        }
         PABAL_TRY(disk.sync_directory(folder));
         return disk.sync_directory(parent);
     };

@@ -16,10 +16,12 @@ namespace pabal::runtime {
 
 enum class SetAside : std::uint8_t {
     removed,   // The records are lost, so an operator is told.
+    given_up,  // The same for whole segments whose files are about to be replaced.
     replaced,  // The log is being copied anew. The folder's name ends in `-replaced-stray`.
 };
 
-// Copies what can be read of `parts` of the log in `directory`, durably. Returns the new folder.
+// Copies what can be read of `parts` of the log in `directory`, durably. A segment that is given up
+// is linked instead, which keeps its unreadable blocks for a rescue. Returns the new folder.
 IoResult<std::string> set_aside(io::Disk& disk, const std::string& directory,
                                 const std::vector<log::SegmentBytes>& parts, WallTime now,
                                 SetAside why);
