@@ -60,7 +60,7 @@ SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
     bench-summary check-buckets lab sdist dist image check-image micromamba clean test-released \
     image-libraries check-engines check-passage check-kubernetes check-newest promtool \
     check-oldest check-pytest check-races check-threads kerberos check-kerberos test-long check-units \
-    check-releases check-places runsc
+    check-releases check-places runsc check-procedures
 
 demo: $(VENV)/.demo $(PRODUCT)
 	$(BIN)/pabal demo
@@ -146,7 +146,8 @@ sanitize-build: build/.system-clang
 check-all: demo lint wheel test-all sanitize check-seeds check-wheels check-databases check-aarch64 \
     check-exhaustive check-macos check-compilers check-faults check-shop check-reports check-bare \
     check-buckets check-image check-engines check-passage check-kubernetes check-newest test-released \
-    check-oldest check-pytest check-races check-threads check-kerberos check-releases check-places
+    check-oldest check-pytest check-races check-threads check-kerberos check-releases check-places \
+    check-procedures
 
 check-exhaustive: databases $(VENV)/.test build/.tests
 	$(CTEST) build/release -L exhaustive
@@ -254,6 +255,10 @@ check-engines: $(SPARK) $(VENV)/.test-short $(PRODUCT)
 check-passage: kerberos $(VENV)/.test $(VENV)/.installed
 	PABAL_PASSAGE=1 $(PYTEST_WITH_EXHAUSTIVE) -n 0 tests/passage
 	$(PYTEST) -p support.dry_run tests/broker tests/security tests/upgrade tests/command
+
+# The guides' procedures for servers, on hosts that are namespaces. After each, every server is killed.
+check-procedures: $(VENV)/.test $(VENV)/.installed
+	$(PYTEST_WITH_EXHAUSTIVE) -n 0 tests/security/procedures_test.py
 
 # A real broker of each release that `like_kafka` imitates, beside the table and the imitations.
 check-releases: $(VENV)/.test $(VENV)/.installed

@@ -95,8 +95,8 @@ def _balance(options: Namespace) -> int:
         print(f"\n{_result(plan)}")
         for broker in options.remove:
             print(
-                f"broker {broker} is empty: take it out of the quorum if it votes (pabal quorum "
-                f"remove), stop it, and run pabal kafka-cluster unregister --id {broker}"
+                f"broker {broker} is empty: stop it; if it is a controller, run pabal quorum "
+                f"remove {broker}; then run pabal kafka-cluster unregister --id {broker}"
             )
     return 0
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from argparse import Namespace
 from collections.abc import Callable, Sequence
 from datetime import datetime
@@ -171,6 +172,12 @@ def _remove(options: Namespace) -> int:
         if not options.force:
             check_majority_without(quorum, voters[0])
         _change(admin, options, lambda: admin.remove_raft_voter(options.id, voters[0].directory_id))
+    if not options.dry_run and not _is_down(quorum, voters[0]):
+        print(
+            f"node {options.id} was running just now. With controller.quorum.auto.join.enable, it "
+            "joins again: after you have stopped it, check pabal quorum describe",
+            file=sys.stderr,
+        )
     return _report("removed", voters[0], options)
 
 

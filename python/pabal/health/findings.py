@@ -155,7 +155,10 @@ def _of_quorum(layout: Layout) -> Iterator[Finding]:
     ]
     if behind:
         subject = f"Voter {behind[0]} is" if len(behind) == 1 else f"Voters {named(behind)} are"
-        advice = "Start that controller or check its network, and stop no other."
+        advice = (
+            "Start that controller or check its network, and stop no other. If it is retired, run "
+            f"pabal quorum remove {behind[0]}."
+        )
         text = f"{subject} behind the metadata log."
         yield Finding("warning", "voter-behind", text, advice, "quorum")
 
