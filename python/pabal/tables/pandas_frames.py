@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 from typing import Any
 from uuid import UUID
 
@@ -15,6 +16,7 @@ from pabal.rows.pandas_columns import NULLABLE_DTYPES, series_of
 from pabal.tables import ambiguities
 
 MOST_CATEGORY_LETTERS = 500  # Each record repeats the list of categories.
+_CHECKED_AT_ONCE = 128  # So few lists are freed before the garbage collector has to look at them.
 
 
 def from_pandas(frame: Any) -> tuple[Any, dict[str, Any]]:
@@ -56,7 +58,10 @@ def _array(name: str, column: Any) -> Any:
     try:
         array = pa.array(column, from_pandas=True)
         if column.dtype == "object" and array.type != pa.string():
-            _check_unchanged(column.tolist(), array.to_pylist())
+            cells = column.tolist()
+            for start in range(0, len(cells), _CHECKED_AT_ONCE):
+                part = slice(start, start + _CHECKED_AT_ONCE)
+                _check_unchanged(cells[part], array[part].to_pylist())
     except (TypeError, ValueError, OverflowError, NotImplementedError) as error:
         raise TypeError(f"column {name}: {error}; convert it, e.g. with astype(str)") from None
     return array
@@ -69,6 +74,9 @@ def _is_untyped(column: Any) -> bool:
 
 def _check_unchanged(cell: Any, converted: Any) -> None:
     """Arrow forces objects into the type of the first: after a date, a datetime loses its time."""
+    with suppress(TypeError, ValueError):  # An array or pandas.NA has no truth value.
+        if type(cell) is type(converted) and cell == converted:  # Much faster than the walk.
+            return
     if isinstance(converted, dict):
         for name, item in dict(cell).items():
             _check_unchanged(item, converted.get(name))
