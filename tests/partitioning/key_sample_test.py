@@ -42,6 +42,15 @@ def test_the_keys_of_a_few_thousand_records_are_counted(pabal_cluster, codec, re
     assert "≈" not in words_of(drawing)
 
 
+def test_an_open_transaction_gives_its_share_to_no_key(pabal_cluster):
+    topic = pabal_cluster.create_topic("sampled", 1, replace=True)
+    topic.write(range(100), keys=["ann"] * 100)
+    with pabal_cluster.producer(transactional_id="sampler") as producer, producer.transaction():
+        producer.send_many("sampled", [b""] * 900, keys=[b"open"] * 900).result()
+        (row,) = rows_of(topic.plot().svg)
+    assert (row.records, row.parts[0][:2]) == ("≤1,000", ("ann", "≈10%"))
+
+
 def test_aborted_records_have_no_share(pabal_cluster):
     topic = pabal_cluster.create_topic("sampled", 2, replace=True)
     with pabal_cluster.producer(transactional_id="sampler") as producer:

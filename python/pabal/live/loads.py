@@ -8,7 +8,7 @@ from contextlib import suppress
 from pabal import _requests, errors
 from pabal._requests import Client
 from pabal.descriptions import TopicDescription, TopicPartition
-from pabal.partitioning.filling import FEW_BARS, Filling
+from pabal.partitioning.filling import FEW_BARS, Bar, Filling
 from pabal.partitioning.key_sample import KeySample
 from pabal.partitioning.lanes import Lane
 
@@ -33,6 +33,7 @@ class Loads:
         self.spans: Mapping[int, range] = {}
         self.order: list[int] = []
         self._sample = KeySample()
+        self._answered: set[int] = set()
 
     def read(self, client: Client, topic: TopicDescription) -> None:
         """Look up the offsets of all partitions that have a leader."""
@@ -45,6 +46,7 @@ class Loads:
         with suppress(errors.KafkaError):
             found = _requests.offsets.spans(client, leaders, leaders).found
             spans |= {index: range(*span) for (_, index), span in found.items()}
+            self._answered |= {index for _, index in found}
         self.spans = spans
         self.order = steady_order(self.order, [len(span) for span in spans.values()])
 
@@ -57,16 +59,31 @@ class Loads:
         }
 
     def filling(
-        self, client: Client, topic: TopicDescription, chosen: Sequence[int] | None
+        self,
+        client: Client,
+        topic: TopicDescription,
+        chosen: Sequence[int] | None,
+        *,
+        shrinks: bool,
     ) -> Filling:
-        """Return the keys of the chosen partitions, or else of the fullest."""
+        """Return the keys of the chosen partitions, or else of the fullest.
+
+        If the topic ``shrinks`` by compaction, records that were counted may be gone.
+        """
         drawn = [at for at in self.order if at in chosen] if chosen else self.order[:FEW_BARS]
         with suppress(errors.KafkaError):
             self._sample.read(client, topic, {index: self.spans[index] for index in drawn})
-        bars = tuple(self._sample.bar(index, self.spans[index]) for index in drawn)
+        bars = tuple(self._bar(index, shrinks=shrinks) for index in drawn)
         counts = {index: len(span) for index, span in self.spans.items()}
         counts |= {bar.partition: bar.records for bar in bars}
         return Filling(tuple(counts.values()), bars, sample_count=self._sample.size(bars))
+
+    def _bar(self, partition: int, *, shrinks: bool) -> Bar:
+        span = self.spans[partition]
+        if not span:
+            return Bar(partition, 0, key_count=0, is_read=partition in self._answered)
+        bar = self._sample.bar(partition, span, len(span))
+        return bar._replace(is_exact=False) if shrinks else bar
 
 
 def steady_order(before: Sequence[int], counts: Sequence[int]) -> list[int]:

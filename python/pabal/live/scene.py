@@ -26,6 +26,7 @@ from pabal.partitioning.topic_picture import assignments
 __all__ = ["GroupState", "Scene", "SceneReader", "TopicGoneError"]
 
 _ANSWER_SECONDS = 2.0
+_MIN_IN_SYNC, _POLICY = "min.insync.replicas", "cleanup.policy"
 
 
 class TopicGoneError(Exception):
@@ -106,7 +107,7 @@ class SceneReader:
         self._groups: dict[str, GroupState] = {}
         self._last_seen: dict[tuple[int, int], Replica] = {}
         self._loads = Loads()
-        self._min_in_sync = 1
+        self._settings: dict[str, str] = {}
 
     def read(self) -> Scene:
         """Return the present state. What cannot be read is a part of the result."""
@@ -128,8 +129,8 @@ class SceneReader:
         self._loads.read(client, self._topic)
         lanes = self._lanes()
         self._loads.note(lanes)
+        self._read_settings(client, lanes)
         filling = self._filling(client, lanes)
-        self._read_min_in_sync(client, lanes)
         replicas = {(one.broker, lane.partition): one for lane in lanes for one in lane.replicas}
         self._last_seen = {
             at: self._last_seen.get(at, replica) if replica.end is None else replica
@@ -159,7 +160,7 @@ class SceneReader:
             sent,
             trouble,
             filling,
-            self._min_in_sync,
+            int(self._settings.get(_MIN_IN_SYNC, 1)),
         )
 
     def close(self) -> None:
@@ -193,15 +194,16 @@ class SceneReader:
         plays = subject.playlist and subject.cluster
         if not (plays or is_crowded(counts, len(counts)) or (hidden and not subject.partitions)):
             return None
-        return self._loads.filling(client, self._topic, subject.partitions)
+        shrinks = "compact" in self._settings.get(_POLICY, "")
+        return self._loads.filling(client, self._topic, subject.partitions, shrinks=shrinks)
 
-    def _read_min_in_sync(self, client: Client, lanes: tuple[Lane, ...]) -> None:
-        """The setting matters only while a replica is out of sync."""
-        name, setting = self._topic.name, "min.insync.replicas"
-        if any(not replica.is_in_sync for lane in lanes for replica in lane.replicas):
-            with suppress(errors.KafkaError, KeyError):
-                values = _requests.configs.values(client, "topic", [name], [setting]).one()
-                self._min_in_sync = int(values[setting])
+    def _read_settings(self, client: Client, lanes: tuple[Lane, ...]) -> None:
+        """Reads them at the start, and again while a replica is out of sync."""
+        is_whole = all(replica.is_in_sync for lane in lanes for replica in lane.replicas)
+        if not (is_whole and self._last_seen):
+            with suppress(errors.KafkaError):
+                names, keys = [self._topic.name], [_MIN_IN_SYNC, _POLICY]
+                self._settings = _requests.configs.values(client, "topic", names, keys).one()
 
     def _recalled(self, partition: int, replica: Replica) -> Replica:
         """A record that was committed stays so, even if no leader confirms it now."""

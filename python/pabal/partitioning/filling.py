@@ -41,6 +41,7 @@ class Bar(NamedTuple):
     keys: tuple[KeyPart, ...] = ()  # The largest first.
     key_count: int | None = None  # None if the keys are estimated from a sample.
     is_exact: bool = True  # Otherwise `records` is an upper bound.
+    is_read: bool = True  # Otherwise nothing is known of its keys.
     moving: int = 0  # The records whose key moves when partitions are added.
     reader: str = ""  # The member of a group that reads it; empty if no group is drawn.
     lag: int | None = None

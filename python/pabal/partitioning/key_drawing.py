@@ -14,7 +14,9 @@ from pabal.partitioning.lanes import MOST_LANES
 from pabal.partitioning.sheet import MARGIN, SMALL, Sheet
 from pabal.partitioning.svg import INK, box, caption, label, line, pixels, polygon
 
-__all__ = ["WIDTH", "KeyBars", "draw_keys", "summary_of"]
+__all__ = ["UPPER_BOUND", "WIDTH", "KeyBars", "draw_keys", "summary_of"]
+
+UPPER_BOUND = "≤ counts offsets, which is exact without transactions and compaction."
 
 # Lengths are in pixels.
 WIDTH = 584
@@ -65,7 +67,8 @@ class KeyBars:
         """Add the headings, the bars, and the partitions without a bar."""
         filling, sheet = self._filling, self._sheet
         sheet.add(20, *self._headings())
-        bars = [bar for bar in filling.bars if bar.records or len(filling.counts) <= MOST_LANES]
+        has_room = len(filling.counts) <= MOST_LANES
+        bars = [bar for bar in filling.bars if bar.records or has_room or not bar.is_read]
         for bar in bars:
             sheet.add(_ROW_HEIGHT, '<g class="partition">', *self._row(bar), "</g>")
         drawn = {bar.partition for bar in bars}
@@ -85,6 +88,8 @@ class KeyBars:
         if filling.sample_count:
             sample = counted(filling.sample_count, "record", commas=True)
             yield f"≈ marks an estimate from a sample of {sample}."
+        if not all(bar.is_exact and bar.is_lag_exact for bar in filling.bars):
+            yield UPPER_BOUND
         if filling.scattered_count:
             yield "The records in the row “any” go to whichever partition the producer chooses."
         if any(bar.reader for bar in filling.bars):

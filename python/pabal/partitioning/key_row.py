@@ -65,7 +65,8 @@ class KeyRow:
         self.parts: list[str] = []
         self.covers_line = False
         if not bar.records:
-            self.parts.append(caption(axis.left + _PADDING, 20, words.emptiness, TEXT_SIZE))
+            text = words.emptiness if bar.is_read else "not read"
+            self.parts.append(caption(axis.left + _PADDING, 20, text, TEXT_SIZE))
             return
         for count in range(len(bar.keys), 0, -1):
             keys = bar.keys[:count]

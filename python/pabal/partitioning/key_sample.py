@@ -29,7 +29,7 @@ __all__ = ["KeySample"]
 MOST_RECORDS, MOST_BYTES, MOST_FETCHES = 10_000, 8 << 20, 96
 _FETCHES_PER_ROUND = 4
 _FETCH_BYTES = 64 << 10  # A broker sends at least one batch, even if that is larger.
-_RECORDS_PER_FETCH = 160  # If the records cannot all be read.
+_FEWEST_TAKEN, _MOST_TAKEN = 160, 1000  # Of a fetch's records, if they cannot all be read.
 _LEAST_RECORD_BYTES = 64  # Passing over a small record takes as long as fetching this much.
 _MOST_KEPT_BYTES = 1 << 20  # For the keys of one partition.
 _BYTES_PER_KEY = 100
@@ -55,6 +55,7 @@ class _Partition:
     sample_count: int = 0
     is_whole: bool = True
     has_gaps: bool = False  # Whether an offset without a committed record was seen.
+    is_held_up: bool = False  # Whether the offsets end at an open transaction.
 
     def extend(self, pieces: list[_Piece], end: int) -> None:
         """Add what was found between the known offsets and ``end``."""
@@ -100,27 +101,30 @@ class KeySample:
             new = range(known.offsets.stop, span.stop)
             if new and (len(span) <= MOST_RECORDS or len(new) > _GROWTH * len(known.offsets)):
                 unread[index] = new
-        for index, pieces in _Reading(client, topic, unread, self._dice).pieces().items():
-            if self._partitions[index].sample_count:
-                self._partitions[index].forget_rare_keys()
-            self._partitions[index].extend(pieces, unread[index].stop)
+        reading = _Reading(client, topic, unread, self._dice)
+        for index, pieces in reading.pieces().items():
+            known, end = self._partitions[index], reading.ends[index]
+            known.forget_rare_keys()
+            known.extend(pieces, end)
+        for index, end in reading.ends.items():
+            self._partitions[index].is_held_up = end < unread[index].stop
 
-    def bar(self, partition: int, span: range, records: int | None = None) -> Bar:
-        """Return a partition's bar. ``records`` is their number, if the caller has counted them."""
+    def bar(self, partition: int, span: range, records: int, *, is_counted: bool = False) -> Bar:
+        """Return a partition's bar. Unless they are counted, ``records`` is an upper bound."""
         known = self._partitions.get(partition) or _Partition(range(0))
         if not span or (known.is_whole and known.offsets == span):
             return bar_of(partition, [(key, key, count) for key, count in known.seen.items()])
-        is_exact = records is not None or not known.has_gaps
-        records = len(span) if records is None else records
+        is_exact = is_counted or not (known.has_gaps or known.is_held_up)
+        readable = max(0, records - (span.stop - known.offsets.stop) * known.is_held_up)
         # A key that the sample has only once may well be unique.
         repeated = [
             (key, key, count) for key, count in known.estimates.items() if known.seen[key] > 1
         ]
         keys = tuple(
-            KeyPart(part.key, part.key, min(records, part.records * records // known.weight))
+            KeyPart(part.key, part.key, min(readable, part.records * readable // known.weight))
             for part in bar_of(partition, repeated).keys
         )
-        return Bar(partition, records, keys, is_exact=is_exact)
+        return Bar(partition, records, keys, is_exact=is_exact, is_read=known.sample_count > 0)
 
     def size(self, bars: tuple[Bar, ...]) -> int:
         """Return the number of records from which these bars are estimated; 0 if none is."""
@@ -138,7 +142,13 @@ def _is_outdated(known: _Partition, span: range) -> bool:
 
 
 class _Reading:
-    """The fetches of one reading, within its bounds."""
+    """The fetches of one reading, within its bounds.
+
+    Attributes
+    ----------
+    ends : dict of int to int
+        Where each partition's readable offsets end. That is earlier if a transaction is open.
+    """
 
     def __init__(
         self, client: Client, topic: TopicDescription, unread: Mapping[int, range], dice: Random
@@ -146,8 +156,10 @@ class _Reading:
         self._client, self._topic, self._dice = client, topic, dice
         self._gaps = list(unread.items())
         self._pieces: dict[int, list[_Piece]] = {}
-        self._takes_all = sum(map(len, unread.values())) <= MOST_RECORDS
-        self._reach = _RECORDS_PER_FETCH  # The offsets that the last fetch has brought.
+        self.ends = {index: offsets.stop for index, offsets in unread.items()}
+        self._total = sum(map(len, unread.values()))
+        self._takes_all = self._total <= MOST_RECORDS
+        self._reach = _FEWEST_TAKEN  # The offsets that the last fetch has brought.
         self._bytes = self._records = self._fetches = 0
 
     def pieces(self) -> dict[int, list[_Piece]]:
@@ -167,7 +179,9 @@ class _Reading:
         return entry[0] not in self._pieces and self._spent() < 0.5, len(entry[1])
 
     def _mark(self, partition: int, gap: range) -> Mark:
-        offset = gap[max(0, len(gap) - self._reach) // 2 if len(gap) > 2 * self._reach else 0]
+        # The exact middles would fall in step with keys that take turns.
+        room = len(gap) - self._reach if len(gap) > 2 * self._reach else 0
+        offset = gap[self._dice.randint(room * 2 // 5, room * 3 // 5)]
         return Mark(self._topic.name, partition, offset, self._topic.id)
 
     def _fetch(self, gaps: dict[Mark, range]) -> None:
@@ -185,11 +199,17 @@ class _Reading:
             split=lambda marks, _: ([mark] for mark in marks),
         )
         for mark, part in results.found.items():
-            gap = gaps[mark]
+            end = self.ends[mark.partition] = min(
+                self.ends[mark.partition], part["lastStableOffset"]
+            )
+            gap = range(gaps[mark].start, min(gaps[mark].stop, end))
+            if mark.offset not in gap:
+                self._gaps += [(mark.partition, gap)] if gap else []
+                continue
             with suppress(CorruptFileError, Malformed):  # Its neighbors then stand for the gap.
                 if piece := self._piece(part, gap, mark.offset):
                     self._pieces.setdefault(mark.partition, []).append(piece)
-                    self._reach = max(_RECORDS_PER_FETCH, len(piece.offsets))
+                    self._reach = len(piece.offsets)
                     rest = (
                         range(gap.start, piece.offsets.start),
                         range(piece.offsets.stop, gap.stop),
@@ -203,14 +223,17 @@ class _Reading:
         start = max(gap.start, min(first, batches[0].base_offset))
         offsets = range(start, max(first + 1, min(gap.stop, batches[-1].last_offset + 1)))
         found: list[tuple[bytes, int]] = []
-        for batch in _committed(batches, part["abortedTransactions"] or ()):
+        for batch in _committed(batches, part["abortedTransactions"] or []):
             if batch.base_offset < offsets.stop:
                 content = encoded_records(batch)
                 self._bytes += max(len(content), _LEAST_RECORD_BYTES * batch.count) - batch.size
                 found += ((content, at) for at in _key_positions(batch, content, offsets))
         records = len(found)
-        if not self._takes_all and records > _RECORDS_PER_FETCH:
-            found = self._dice.sample(found, _RECORDS_PER_FETCH)
+        # At this rate, the bound on records is reached with the last offset or the last byte.
+        rate = MOST_RECORDS / min(self._total, MOST_BYTES / _LEAST_RECORD_BYTES)
+        taken = min(max(round(rate * records), _FEWEST_TAKEN), _MOST_TAKEN)
+        if not self._takes_all and records > taken:
+            found = self._dice.sample(found, taken)
         self._records += len(found)
         return _Piece(offsets, records, [_key_at(*record) for record in found])
 

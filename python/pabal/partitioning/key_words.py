@@ -22,6 +22,7 @@ _EVEN = 1.25  # Up to this skew, no key is worth blaming.
 # A busy key has these fractions of the even share, and of its partition's largest key.
 _BUSY, _COLLIDING = 0.15, 0.3
 _MOST_LISTED = 4
+_SMALL_SAMPLE = 100  # Records.
 
 
 class KeyWords:
@@ -46,7 +47,7 @@ class KeyWords:
 
     def share(self, records: int, bar: Bar) -> str:
         """Return the share that some records of a bar have of all records."""
-        sign = "≈" if bar.key_count is None else ""
+        sign = "≈" if bar.key_count is None and records < bar.records else ""
         return f"{sign}{share_text(records / self._total)}".replace("≈<", "<")
 
     def is_busy(self, part: KeyPart, bar: Bar) -> bool:
@@ -55,6 +56,13 @@ class KeyWords:
 
     def verdict(self) -> tuple[str, str]:
         """Return why the fullest partition is full, and a sentence with the figures."""
+        finding, figures = self._verdict()
+        if 0 < self._filling.sample_count < _SMALL_SAMPLE:
+            size = counted(self._filling.sample_count, "record")
+            figures = f"That is uncertain: the sample has only {size}. {figures}"
+        return finding, figures
+
+    def _verdict(self) -> tuple[str, str]:
         filling = self._filling
         bar = max(filling.bars, key=lambda bar: bar.records, default=None)
         if not self._total:
@@ -63,6 +71,8 @@ class KeyWords:
             share = share_text(filling.scattered_count / self._total)
             return f"For {share} of the records, no key chooses the partition", self._other_hot(())
         if bar is None or bar.records < max(filling.counts):
+            if filling.skew <= HOT:
+                return self._evenness(), ""
             fullest = filling.counts.index(max(filling.counts))
             return f"Partition {fullest} is the fullest, but is not drawn", ""
         if len(filling.counts) == 1:
@@ -72,10 +82,12 @@ class KeyWords:
             return cause
         if filling.skew > HOT:
             share = share_text(bar.records / self._total)
-            reason = ", but no single key fills it" if bar.keys or bar.key_count else ""
+            reason = ", but no single key fills it" if bar.is_read else ""
             return f"Partition {bar.partition} has {share} of the records{reason}", self._largest()
-        evenly = "evenly" if filling.skew <= _EVEN else "fairly evenly"
-        return f"The records are spread {evenly}", self._largest()
+        return self._evenness(), self._largest()
+
+    def _evenness(self) -> str:
+        return f"The records are spread {'fairly ' * (self._filling.skew > _EVEN)}evenly"
 
     @property
     def _even_share(self) -> float:
@@ -141,6 +153,8 @@ def others_text(bar: Bar, named_count: int) -> str:
     """Return the name of the keys that a bar does not name."""
     if bar.partition < 0:
         return "scattered"
+    if not bar.is_read:
+        return "keys not read"
     if bar.key_count is None:
         return "others" if named_count else "various keys"
     return counted(bar.key_count - named_count, "other" if named_count else "key", commas=True)

@@ -10,7 +10,7 @@ from pabal.display import text_table
 from pabal.partitioning.drawing import Logs, Sizes, add_lanes
 from pabal.partitioning.drawn import Drawn
 from pabal.partitioning.filling import Bar, Filling
-from pabal.partitioning.key_drawing import WIDTH, KeyBars, summary_of
+from pabal.partitioning.key_drawing import UPPER_BOUND, WIDTH, KeyBars, summary_of
 from pabal.partitioning.lanes import Lane, Mark, by_broker
 from pabal.partitioning.replica_drawing import add_replicas
 from pabal.partitioning.sheet import MARGIN, Sheet
@@ -22,7 +22,6 @@ __all__ = ["Picture"]
 _BAR_CHARACTERS = 12
 _KEYS_IN_TEXT = 4
 _FEW_LOGS, _SHORT_LOG = 4, 100
-_BOUND = "≤ counts offsets, which is exact without transactions and compaction."
 _OFFSETS = "Large counts are of offsets, which is exact without transactions and compaction."
 
 
@@ -84,7 +83,10 @@ class Picture(Drawn):
                 sizes.add_overview(sheet)
         else:
             sheet, legend = self._sheet_with_keys(self._fillings[0])
-            notes = [_OFFSETS if note == _BOUND else note for note in notes]
+            if UPPER_BOUND not in legend:
+                is_counted = len(drawn) == len(self.lanes) and not self._fillings[0].sample_count
+                instead = "" if is_counted else _OFFSETS
+                notes = [instead if note == UPPER_BOUND else note for note in notes]
         if by_broker(drawn):
             add_replicas(sheet, logs, drawn, self.cut_off, has_group=has_group)
         elif sizes or self._has_logs():
@@ -96,8 +98,7 @@ class Picture(Drawn):
         """Returns a sheet that begins with the keys of each partition, and their legend."""
         if self.group is not None:
             filling = filling._replace(bars=tuple(map(self._with_reader, filling.bars)))
-        summary = self._summary() if self.offline else summary_of(filling)
-        bars = KeyBars(sheet := Sheet(self.title, summary, WIDTH), filling)
+        bars = KeyBars(sheet := Sheet(self.title, summary_of(filling), WIDTH), filling)
         bars.add_verdict()
         bars.add_rows()
         return sheet, list(bars.legend())
@@ -164,7 +165,7 @@ class Picture(Drawn):
     def _notes(self) -> list[str]:
         notes = list(self.notes)
         if not all(lane.is_exact and lane.is_lag_exact for lane in self.lanes):
-            notes.append(_BOUND)
+            notes.append(UPPER_BOUND)
         if self.idle_members:
             notes.append(f"Without a partition here: {', '.join(self.idle_members)}.")
         if len(self.shown) < len(self.lanes):

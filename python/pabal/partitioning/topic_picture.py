@@ -129,16 +129,17 @@ def _of_replicas(
 def _with_keys(picture: Picture, client: Client, topic: TopicDescription) -> Picture:
     """Adds which keys fill the partitions, if the picture cannot show all records."""
     most_drawn = len(picture.shown) if by_broker(picture.lanes) else MOST_LANES
-    if not is_crowded(picture.counts, max(most_drawn, len(picture.shown))):
+    if picture.offline or not is_crowded(picture.counts, max(most_drawn, len(picture.shown))):
         return picture
-    lanes = [picture.lanes[index] for index in picture.shown if index not in picture.offline]
+    lanes = [picture.lanes[index] for index in picture.shown]
     spans = {lane.partition: range(lane.start, lane.end) for lane in lanes}
     sample = KeySample()
     sample.read(client, topic, spans)
-    bars = tuple(
-        sample.bar(lane.partition, spans[lane.partition], lane.records if lane.is_exact else None)
-        for lane in sorted(lanes, key=lambda lane: -lane.records)
+    found = (
+        sample.bar(lane.partition, spans[lane.partition], lane.records, is_counted=lane.is_exact)
+        for lane in lanes
     )
+    bars = tuple(sorted(found, key=lambda bar: -bar.records))
     counts = dict(enumerate(picture.counts)) | {bar.partition: bar.records for bar in bars}
     filling = Filling(tuple(counts.values()), bars, sample_count=sample.size(bars))
     return with_fillings(picture, filling)
