@@ -131,3 +131,16 @@ def test_the_maximum_of_a_category_warns(cluster, caplog):
     program.stream("logs").group_by("wide").agg(col("level").max()).to(program.id)
     program.run(until="end")
     assert "compares the ordered categories in column 'level' of logs" in caplog.text
+
+
+def test_parts_of_lists_and_structures(cluster, caplog):
+    frame = FRAME.select(shares=pl.concat_list("share"), inner=pl.struct("share", "level"))
+    (topic := cluster.create_topic(next(NAMES))).write(frame)
+    assert "the ordered categories within column 'inner' lose their order" in caplog.text
+    for make in (
+        lambda col: col("shares").list.contains(0.1),
+        lambda col: col("shares").list.get(0) == 0.1,
+        lambda col: col("inner").struct.field("share") >= 0.7,
+    ):
+        rows = cluster.streams(topic.name).stream(topic.name).filter(make(col)).head(len(ROWS))
+        assert len(rows) == topic.count(make(col)) == len(frame.filter(make(pl.col)))

@@ -18,7 +18,6 @@ _COMPARED = {
     **{name: name for name in ("greater", "greater_equal")},
     "str.starts_with": "starts_with",
     "str.ends_with": "ends_with",
-    "list.contains": "contains",
 }
 _OPERATORS = {"add": "+", "subtract": "-", "multiply": "*", "divide": "/", "modulo": "%"}
 _RENAMED = {
@@ -75,6 +74,8 @@ def _term(node: Tree) -> Term:
     elif function == "is_in":
         sought, *items = map(_term, given)
         return terms.any_of(terms.compare("equal", sought, terms.listed(item)) for item in items)
+    elif function == "list.contains":
+        return terms.compare("contains", _term(given[0]), terms.listed(_term(given[1])))
     elif function == "is_not_null":
         return call("not", call("is_null", _term(given[0])))
     elif function in _RENAMED:

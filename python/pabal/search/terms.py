@@ -84,7 +84,7 @@ def constant(value: bool | float | Decimal | str | bytes | None) -> Term:
 
 
 def listed(term: Term) -> Term:
-    """Return a term as an item of ``in``. As in Polars, a 32-bit float does not round it."""
+    """Return a term as an item of a list. As in Polars, a 32-bit float does not round it."""
     return replace(term, _type=REAL) if term._function == "number" else term
 
 
