@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import inspect
 import linecache
-import sys
 from dataclasses import dataclass
+from typing import Any
+
+from pabal._base.loaded import loaded
 
 
 @dataclass(frozen=True)
@@ -21,6 +23,11 @@ class Run:
         return self.place == earlier.place and self.execution != earlier.execution
 
 
+def ipython_shell() -> Any:
+    """Return the IPython shell that runs this process, or None."""
+    return loaded("IPython", "get_ipython", lambda: None)()
+
+
 def current_run() -> Run:
     """Return the execution that the caller is a part of. A loop is one execution."""
     frame = inspect.currentframe()
@@ -31,7 +38,7 @@ def current_run() -> Run:
     if frame is None or frame.f_code.co_filename == "<stdin>":
         return Run(None, None)
     file = frame.f_code.co_filename
-    shell = sys.modules["IPython"].get_ipython() if "IPython" in sys.modules else None
+    shell = ipython_shell()
     if shell is None or frame.f_globals is not shell.user_global_ns:
         return Run((file, frame.f_lineno), frame)
     # JupyterLab and VS Code identify a cell, even if it was edited. Elsewhere its text has to do.

@@ -25,6 +25,7 @@ from types import FrameType
 from typing import Any, TypeVar
 
 from pabal import _core
+from pabal._base.loaded import loaded
 from pabal._base.real_time import monotonic, time_until
 from pabal._base.signals import handled_by
 
@@ -84,8 +85,7 @@ def is_ctrl_c(error: BaseException | None) -> bool:
     >>> is_ctrl_c(KeyboardInterrupt()), is_ctrl_c(SystemExit(0))
     (True, False)
     """
-    asyncio = sys.modules.get("asyncio")
-    if asyncio is None or not isinstance(error, asyncio.CancelledError):
+    if not isinstance(error, loaded("asyncio", "CancelledError", ())):
         return isinstance(error, KeyboardInterrupt)
     # asyncio.run turns Ctrl-C into a cancellation. Only its signal handler can tell the two apart.
     handler = getattr(signal.getsignal(signal.SIGINT), "func", None)

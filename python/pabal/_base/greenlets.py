@@ -7,6 +7,7 @@ import threading
 from collections.abc import Callable
 from typing import TypeVar
 
+from pabal._base.loaded import loaded
 from pabal._base.real_time import is_true_by, monotonic
 
 __all__ = ["are_threads", "give_way", "poll_aside", "refuse", "start_daemon", "wait_for"]
@@ -17,8 +18,8 @@ _SLICE_SECONDS = 0.05
 
 
 def _is_patched(module: str) -> bool:
-    monkey = sys.modules.get("gevent.monkey")
-    return monkey is not None and bool(monkey.is_module_patched(module))
+    is_patched = loaded("gevent.monkey", "is_module_patched")
+    return is_patched is not None and bool(is_patched(module))
 
 
 def are_threads() -> bool:

@@ -9,13 +9,13 @@ from __future__ import annotations
 import importlib.util
 import logging
 import re
-import sys
 import threading
 import uuid
 from collections.abc import Mapping
 from typing import Any, NamedTuple, Protocol
 
 from pabal._base import real_time
+from pabal._base.cells import ipython_shell
 from pabal._base.libraries import library
 from pabal.console.assets import static_file, style_sheet
 from pabal.console.markup.elements import Element, html_of, tag
@@ -242,8 +242,7 @@ def display_link(url: str) -> bool:
 
 def is_in_kernel() -> bool:
     """Return whether this process is the kernel of a notebook."""
-    ipython = sys.modules.get("IPython")
-    return hasattr(ipython and ipython.get_ipython(), "kernel")
+    return hasattr(ipython_shell(), "kernel")
 
 
 def _widget(still_id: str, style: str) -> Any:

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import math
-import sys
 import threading
 from collections.abc import Callable
 
+from pabal._base.loaded import loaded
 from pabal._base.real_time import is_true_by
 
 __all__ = ["Background"]
@@ -20,9 +20,9 @@ class Background:
         self._failure: BaseException | None = None
         self._thread_id: int | None = None
         self._join: Callable[[], object]
-        if monkey := sys.modules.get("gevent.monkey"):  # A `Thread` may be a greenlet.
+        if original := loaded("gevent.monkey", "get_original"):  # A `Thread` may be a greenlet.
             self._join = lambda: is_true_by(math.inf, lambda: self._is_done)
-            monkey.get_original("_thread", "start_new_thread")(self._run, (work,))
+            original("_thread", "start_new_thread")(self._run, (work,))
         else:
             thread = threading.Thread(
                 target=self._run, args=[work], name="pabal-fault", daemon=True

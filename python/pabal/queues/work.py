@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable
 from functools import partial
 from typing import Any
 
 from pabal._base import greenlets
 from pabal._base.blocking import WouldBlock, may_block
+from pabal._base.loaded import loaded
 from pabal._base.real_time import monotonic
 from pabal._core import Sends
 from pabal._running.work import (
@@ -144,7 +144,7 @@ class JobWork:
             item.fail(f"its {error}")
         elif isinstance(error, Exception) and ends_run(error):
             self._queue.jobs.give_back([item])
-        elif "asyncio" in sys.modules and isinstance(error, sys.modules["asyncio"].CancelledError):
+        elif isinstance(error, loaded("asyncio", "CancelledError", ())):
             item.fail("its task was cancelled")
         else:
             item.__exit__(type(error), error, None)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 import threading
 from collections.abc import Callable, Iterable
 from contextlib import suppress
@@ -11,7 +10,9 @@ from itertools import chain
 from typing import TypeVar
 
 from pabal import _requests, errors
+from pabal._base.cells import ipython_shell
 from pabal._base.duration import Duration, seconds
+from pabal._base.loaded import loaded
 from pabal._base.local_clusters import LocalCluster, open_clusters
 from pabal._base.real_time import attempts, monotonic, time_until
 from pabal._client.interruptions import is_from_handler
@@ -131,15 +132,14 @@ def first_failure(checks: Iterable[Callable[[], None]]) -> Exception | None:
 
 
 def _is_in_task() -> bool:
-    asyncio = sys.modules.get("asyncio")
+    current_task = loaded("asyncio", "current_task")
     try:
-        return asyncio is not None and asyncio.current_task() is not None
+        return current_task is not None and current_task() is not None
     except RuntimeError:  # No loop is running.
         return False
 
 
 def _is_in_notebook() -> bool:
     """Notebooks run every cell in a task, also one without ``await``."""
-    ipython, marimo = sys.modules.get("IPython"), sys.modules.get("marimo")
-    has_kernel = ipython is not None and hasattr(ipython.get_ipython(), "kernel")
-    return has_kernel or (marimo is not None and marimo.running_in_notebook())
+    is_in_marimo = loaded("marimo", "running_in_notebook", lambda: False)
+    return hasattr(ipython_shell(), "kernel") or is_in_marimo()
