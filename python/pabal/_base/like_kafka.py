@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import re
+from typing import TypeVar
 
-__all__ = ["RELEASE_SETTING", "checked_like_kafka", "is_release_word", "like_kafka_of"]
+__all__ = ["RELEASE_SETTING", "checked_like_kafka", "is_release_word", "like_kafka_of", "within"]
+
+T = TypeVar("T")
 
 RELEASE_SETTING = "pabal.like.kafka"
 
@@ -38,6 +41,8 @@ def checked_like_kafka(value: object) -> bool | str:
         return value
     if isinstance(value, float):  # As a number, 3.10 would be 3.1.
         raise TypeError(f'like_kafka must be a string to name a release: write "{value}"')
+    if isinstance(value, str) and "," in value and is_release_word(value):
+        raise ValueError(f"like_kafka must be one release, got {value!r}: make a run for each")
     if not isinstance(value, str) or not (number := _NUMBER.fullmatch(value)):
         raise TypeError(
             f"like_kafka must be True or False, got {value!r}; to imitate a release of Kafka, "
@@ -50,7 +55,21 @@ def checked_like_kafka(value: object) -> bool | str:
         return value
     if (minor := f"{number[1]}.{number[2]}") in releases:
         raise ValueError(f'like_kafka must be a minor release, got {value!r}: write "{minor}"')
-    raise ValueError(f"like_kafka must be one of the releases {', '.join(releases)}, got {value!r}")
+    message = f"like_kafka must be one of the releases {', '.join(releases)}, got {value!r}"
+    if (of_confluent := f"{int(number[1]) - 4}.{number[2]}") in releases:
+        message += f"; Confluent Platform {minor} has Kafka {of_confluent}"
+    raise ValueError(message)
+
+
+def within(outer: T, inner: T) -> T:
+    """Return the value that holds if ``inner`` overrides ``outer``: True keeps an outer release.
+
+    Examples
+    --------
+    >>> within("3.7", True), within("3.7", False), within(False, True)
+    ('3.7', False, True)
+    """
+    return (outer or inner) if inner is True else inner
 
 
 def like_kafka_of(word: str) -> bool | str:
@@ -58,10 +77,10 @@ def like_kafka_of(word: str) -> bool | str:
 
     Examples
     --------
-    >>> like_kafka_of("true"), like_kafka_of("4.0")
+    >>> like_kafka_of("true"), like_kafka_of('"4.0"')
     (True, '4.0')
     """
-    word = word.strip()
+    word = word.strip().strip("\"'")  # An ini file keeps the quotes that TOML needs.
     return checked_like_kafka(_TRUTH_VALUES.get(word.lower(), word))
 
 
@@ -73,4 +92,4 @@ def is_release_word(word: str) -> bool:
     >>> is_release_word("3.10"), is_release_word("tests")
     (True, False)
     """
-    return word[:1].isdigit() and "." in word and _NUMBER.fullmatch(word) is not None
+    return word[:1].isdigit() and "." in word and all(map(_NUMBER.fullmatch, word.split(",")))
