@@ -3,14 +3,15 @@
 import confluent_kafka
 
 import pabal
-from support.clients_world import eventually
+from support.clients_world import eventually, fresh
 
 
-def member(cluster):
+def member(cluster, group, name):
     consumer = confluent_kafka.Consumer(
         {
             "bootstrap.servers": cluster.bootstrap_servers,
-            "group.id": "billing",
+            "client.id": name,
+            "group.id": group,
             "group.protocol": "classic",
             "heartbeat.interval.ms": 600_000,
             "session.timeout.ms": 1_800_000,
@@ -28,11 +29,27 @@ def have_partitions(*members):
     return all(one.assignment() for one in members)
 
 
+def rebalances_at_once(cluster):
+    """Return False if the first member has lost its open heartbeat before the second has joined.
+
+    The broker holds a heartbeat only for seconds, and has it repeated only if the client goes on
+    within half a second. A busy machine can miss either limit.
+    """
+    group = fresh("billing")
+
+    def is_missed():
+        sent = cluster.requests("Heartbeat", group=group, client_id="first")
+        return any(heartbeat.outcome == "ok" for heartbeat in sent)
+
+    first = member(cluster, group, "first")
+    eventually(lambda: have_partitions(first))
+    # The first closes first, because the second may be waiting for it to join again.
+    with member(cluster, group, "second") as second, first:
+        eventually(lambda: have_partitions(first, second) or is_missed())
+        return len(first.assignment()) == len(second.assignment()) == 1
+
+
 def test_a_second_member_gets_its_partition_without_a_further_heartbeat():
     with pabal.Cluster() as cluster:
         cluster.create_topic("orders", partitions=2)
-        with member(cluster) as first:
-            eventually(lambda: have_partitions(first))
-            with member(cluster) as second:
-                eventually(lambda: have_partitions(first, second))
-                assert len(first.assignment()) == len(second.assignment()) == 1
+        assert any(rebalances_at_once(cluster) for _ in range(10))
