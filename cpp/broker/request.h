@@ -57,6 +57,8 @@ struct Peer {
     BrokerId heartbeat_of = no_broker;
     BrokerEpoch heartbeat_epoch{-1};
     std::optional<group::LastHeartbeat> group_heartbeat;
+    // Ends with the connection. Coordinators watch it through weak pointers.
+    std::shared_ptr<const void> lifetime = std::make_shared<bool>();
     FirstHeartbeat first_heartbeat;
     std::uint64_t share_connection = 0;  // Set once it has opened a share session.
     // That of its last full fetch. Only FetchSessions sets it.

@@ -170,6 +170,14 @@ bool Shard::is_empty(const Group& group) const {
     return is_empty;
 }
 
+bool Shard::has_member(const std::string& id, const std::string& member) const {
+    const Group* group = find(id);
+    if (!group) return false;
+    if (group->streams()) return group->streams()->has_member(member);
+    return group->consumer() ? group->consumer()->has_member(member)
+                             : group->classic.has_member(member);
+}
+
 bool Shard::subscribes(const Group& group, const std::string& topic) const {
     if (group.streams()) return group.streams()->subscribes(topic);
     return group.consumer() ? group.consumer()->subscribes(topic) : group.classic.subscribes(topic);
@@ -518,6 +526,15 @@ void Shard::remove_group(const std::string& id, Effects* effects) {
 
 Instant Shard::deadline() const {
     return timers_.empty() ? Instant::never() : timers_.begin()->first;
+}
+
+std::vector<std::string> Shard::due_ids(Instant now) const {
+    std::vector<std::string> due;
+    for (const auto& [deadline, id] : timers_) {
+        if (deadline > now) break;
+        due.push_back(id);
+    }
+    return due;
 }
 
 std::optional<Duration> Shard::time_to_reconnect(const LastHeartbeat& last) const {

@@ -17,6 +17,7 @@
 #include "base/error_code.h"
 #include "base/prng.h"
 #include "base/result.h"
+#include "group/absent_members.h"
 #include "group/classic/group.h"
 #include "group/consumer/group.h"
 #include "group/effects.h"
@@ -145,21 +146,28 @@ public:
                        Effects* effects);
     // Removes offsets that are older than offsets.retention.minutes, and groups that have neither
     // members nor offsets.
-    void expire_offsets(Moment moment, Effects* effects);
-    void expire_offsets(const std::string& group, Moment moment, Effects* effects);
+    void expire_offsets(Moment moment, Effects* effects, const AbsentMembersByGroup& absent = {});
+    void expire_offsets(const std::string& group, Moment moment, Effects* effects,
+                        const AbsentMembersByGroup& absent);
     // Returns whether `expire_offsets` would remove something `then`.
-    bool has_expired(WallTime then) const;
+    bool has_expired(WallTime then, const AbsentMembersByGroup& absent) const;
+    // Returns the topics of the group's offsets to which no member subscribes.
+    std::set<std::string> unread_topics(const std::string& group) const;
     // For a group with a record of a later Kafka, which may be a recent commit or a member.
     void exempt_from_expiry(std::string_view group) { exempt_from_expiry_.emplace(group); }
 
     // Returns when to call `elapsed` next. This may be earlier than necessary, never later.
     Instant deadline() const;
     void elapsed(Moment moment, Effects* effects);
+    // Returns the groups that `elapsed` would look at.
+    std::vector<std::string> due_ids(Instant now) const;
     // Responds with `error` to all requests that wait. The caller then discards the shard.
     void abandon(ErrorCode error, Effects* effects);
 
     std::size_t group_count() const { return groups_.size(); }
     std::vector<std::string> ids() const;
+    // Returns false for the members of share groups.
+    bool has_member(const std::string& group, const std::string& member) const;
 
     // Returns the estimated memory of the group; nothing while it has members, timers or offsets of
     // an open transaction.
@@ -239,12 +247,15 @@ private:
                     CommittedOffset offset, ProducerId producer, Moment moment);
     static wire::ListGroupsResponse::ListedGroup listing(const std::string& id, const Group& group);
     // Returns when the offset's retention time starts.
-    static std::int64_t retained_since(const Group& group, const CommittedOffset& offset);
+    static std::int64_t retained_since(const Group& group, const CommittedOffset& offset,
+                                       const AbsentMembers& absent = {});
     bool may_expire(const std::string& id, const Group& group) const;
-    std::vector<std::pair<std::string, PartitionIndex>> expired_offsets(const Group& group,
-                                                                        WallTime now) const;
-    bool is_unused(const Group& group) const;
+    std::vector<std::pair<std::string, PartitionIndex>> expired_offsets(
+        const Group& group, WallTime now, const AbsentMembers& absent) const;
+    bool is_unused(const Group& group, const AbsentMembers& absent) const;
     bool is_empty(const Group& group) const;
+    // Returns whether the group has members whose subscriptions are known.
+    bool is_reading(const Group& group) const;
     bool subscribes(const Group& group, const std::string& topic) const;
     Group* find_or_create_consumer(const std::string& id, Moment moment);
     void replay_consumer(const GroupRecord& record, Moment moment);

@@ -40,6 +40,12 @@ bool would_change(const Group& group, const std::string& topic, const Partition&
                       stored->metadata != partition.committed_metadata.value_or(""));
 }
 
+const AbsentMembers& absent_from(const std::string& group, const AbsentMembersByGroup& by_group) {
+    static const auto* const none = new AbsentMembers();  // Brokers may outlive main.
+    const auto found = by_group.find(group);
+    return found == by_group.end() ? *none : found->second;
+}
+
 }  // namespace
 
 // Checks the epoch of a commit. An epoch before the member's current one is accepted if the member
@@ -330,31 +336,53 @@ void Shard::topic_deleted(const std::string& group_id, const std::string& topic,
 
 // KIP-211: in a classic group without members, the retention time starts when the last member
 // leaves; otherwise with the commit.
-std::int64_t Shard::retained_since(const Group& group, const CommittedOffset& offset) {
+std::int64_t Shard::retained_since(const Group& group, const CommittedOffset& offset,
+                                   const AbsentMembers& absent) {
     const ClassicGroup& classic = group.classic;
     const bool was_left = group.is_classic() && classic.protocol_type() && classic.is_empty() &&
-                          classic.state_timestamp() >= 0;
-    return was_left ? classic.state_timestamp() : offset.commit_timestamp;
+                          classic.state_timestamp() >= 0 && !absent.are_connected;
+    return was_left ? std::max(classic.state_timestamp(), absent.last_connected.milliseconds)
+                    : offset.commit_timestamp;
 }
 
-void Shard::expire_offsets(Moment moment, Effects* effects) {
-    for (const std::string& id : ids()) expire_offsets(id, moment, effects);
+void Shard::expire_offsets(Moment moment, Effects* effects, const AbsentMembersByGroup& absent) {
+    for (const std::string& id : ids()) expire_offsets(id, moment, effects, absent);
 }
 
-void Shard::expire_offsets(const std::string& id, Moment moment, Effects* effects) {
+void Shard::expire_offsets(const std::string& id, Moment moment, Effects* effects,
+                           const AbsentMembersByGroup& absent) {
     Group* group = find(id);
     if (!group || !may_expire(id, *group)) return;
-    for (const auto& [topic, index] : expired_offsets(*group, moment.wall))
+    const AbsentMembers& members = absent_from(id, absent);
+    for (const auto& [topic, index] : expired_offsets(*group, moment.wall, members))
         remove_offset(id, group, topic, index, effects);
-    if (is_unused(*group)) remove_group(id, effects);
+    if (is_unused(*group, members)) remove_group(id, effects);
 }
 
-bool Shard::has_expired(WallTime then) const {
+bool Shard::has_expired(WallTime then, const AbsentMembersByGroup& absent) const {
     return std::ranges::any_of(groups_, [&](const auto& entry) {
         const auto& [id, group] = entry;
+        const AbsentMembers& members = absent_from(id, absent);
         return may_expire(id, *group) &&
-               (is_unused(*group) || !expired_offsets(*group, then).empty());
+               (is_unused(*group, members) || !expired_offsets(*group, then, members).empty());
     });
+}
+
+std::set<std::string> Shard::unread_topics(const std::string& id) const {
+    std::set<std::string> unread;
+    const Group* group = find(id);
+    // Only the offsets of a stable group of consumers expire while it has members.
+    if (!group || !is_reading(*group)) return unread;
+    for (const auto& [topic, partitions] : group->offsets.topics())
+        if (!subscribes(*group, topic)) unread.insert(topic);
+    return unread;
+}
+
+bool Shard::is_reading(const Group& group) const {
+    if (!group.is_classic()) return !is_empty(group);
+    const ClassicGroup& classic = group.classic;
+    return classic.state() == GroupState::stable && classic.is_consumer_group() &&
+           classic.knows_subscriptions();
 }
 
 bool Shard::may_expire(const std::string& id, const Group& group) const {
@@ -362,21 +390,19 @@ bool Shard::may_expire(const std::string& id, const Group& group) const {
 }
 
 // KIP-211: offsets of topics to which the members subscribe do not expire.
-std::vector<std::pair<std::string, PartitionIndex>> Shard::expired_offsets(const Group& group,
-                                                                           WallTime now) const {
+std::vector<std::pair<std::string, PartitionIndex>> Shard::expired_offsets(
+    const Group& group, WallTime now, const AbsentMembers& absent) const {
     const std::int64_t retention = settings_->offsets_retention.to_milliseconds();
     const ClassicGroup& classic = group.classic;
     const bool simple = !group.is_classic() || !classic.protocol_type().has_value();
-    const bool reads = !group.is_classic()
-                           ? !is_empty(group)
-                           : classic.state() == GroupState::stable && classic.is_consumer_group() &&
-                                 classic.knows_subscriptions();
+    const bool reads = is_reading(group);
     if (!simple && !classic.is_empty() && !reads) return {};
     std::vector<std::pair<std::string, PartitionIndex>> expired;
     for (const auto& [topic, partitions] : group.offsets.topics()) {
         if (reads && subscribes(group, topic)) continue;
+        if (absent.are_connected && !absent.unread_topics.contains(topic)) continue;
         for (const auto& [index, offset] : partitions) {
-            const std::int64_t since = retained_since(group, offset);
+            const std::int64_t since = retained_since(group, offset, absent);
             const bool due = offset.expire_timestamp >= 0
                                  ? now.milliseconds >= offset.expire_timestamp
                                  : now.milliseconds - since >= retention;
@@ -387,9 +413,9 @@ std::vector<std::pair<std::string, PartitionIndex>> Shard::expired_offsets(const
 }
 
 // A member that was given a member id is about to join, so its group is in use.
-bool Shard::is_unused(const Group& group) const {
+bool Shard::is_unused(const Group& group, const AbsentMembers& absent) const {
     return group.offsets.empty() && group.pending.empty() && is_empty(group) &&
-           group.classic.deadline() == Instant::never();
+           group.classic.deadline() == Instant::never() && !absent.are_connected;
 }
 
 }  // namespace pabal::group

@@ -217,8 +217,8 @@ def repeating(step: Callable[[], object]) -> Iterator[None]:
 
 
 @both_ways
-@pytest.mark.parametrize("is_live", [True, False], ids=["live", "stuck"])
-def test_a_classic_consumer_keeps_its_offsets_if_it_joins_again(skips: bool, is_live: bool) -> None:
+@pytest.mark.parametrize("is_live", [True, False], ids=["live", "silent"])
+def test_a_connected_consumer_keeps_its_offsets(skips: bool, is_live: bool) -> None:
     with small_cluster(config={"offsets.retention.minutes": 3 * 24 * 60}) as cluster:
         cluster.clock._skips_checks = skips
         cluster.create_topic("orders", config={"retention.ms": -1}).write(["tea"])
@@ -235,7 +235,7 @@ def test_a_classic_consumer_keeps_its_offsets_if_it_joins_again(skips: bool, is_
         consumer.commit(consumer.poll(20), asynchronous=False)
         with repeating(lambda: consumer.poll(0.05)), cluster.admin() as admin:
             cluster.clock.advance(days=random.Random(SEED).uniform(3.1, 4))
-            assert admin.list_group_offsets("tills") == ({("orders", 0): 1} if is_live else {})
+            assert admin.list_group_offsets("tills") == {("orders", 0): 1}
         consumer.close()
 
 

@@ -28,6 +28,7 @@ io::Task<wire::LeaveGroupResponse> handle_leave_group(Context* context, RequestC
     }
     const bool one = request->version < 3;
     if (one) message.members.emplace_back().member_id = std::move(message.member_id);
+    context->groups.member_left(message.group_id, request->peer->lifetime);
     response = co_await context->groups.leave(std::move(message));
     if (one && response.error_code == ErrorCode::none)
         response.error_code = response.members.front().error_code;

@@ -65,6 +65,11 @@ io::Task<wire::ConsumerGroupHeartbeatResponse> handle_consumer_group_heartbeat(
     }
     if (message.member_id.empty())
         message.member_id = group::make_member_id(request->client_id, &context->random);
+    if (message.member_epoch < group::join_epoch) {
+        context->groups.member_left(message.group_id, request->peer->lifetime);
+    } else {
+        context->groups.member_heard(message.group_id, message.member_id, request->peer->lifetime);
+    }
     group::Caller caller = request->caller();
     group::LastHeartbeat last{message.group_id, message.member_id, request->received, Duration()};
     const bool may_wait = context->takes_shortcuts() && request->peer->supports_long_heartbeats();

@@ -77,6 +77,11 @@ io::Task<wire::StreamsGroupHeartbeatResponse> handle_streams_group_heartbeat(
         set_error(&response, valid.error());
         co_return response;
     }
+    if (message.member_epoch < group::join_epoch) {
+        context->groups.member_left(message.group_id, request->peer->lifetime);
+    } else {
+        context->groups.member_heard(message.group_id, message.member_id, request->peer->lifetime);
+    }
     group::Caller caller = request->caller();
     Result<group::StreamsReply> reply =
         co_await context->groups.streams_heartbeat(std::move(message), request->version, caller);

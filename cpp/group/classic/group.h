@@ -68,6 +68,7 @@ public:
     const std::optional<std::string>& protocol_type() const { return protocol_type_; }
     std::int64_t state_timestamp() const { return state_timestamp_; }
     std::size_t member_count() const { return members_.size(); }
+    bool has_member(const std::string& id) const { return members_.contains(id); }
     bool is_consumer_group() const;
     // Returns whether a member subscribes to the topic. If the subscriptions of a consumer group
     // are unknown, this is true for every topic.

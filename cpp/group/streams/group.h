@@ -53,6 +53,7 @@ public:
     StreamsGroup(std::string id, const StreamsSettings* settings);
 
     bool is_empty() const { return members_.empty(); }
+    bool has_member(const std::string& id) const { return members_.contains(id); }
     std::string_view state() const;  // Kafka's name, for example "NotReady".
     // Returns whether the group has members that read the topic.
     bool subscribes(const std::string& topic) const;

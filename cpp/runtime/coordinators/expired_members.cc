@@ -1,55 +1,135 @@
 #include "runtime/coordinators/expired_members.h"
 
 #include <algorithm>
-#include <utility>
 
 namespace pabal::runtime {
 namespace {
 
-// A member learns of its expiry by a heartbeat, which clients send every three seconds by default.
-constexpr Duration time_to_rejoin = Duration::seconds(4);
-// Well below the timeouts of clients.
-constexpr Duration longest_delay = Duration::seconds(1);
+// By default, clients send a heartbeat every three seconds.
+constexpr Duration time_to_find_coordinator = Duration::seconds(4);
+// The two times are not read at the same instant.
+constexpr Duration smallest_jump = Duration::milliseconds(100);
+
+bool is_same(const ExpiredMembers::Connection& left, const ExpiredMembers::Connection& right) {
+    return !left.owner_before(right) && !right.owner_before(left);
+}
 
 }  // namespace
 
-ExpiredMembers::ExpiredMembers(io::Clock* clock, Duration offsets_retention, IsDeserted is_deserted)
+ExpiredMembers::ExpiredMembers(io::Clock* clock, const group::Shard* groups,
+                               Duration offsets_retention)
     : clock_(clock),
+      groups_(groups),
       offsets_retention_(offsets_retention),
-      is_deserted_(std::move(is_deserted)),
-      hold_(clock, [this] { return awaits_member(); }) {}
+      hold_(clock, [this] { return !unheard_groups_.empty() && clock_->now() < awaited_until_; }) {}
 
-void ExpiredMembers::timed_out(std::string_view group) {
-    if (!hold_.has_effect() || !is_deserted_(std::string(group))) return;
-    const Instant from = clock_->policy_now() + (offsets_retention_ - Duration::seconds(1));
-    awaited_[std::string(group)] = {from, clock_->now() + time_to_rejoin};
-    clock_->at_policy(from, [] {});  // Makes an advance stop there.
+void ExpiredMembers::loaded() {
+    if (!hold_.has_effect()) return;
+    awaited_until_ = clock_->now() + time_to_find_coordinator;
+    for (const std::string& group : groups_->ids()) {
+        const auto summary = groups_->summary(group);
+        if (summary && summary->has_members && !summary->topics.empty() &&
+            !clients_.contains(group))
+            unheard_groups_.insert(group);
+    }
 }
 
-io::Task<void> ExpiredMembers::delay_notice(std::string group, io::Gate** delayed) {
+void ExpiredMembers::heard(const std::string& group, const std::string& member,
+                           const Connection& connection) {
+    if (!hold_.has_effect()) return;
+    unheard_groups_.erase(group);
+    std::vector<Client>& clients = clients_[group];
+    const auto known = std::ranges::find_if(
+        clients, [&](const Client& client) { return is_same(client.connection, connection); });
+    Client& client = known == clients.end() ? clients.emplace_back() : *known;
+    client.connection = connection;
+    if (client.member != member) client.unread_topics.clear();
+    client.member = member;
+    client.is_spared = true;
+    client.heard_at = clock_->now();
+    client.heard_at_policy = clock_->policy_now();
+}
+
+void ExpiredMembers::left(const std::string& group, const Connection& connection) {
+    const auto found = clients_.find(group);
+    if (found == clients_.end()) return;
+    for (Client& client : found->second)
+        if (is_same(client.connection, connection)) client.connection.reset();
+}
+
+void ExpiredMembers::note_timeouts() {
+    if (clients_.empty()) return;
+    for (const std::string& group : groups_->due_ids(clock_->policy_now())) {
+        const auto found = clients_.find(group);
+        if (found == clients_.end()) continue;
+        const std::set<std::string> unread_topics = groups_->unread_topics(group);
+        // The first timeout in a classic group starts a rebalance, which hides the subscriptions.
+        const auto summary = groups_->summary(group);
+        const bool is_rebalancing =
+            summary && summary->listed.group_state ==
+                           group::state_name(group::GroupState::preparing_rebalance);
+        for (Client& client : found->second) {
+            if (!groups_->has_member(group, client.member)) continue;
+            if (!is_rebalancing) client.unread_topics = unread_topics;
+            client.is_spared = has_clock_jumped(client);
+        }
+    }
+}
+
+void ExpiredMembers::review() {
+    const WallTime now = clock_->wall_now();
+    const auto is_forgotten = [&](const Client& client) {
+        return client.connection.expired() &&
+               (!client.last_absent || now.milliseconds - client.last_absent->milliseconds >=
+                                           offsets_retention_.to_milliseconds());
+    };
+    for (auto& [group, clients] : clients_) {
+        for (Client& client : clients)
+            if (is_absent(group, client)) client.last_absent = now;
+        std::erase_if(clients, is_forgotten);
+    }
+    std::erase_if(clients_, [](const auto& entry) { return entry.second.empty(); });
+}
+
+group::AbsentMembersByGroup ExpiredMembers::absent() const {
+    group::AbsentMembersByGroup by_group;
+    for (const auto& [group, clients] : clients_) {
+        group::AbsentMembers& members = by_group[group];
+        for (const Client& client : clients) {
+            if (client.last_absent)
+                members.last_connected = std::max(members.last_connected, *client.last_absent);
+            if (!is_absent(group, client)) continue;
+            if (!members.are_connected) members.unread_topics = client.unread_topics;
+            members.are_connected = true;
+            std::erase_if(members.unread_topics, [&client](const std::string& topic) {
+                return !client.unread_topics.contains(topic);
+            });
+        }
+    }
+    return by_group;
+}
+
+io::Task<void> ExpiredMembers::delay_notice(Instant deadline, io::Gate** delayed) {
     if (!hold_.has_effect() || !delayed) co_return;
     io::Gate gate(*clock_);
-    const auto open = [&gate] { gate.open(); };
     // A check that never has work runs at the end of an advance, and otherwise at once.
     const io::PeriodicCheck check{Duration::milliseconds(1), nullptr};
-    const io::TimerId at_end = clock_->at_check(clock_->policy_now() + check.period, check, open);
-    const auto awaited = awaited_.find(group);
-    const io::TimerId before_expiry =
-        awaited == awaited_.end() ? 0 : clock_->at_policy(awaited->second.from, open);
-    const Instant deadline = clock_->now() + longest_delay;
+    const io::TimerId at_end =
+        clock_->at_check(clock_->policy_now() + check.period, check, [&gate] { gate.open(); });
     *delayed = &gate;
     co_await gate.opened(deadline);
     *delayed = nullptr;
     clock_->cancel(at_end);
-    clock_->cancel(before_expiry);
 }
 
-bool ExpiredMembers::awaits_member() const {
-    return std::ranges::any_of(awaited_, [this](const auto& each) {
-        const auto& [group, awaited] = each;
-        return clock_->policy_now() >= awaited.from && clock_->now() < awaited.until &&
-               is_deserted_(group);
-    });
+bool ExpiredMembers::is_absent(const std::string& group, const Client& client) const {
+    return client.is_spared && !client.connection.expired() &&
+           !groups_->has_member(group, client.member);
+}
+
+bool ExpiredMembers::has_clock_jumped(const Client& client) const {
+    return clock_->policy_now() - client.heard_at_policy >
+           (clock_->now() - client.heard_at) + smallest_jump;
 }
 
 }  // namespace pabal::runtime

@@ -1,16 +1,18 @@
-// The members whose sessions an advance of policy time has ended. A live member joins again in link
-// time, and loses its new session at the next step. So it is told only when that matters: at the
-// end of the advance, or before the offsets of its classic group would expire. In that case, the
-// advance waits for the member. Has no effect on a server. Owned by the GroupCoordinator; lives on
-// the shard.
+// The members whose sessions an advance of policy time has ended. Their clients keep link time, and
+// join again after the advance. While such a client is connected, the offsets that it reads do not
+// expire. Has no effect on a server. Owned by a partition of the GroupCoordinator; lives on the
+// shard. See docs/decisions/0080-an-advance-skips-checks-without-work.md.
 #pragma once
 
-#include <functional>
 #include <map>
+#include <memory>
+#include <optional>
+#include <set>
 #include <string>
-#include <string_view>
+#include <vector>
 
 #include "base/time.h"
+#include "group/shard.h"
 #include "io/clock.h"
 #include "io/gate.h"
 #include "io/hold.h"
@@ -20,30 +22,49 @@ namespace pabal::runtime {
 
 class ExpiredMembers {
 public:
-    // Whether a group is a classic one that has offsets and no members.
-    using IsDeserted = std::function<bool(const std::string& group)>;
+    // Expires when a client's connection ends.
+    using Connection = std::weak_ptr<const void>;
 
-    // `clock` outlives this object.
-    ExpiredMembers(io::Clock* clock, Duration offsets_retention, IsDeserted is_deserted);
+    // `clock` and `groups` outlive this object.
+    ExpiredMembers(io::Clock* clock, const group::Shard* groups, Duration offsets_retention);
 
-    // To be called after a timeout has changed the group.
-    void timed_out(std::string_view group);
-    // Returns when a waiting heartbeat may be told that its member is unknown. Meanwhile,
-    // `*delayed` is a gate that ends the wait.
-    io::Task<void> delay_notice(std::string group, io::Gate** delayed);
+    // To be called when the groups are loaded. An advance then waits briefly for their members to
+    // find this coordinator, which cannot yet tell live ones from dead ones.
+    void loaded();
+    // To be called for each request with which a client joins a group or stays in it.
+    void heard(const std::string& group, const std::string& member, const Connection& connection);
+    void left(const std::string& group, const Connection& connection);
+    // To be called before the groups handle the timeouts that are due.
+    void note_timeouts();
+    // To be called before offsets expire. Notes who is still connected, and forgets old clients.
+    void review();
+    group::AbsentMembersByGroup absent() const;
+
+    // Returns at the end of the advance, or at `deadline`. A member that learned of its expiry at
+    // once would join again for each session that the advance spans. Meanwhile, `*delayed` is a
+    // gate that ends the wait.
+    io::Task<void> delay_notice(Instant deadline, io::Gate** delayed);
 
 private:
-    struct Awaited {
-        Instant from;   // In policy time: just before the offsets may expire.
-        Instant until;  // In link time.
+    struct Client {
+        Connection connection;
+        std::string member;
+        Instant heard_at;  // In link time.
+        Instant heard_at_policy;
+        bool is_spared = true;                // False after a timeout in real time.
+        std::set<std::string> unread_topics;  // By its group, when it was last a member.
+        std::optional<WallTime> last_absent;  // When it was last connected without being a member.
     };
 
-    bool awaits_member() const;
+    bool is_absent(const std::string& group, const Client& client) const;
+    bool has_clock_jumped(const Client& client) const;
 
     io::Clock* clock_;
+    const group::Shard* groups_;
     Duration offsets_retention_;
-    IsDeserted is_deserted_;
-    std::map<std::string, Awaited> awaited_;
+    std::map<std::string, std::vector<Client>> clients_;  // By group.
+    std::set<std::string> unheard_groups_;                // They had members when they were loaded.
+    Instant awaited_until_;
     io::Hold hold_;
 };
 

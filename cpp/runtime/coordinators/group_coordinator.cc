@@ -126,7 +126,8 @@ struct GroupCoordinator::Active final : CoordinatedPartition {
     Active(GroupCoordinator* coordinator, PartitionIndex index, std::shared_ptr<CoordinatorLog> log)
         : CoordinatedPartition(index, std::move(log)),
           owner(coordinator),
-          machine(&owner->settings_, Prng(owner->random_.next())) {}
+          machine(&owner->settings_, Prng(owner->random_.next())),
+          expired_members(&owner->ports_->clock, &machine, owner->settings_.offsets_retention) {}
 
     void adopt(ReplayedState* state) override {
         if (!evicted_offsets.empty() || adopted_during_read) {
@@ -142,7 +143,10 @@ struct GroupCoordinator::Active final : CoordinatedPartition {
         return machine.idle_bytes(id);
     }
     bool evict(const std::string& id) override { return machine.evict(id); }
-    void begin() override { learn(); }
+    void begin() override {
+        learn();
+        expired_members.loaded();
+    }
     void abandon(ErrorCode error) override {
         group::Effects effects;
         machine.abandon(error, &effects);
@@ -155,23 +159,30 @@ struct GroupCoordinator::Active final : CoordinatedPartition {
     void restored() override { learn(); }
     Instant deadline() const override { return machine.deadline(); }
     void elapsed() override {
-        maintain([&](group::Effects* effects) {
-            machine.elapsed(owner->moment(), effects);
-            for (const record::KeyValue& record : effects->records)
-                if (const auto id = coordinated_id(record)) owner->expired_members_.timed_out(*id);
-        });
+        expired_members.note_timeouts();
+        maintain([&](auto* effects) { machine.elapsed(owner->moment(), effects); });
     }
     void expire() override {
-        maintain([&](auto* effects) { machine.expire_offsets(owner->moment(), effects); });
+        expired_members.review();
+        maintain([&](auto* effects) {
+            machine.expire_offsets(owner->moment(), effects, expired_members.absent());
+        });
         const auto change = [this](const std::string& id) {
-            maintain([&](auto* effects) { machine.expire_offsets(id, owner->moment(), effects); });
+            maintain([&](auto* effects) {
+                machine.expire_offsets(id, owner->moment(), effects, expired_members.absent());
+            });
         };
         owner->topic_.sweep(shared_from_this(), {selects_expired(owner->moment().wall), change});
     }
-    bool has_expired(WallTime then) const override { return machine.has_expired(then); }
+    bool has_expired(WallTime then) const override {
+        return machine.has_expired(then, expired_members.absent());
+    }
     Selects selects_expired(WallTime then) const override {
         const Duration retention = owner->settings_.offsets_retention;
-        return [then, retention](const std::string&, const Bytes& summary) {
+        return [then, retention, absent = expired_members.absent()](const std::string& id,
+                                                                    const Bytes& summary) {
+            const auto members = absent.find(id);
+            if (members != absent.end() && members->second.are_connected) return false;
             return group::Summary::decode(summary).may_expire(then, retention);
         };
     }
@@ -204,6 +215,7 @@ struct GroupCoordinator::Active final : CoordinatedPartition {
 
     GroupCoordinator* owner;
     group::Shard machine;
+    ExpiredMembers expired_members;
     // Those of the last listing. A group cannot change while it is evicted, so it is read once.
     OffsetsByGroup evicted_offsets;
     std::optional<std::set<std::string>> adopted_during_read;
@@ -227,8 +239,6 @@ GroupCoordinator::GroupCoordinator(io::Ports* ports, const metadata::BrokerConfi
       settings_(settings_of(*config)),
       random_(ports->random.fork("groups")),
       reconnect_timers_(&ports->clock, [this](const auto& last) { reconnect_timed_out(last); }),
-      expired_members_(&ports->clock, settings_.offsets_retention,
-                       [this](const std::string& group) { return is_deserted(group); }),
       topic_(
           ports, partitions,
           {.topic = group_topic,
@@ -285,13 +295,6 @@ io::Task<Result<GroupCoordinator::ActivePointer>> GroupCoordinator::serving(std:
     Result<CoordinatedTopic::Pointer> served = co_await topic_.serving(std::move(group));
     if (!served.ok()) co_return served.error();
     co_return std::static_pointer_cast<Active>(*served);
-}
-
-bool GroupCoordinator::is_deserted(const std::string& group) const {
-    const ActivePointer active = find(group);
-    const auto summary = active ? active->machine.summary(group) : std::nullopt;
-    return summary && summary->listed.group_type == "classic" && !summary->has_members &&
-           !summary->topics.empty();
 }
 
 // --- carrying out the effects of the state machine
@@ -351,7 +354,18 @@ void GroupCoordinator::end_calls(const std::string& group, ErrorCode error) {
     answer(&replies, error);
 }
 
-// --- members whose connection was closed
+// --- the connections of members
+
+void GroupCoordinator::member_heard(const std::string& group, const std::string& member,
+                                    const ExpiredMembers::Connection& connection) {
+    if (const ActivePointer active = find(group))
+        active->expired_members.heard(group, member, connection);
+}
+
+void GroupCoordinator::member_left(const std::string& group,
+                                   const ExpiredMembers::Connection& connection) {
+    if (const ActivePointer active = find(group)) active->expired_members.left(group, connection);
+}
 
 void GroupCoordinator::connection_lost(const group::LastHeartbeat& last) {
     const ActivePointer active = find(last.group_id);
@@ -451,7 +465,7 @@ io::Task<wire::HeartbeatResponse> GroupCoordinator::heartbeat(wire::HeartbeatReq
     if (calls_.erase(id) > 0) co_return response;
     response = std::get<wire::HeartbeatResponse>(std::move(call.response));
     if (response.error_code == ErrorCode::unknown_member_id) {
-        co_await expired_members_.delay_notice(request.group_id, delayed);
+        co_await (*active)->expired_members.delay_notice(deadline, delayed);
     }
     co_return response;
 }
@@ -499,7 +513,9 @@ io::Task<Response> GroupCoordinator::delayed_heartbeat(Request request, group::C
     }
     Response response = std::get<Response>(std::move(call.response));
     if (response.error_code == ErrorCode::unknown_member_id) {
-        co_await expired_members_.delay_notice(request.group_id, delayed);
+        // librdkafka closes the connection if a response takes the whole heartbeat interval.
+        if (deadline == Instant::never()) deadline = began + Duration::milliseconds(500);
+        co_await (*active)->expired_members.delay_notice(deadline, delayed);
     }
     co_return response;
 }

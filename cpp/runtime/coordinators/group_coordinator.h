@@ -64,6 +64,10 @@ public:
     // The request was validated. The response is delayed like that of a classic heartbeat.
     io::Task<wire::ConsumerGroupHeartbeatResponse> consumer_heartbeat(
         wire::ConsumerGroupHeartbeatRequest request, group::Caller caller, io::Gate** delayed);
+    // A client is about to join a group or stay in it, or to leave it. See ExpiredMembers.
+    void member_heard(const std::string& group, const std::string& member,
+                      const ExpiredMembers::Connection& connection);
+    void member_left(const std::string& group, const ExpiredMembers::Connection& connection);
     // A client has closed the connection of this heartbeat. Removes the member unless it reconnects
     // in time (pabal.group.reconnect.timeout.ms).
     void connection_lost(const group::LastHeartbeat& last);
@@ -144,7 +148,6 @@ private:
     io::Task<Response> delayed_heartbeat(Request request, group::Caller caller, Beat beat,
                                          bool at_once, io::Gate** delayed);
     void reconnect_timed_out(const group::LastHeartbeat& last);
-    bool is_deserted(const std::string& group) const;
 
     group::Moment moment() const;
     // Writes the records. Responses are sent once these are committed.
@@ -165,7 +168,6 @@ private:
     group::CallId last_call_ = 0;
     std::function<void(const std::string&)> has_chores_;
     ReconnectTimers reconnect_timers_;
-    ExpiredMembers expired_members_;
     CoordinatedTopic topic_;
 };
 
