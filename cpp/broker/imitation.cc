@@ -71,6 +71,16 @@ void Imitation::filter(wire::ApiVersionsResponse* response) const {
             std::min(feature.max_version_level, highest_level_in(release, feature.name));
 }
 
+Status Imitation::refuse_few_replicas(const metadata::PartitionImage& partition,
+                                      int min_in_sync) const {
+    // Kafka 3.7 began to lower min.insync.replicas to the number of replicas.
+    if (!of_settings_ || !of_settings_->is_before("3.7")) return {};
+    return Error{ErrorCode::not_enough_replicas,
+                 fmt::format("min.insync.replicas is {}, but the replication factor is {}, so {} "
+                             "refuses acks=all; raise the replication factor, or lower the setting",
+                             min_in_sync, partition.replicas.size(), imitated_name(*of_settings_))};
+}
+
 Status Imitation::check_group_feature() const {
     if (!of_requests_ || of_requests_->feature(metadata::group_feature)) return {};
     return Error{ErrorCode::unsupported_version,
@@ -118,9 +128,10 @@ Status Imitation::check_setting(metadata::ResourceType type, std::string_view na
     // Kafka stores any name for a broker, because a plug-in may read it.
     if (!of_settings_ || type == metadata::ResourceType::broker) return {};
     const bool is_group = type == metadata::ResourceType::group;
-    // The controller suggests another name for one that pabal lacks, too.
+    // The controller suggests another name for one that no release has.
     const auto scope = is_group ? wire::ConfigScope::group : wire::ConfigScope::topic;
-    if (of_settings_->has_setting(type, name) || !wire::find_config(scope, name)) return {};
+    const bool is_known = wire::find_config(scope, name) || wire::is_unused_config(scope, name);
+    if (of_settings_->has_setting(type, name) || !is_known) return {};
     return Error{ErrorCode::invalid_config,
                  fmt::format("Unknown {} config name: {}. {} lacks this setting.",
                              is_group ? "group" : "topic", name, imitated_name(*of_settings_))};

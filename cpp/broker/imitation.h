@@ -11,6 +11,7 @@
 #include "base/result.h"
 #include "broker/context.h"
 #include "broker/request.h"
+#include "metadata/broker_config.h"
 #include "metadata/kafka_release.h"
 #include "wire/api_table.h"
 #include "wire/api_versions.h"
@@ -21,7 +22,7 @@ namespace pabal::broker {
 class Exchange;
 
 // The client with which a test cluster operates and restores its brokers. It keeps all requests and
-// features, but it also creates a test's topics, so the filter of settings applies to it.
+// features, but it also creates a test's topics, so the rules for settings apply to it.
 inline constexpr std::string_view owner_client_id = "pabal-cluster-owner";
 
 class Imitation {
@@ -36,6 +37,9 @@ public:
     // Removes and lowers the versions and features that the release lacks.
     void filter(wire::ApiVersionsResponse* response) const;
 
+    // For acks=all in a partition with fewer replicas than `min_in_sync`. Returns
+    // NOT_ENOUGH_REPLICAS if the release refuses such a write.
+    Status refuse_few_replicas(const metadata::PartitionImage& partition, int min_in_sync) const;
     // Returns UNSUPPORTED_VERSION if the release has only the preview of KIP-848, which is off.
     Status check_group_feature() const;
     // Removes the updates that the controller would judge differently, and returns their results.

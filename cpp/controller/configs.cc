@@ -88,12 +88,13 @@ std::string edit_list(const std::string& list, const std::string& elements, bool
 
 // Returns the records of `changes` if all of them are valid.
 Result<std::vector<Record>> plan(const ConfigResource& resource, const Changes& changes,
-                                 const ClusterImage& image) {
+                                 const BrokerConfig& config, const ClusterImage& image) {
     const ConfigMap& current = image.config(resource.type, resource.name);
+    const auto imitated = metadata::KafkaRelease::imitated_by(config);
     std::vector<Record> records;
     for (const auto& [name, value] : changes) {
         auto found = current.find(name);
-        if (value) PABAL_TRY(metadata::validate_dynamic_config(resource, name, *value));
+        if (value) PABAL_TRY(metadata::validate_dynamic_config(resource, name, *value, imitated));
         if (name == min_in_sync_replicas)
             PABAL_TRY(check_min_in_sync_change(resource, value, image));
         const bool same =
@@ -114,8 +115,9 @@ Result<std::vector<Record>> plan(const ConfigResource& resource, const Changes& 
 Status check_group(const ConfigResource& resource, const Changes& changes,
                    const BrokerConfig& config, const ClusterImage& image) {
     if (resource.type != ResourceType::group) return {};
+    const auto imitated = metadata::KafkaRelease::imitated_by(config);
     for (const auto& [name, value] : changes)
-        if (value) PABAL_TRY(metadata::validate_dynamic_config(resource, name, *value));
+        if (value) PABAL_TRY(metadata::validate_dynamic_config(resource, name, *value, imitated));
     const auto value = [&](const std::string& name) {
         const ConfigMap& current = image.config(resource.type, resource.name);
         const auto changed = changes.find(name);
@@ -216,7 +218,7 @@ Result<std::vector<Record>> plan_incremental(
     }
     PABAL_TRY(check_group(resource, changes, config, image));
     PABAL_TRY(check_topic(resource, changes, config, image));
-    return plan(resource, changes, image);
+    return plan(resource, changes, config, image);
 }
 
 Result<std::vector<Record>> plan_replacement(
@@ -235,7 +237,7 @@ Result<std::vector<Record>> plan_replacement(
         if (!metadata::is_link_setting(name)) changes.try_emplace(name, std::nullopt);
     PABAL_TRY(check_group(resource, changes, config, image));
     PABAL_TRY(check_topic(resource, changes, config, image));
-    return plan(resource, changes, image);
+    return plan(resource, changes, config, image);
 }
 
 template <class Response, class Request, class Plan>

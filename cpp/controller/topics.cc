@@ -95,7 +95,8 @@ Result<Topics::Planned> Topics::plan(const wire::CreateTopicsRequest::CreatableT
     for (const auto& config : topic.configs) {
         if (!config.value)
             return Error{ErrorCode::invalid_config, "Setting '" + config.name + "' has no value."};
-        PABAL_TRY(metadata::validate_config(ResourceType::topic, config.name, *config.value));
+        PABAL_TRY(metadata::validate_config(ResourceType::topic, config.name, *config.value,
+                                            metadata::KafkaRelease::imitated_by(config_)));
         settings[config.name] = *config.value;
     }
     PABAL_TRY(view.validate_topic(settings));

@@ -14,6 +14,7 @@
 #include "base/ids.h"
 #include "base/result.h"
 #include "metadata/cluster_image.h"
+#include "metadata/kafka_release.h"
 
 namespace pabal::metadata {
 
@@ -178,12 +179,14 @@ private:
 };
 
 // Checks whether `value` is valid for the setting `name` of the resource. INVALID_CONFIG describes
-// the problem, and suggests the most similar name for an unknown setting.
-Status validate_config(ResourceType type, std::string_view name, std::string_view value);
+// the problem, and suggests the most similar name for an unknown setting. A setting that pabal
+// ignores is valid if clients can set it, and ignoring this value has no consequence.
+Status validate_config(ResourceType type, std::string_view name, std::string_view value,
+                       const std::optional<KafkaRelease>& imitated = {});
 // Does the same for a change at runtime. INVALID_REQUEST rejects settings that are read only at
 // startup, and cluster-wide values of settings that belong to a single broker (KIP-226).
 Status validate_dynamic_config(const ConfigResource& resource, std::string_view name,
-                               std::string_view value);
+                               std::string_view value, const std::optional<KafkaRelease>& imitated);
 // Returns whether clients can append to the setting and subtract from it.
 bool is_list_config(ResourceType type, std::string_view name);
 

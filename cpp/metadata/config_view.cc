@@ -1,3 +1,5 @@
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <charconv>
 #include <functional>
@@ -9,8 +11,8 @@
 #include "metadata/kafka_release.h"
 #include "metadata/links.h"
 #include "metadata/metric_subscription.h"
+#include "metadata/setting_review.h"
 #include "metadata/share_settings.h"
-#include "metadata/tiers.h"
 #include "security/text.h"
 #include "wire/config_table.h"
 
@@ -110,12 +112,43 @@ EffectiveConfig effective(const ConfigRow& row, const std::vector<Candidate>& ca
     return result;
 }
 
+// Returns a setting that clients can set although it has no effect, otherwise null.
+const wire::UnusedConfig* find_kept(ConfigScope scope, std::string_view name) {
+    if (scope != ConfigScope::broker) return wire::find_unused_config(scope, name);
+    const auto* unused = wire::find_unused_config(scope, wire::without_listener(name));
+    return unused && unused->update != wire::UpdateMode::read_only ? unused : nullptr;
+}
+
+// Describes such a setting: it has no default and is returned as it was written.
+ConfigRow row_of(const wire::UnusedConfig& unused) {
+    ConfigRow row{};
+    row.name = unused.name;
+    row.scope = unused.scope;
+    row.type = unused.type;
+    row.min = unused.min;
+    row.update = unused.update;
+    return row;
+}
+
+Status validate_kept(const wire::UnusedConfig& kept, std::string_view value) {
+    PABAL_TRY(wire::parse_config(row_of(kept), value));
+    if (is_harmless(kept, value)) return {};
+    return Error{ErrorCode::invalid_config, fmt::format("{} can only be {}. {}", kept.name,
+                                                        kept.harmless_value, kept.consequence)};
+}
+
 std::vector<EffectiveConfig> describe_own(const BrokerConfig& config, const ClusterImage& image,
                                           const ConfigMap& settings, ConfigScope scope) {
     std::vector<EffectiveConfig> configs;
     for (const ConfigRow& row : wire::config_table()) {
         if (row.scope == scope)
             configs.push_back(effective(row, own_candidates(config, image, settings, row)));
+    }
+    for (const auto& [name, value] : settings) {
+        const auto* kept = find_kept(scope, name);
+        if (!kept) continue;
+        const ConfigRow row = row_of(*kept);
+        configs.push_back(effective(row, own_candidates(config, image, settings, row)));
     }
     return configs;
 }
@@ -134,23 +167,6 @@ T parsed_or_fallback(const ConfigRow& row, const std::optional<std::string>& tex
     if (!value.ok()) value = wire::parse_config(row, row.fallback);
     ASSERT(value.ok() && std::holds_alternative<T>(*value), "a setting is read as its type");
     return std::get<T>(std::move(*value));
-}
-
-// Returns a broker setting that clients can set although it has no effect, otherwise null.
-const wire::UnusedConfig* find_kept(ResourceType type, std::string_view name) {
-    if (type != ResourceType::broker) return nullptr;
-    const auto* unused = wire::find_unused_config(ConfigScope::broker, name);
-    return unused && unused->update != wire::UpdateMode::read_only ? unused : nullptr;
-}
-
-// Describes such a setting: it has no default and is returned as it was written.
-ConfigRow row_of(const wire::UnusedConfig& unused) {
-    ConfigRow row{};
-    row.name = unused.name;
-    row.scope = unused.scope;
-    row.type = wire::ConfigType::string;
-    row.update = unused.update;
-    return row;
 }
 
 // Returns the row under the name of a listener's own setting.
@@ -241,7 +257,8 @@ bool ConfigView::group_boolean(std::string_view group, std::string_view name) co
 }
 
 std::int64_t ConfigView::topic_integer(std::string_view topic, std::string_view name) const {
-    return parsed_or_fallback<std::int64_t>(topic_row(name), topic_value(topic, name));
+    const ConfigRow row = with_bounds_of(KafkaRelease::imitated_by(config_), topic_row(name));
+    return parsed_or_fallback<std::int64_t>(row, topic_value(topic, name));
 }
 double ConfigView::topic_number(std::string_view topic, std::string_view name) const {
     return parsed_or_fallback<double>(topic_row(name), topic_value(topic, name));
@@ -260,10 +277,6 @@ std::vector<EffectiveConfig> ConfigView::describe_topic(std::string_view topic) 
 
 std::vector<EffectiveConfig> ConfigView::describe_topic_with(const ConfigMap& settings) const {
     auto configs = describe_own(config_, image_, settings, ConfigScope::topic);
-    if (is_tiered(settings)) {
-        const ConfigRow row = row_of(*wire::find_unused_config(ConfigScope::topic, tier_setting));
-        configs.push_back(effective(row, own_candidates(config_, image_, settings, row)));
-    }
     add_link_settings(settings, ConfigSource::topic, configs);
     return configs;
 }
@@ -288,16 +301,13 @@ std::vector<EffectiveConfig> ConfigView::describe_broker() const {
         for (const auto& each : image_.config(ResourceType::broker, node)) given.insert(each);
     for (const auto& [name, value] : given) {
         const ConfigRow* row = wire::find_config(ConfigScope::broker, name);
-        if (!row || row->name == name) continue;
+        const auto* unused =
+            wire::find_unused_config(ConfigScope::broker, wire::without_listener(name));
+        if (row ? row->name == name : !unused) continue;
+        const ConfigRow shown = named(row ? *row : row_of(*unused), name);
         std::vector<Candidate> candidates;
-        add_broker_candidates(config_, image_, named(*row, name), 1, candidates);
-        configs.push_back(effective(named(*row, name), candidates));
-    }
-    for (const wire::UnusedConfig& unused : wire::unused_configs()) {
-        if (unused.scope != ConfigScope::broker) continue;
-        std::vector<Candidate> candidates;
-        add_broker_candidates(config_, image_, row_of(unused), 1, candidates);
-        if (!candidates.empty()) configs.push_back(effective(row_of(unused), candidates));
+        add_broker_candidates(config_, image_, shown, 1, candidates);
+        if (row || !candidates.empty()) configs.push_back(effective(shown, candidates));
     }
     return configs;
 }
@@ -306,9 +316,9 @@ std::vector<EffectiveConfig> ConfigView::describe_broker_default() const {
     std::vector<EffectiveConfig> configs;
     for (const auto& [name, value] : image_.config(ResourceType::broker, "")) {
         const ConfigRow* row = wire::find_config(ConfigScope::broker, name);
-        const auto* kept = find_kept(ResourceType::broker, name);
+        const auto* kept = find_kept(ConfigScope::broker, name);
         if (!row && !kept) continue;
-        configs.push_back(effective(row ? named(*row, name) : row_of(*kept),
+        configs.push_back(effective(named(row ? *row : row_of(*kept), name),
                                     {{{name, value, ConfigSource::dynamic_default_broker}, 1}}));
     }
     add_link_settings(image_.config(ResourceType::broker, ""), ConfigSource::dynamic_default_broker,
@@ -330,31 +340,40 @@ Status ConfigView::validate_topic(const ConfigMap& settings) const {
                                                 std::to_string(most)};
 }
 
-Status validate_config(ResourceType type, std::string_view name, std::string_view value) {
+Status validate_config(ResourceType type, std::string_view name, std::string_view value,
+                       const std::optional<KafkaRelease>& imitated) {
     if (type == ResourceType::topic && is_link_setting(name))
         return validate_link_setting(type, name, value);
+    if (const auto* kept = find_kept(scope_of(type), name)) {
+        const KafkaRelease release = imitated.value_or(KafkaRelease::newest());
+        if (type != ResourceType::topic || release.has_setting(type, name))
+            return validate_kept(*kept, value);
+        return Error{ErrorCode::invalid_config,
+                     fmt::format("Unknown topic config name: {}. Kafka {} lacks this setting.",
+                                 name, release.name())};
+    }
     const ConfigRow* row = wire::find_config(scope_of(type), name);
     if (!row) return wire::unknown_config(scope_of(type), name);
-    if (auto parsed_value = wire::parse_config(*row, value); !parsed_value.ok())
-        return parsed_value.error();
+    PABAL_TRY(wire::parse_config(with_bounds_of(imitated, *row), value));
     if (name == "max.connections.per.ip.overrides") PABAL_TRY(parse_address_limits(value));
     if (type == ResourceType::group) PABAL_TRY(validate_share_setting(name, value));
     return {};
 }
 
 Status validate_dynamic_config(const ConfigResource& resource, std::string_view name,
-                               std::string_view value) {
+                               std::string_view value,
+                               const std::optional<KafkaRelease>& imitated) {
     if (resource == ConfigResource{ResourceType::broker, ""} && is_link_setting(name))
         return validate_link_setting(resource.type, name, value);
     if (resource.type == ResourceType::client_metrics) {
         PABAL_TRY(MetricSubscription::parse({{std::string(name), std::string(value)}}));
         return {};
     }
-    const auto* kept = find_kept(resource.type, name);
     // pabal 0.3 took any text for this setting. The nodes warn of a value that they cannot use.
     const bool takes_any = resource.type == ResourceType::broker && name == "log.cleaner.threads";
-    if (!kept && !takes_any) PABAL_TRY(validate_config(resource.type, name, value));
+    if (!takes_any) PABAL_TRY(validate_config(resource.type, name, value, imitated));
     if (resource.type != ResourceType::broker) return {};
+    const auto* kept = find_kept(ConfigScope::broker, name);
     const wire::UpdateMode update =
         kept ? kept->update : wire::find_config(ConfigScope::broker, name)->update;
     if (update == wire::UpdateMode::read_only)

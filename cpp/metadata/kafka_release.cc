@@ -3,8 +3,10 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "metadata/broker_config.h"
 #include "metadata/features.h"
 #include "metadata/links.h"
+#include "metadata/tiers.h"
 #include "security/text.h"
 
 namespace pabal::metadata {
@@ -54,13 +56,29 @@ std::optional<KafkaRelease> KafkaRelease::imitated_by(const BrokerConfig& config
     const auto& own = config.properties();
     const auto given = own.find("pabal.like.kafka");
     if (given == own.end()) return std::nullopt;
-    const auto* found = std::ranges::find(release_names, security::trim(given->second));
-    ASSERT(found != std::end(release_names), "the setting allows only releases of the table");
+    const auto release = named(given->second);
+    ASSERT(release, "the setting allows only releases of the table");
+    return release;
+}
+
+std::optional<KafkaRelease> KafkaRelease::named(std::string_view name) {
+    const auto* found = std::ranges::find(release_names, security::trim(name));
+    if (found == std::end(release_names)) return std::nullopt;
     return KafkaRelease(static_cast<std::size_t>(found - release_names));
+}
+
+KafkaRelease KafkaRelease::newest() {
+    return KafkaRelease(std::size(release_names) - 1);
 }
 
 std::string_view KafkaRelease::name() const {
     return release_names[index_];
+}
+
+bool KafkaRelease::is_before(std::string_view release) const {
+    const auto other = named(release);
+    ASSERT(other, "only releases of the table are compared");
+    return index_ < other->index_;
 }
 
 std::int16_t KafkaRelease::highest_version(wire::ApiKey api) const {
@@ -80,8 +98,12 @@ bool KafkaRelease::has_resource_type(ResourceType type) const {
 }
 
 bool KafkaRelease::has_setting(ResourceType type, std::string_view name) const {
-    if (type == ResourceType::topic)
-        return is_link_setting(name) || row_in_release(release_topic_settings, index_, name);
+    if (type == ResourceType::topic) {
+        // Before 3.6, brokers accept these without describing them, so the table lacks them.
+        const bool is_hidden = name == tier_setting || name.starts_with("local.retention.");
+        return is_hidden || is_link_setting(name) ||
+               row_in_release(release_topic_settings, index_, name);
+    }
     if (type == ResourceType::group) return row_in_release(release_group_settings, index_, name);
     return type != ResourceType::broker || row_in_release(release_broker_settings, index_, name) ||
            std::ranges::count(release_broker_settings, name, &ReleaseSetting::key) == 0;
@@ -90,6 +112,13 @@ bool KafkaRelease::has_setting(ResourceType type, std::string_view name) const {
 std::optional<std::string_view> KafkaRelease::changed_default(std::string_view name) const {
     const ReleaseDefault* row = row_in_release(release_defaults, index_, name);
     return row ? std::optional(row->value) : std::nullopt;
+}
+
+wire::ConfigRow with_bounds_of(const std::optional<KafkaRelease>& release, wire::ConfigRow row) {
+    constexpr std::int64_t least_segment_bytes = 14;  // KIP-1030 has raised it to 1 MiB.
+    const bool is_segment_size = row.name == "segment.bytes" || row.name == "log.segment.bytes";
+    if (is_segment_size && release && release->is_before("4.0")) row.min = least_segment_bytes;
+    return row;
 }
 
 std::optional<std::string_view> default_of(const BrokerConfig& config, const wire::ConfigRow& row) {

@@ -2,18 +2,19 @@
 // features, settings and defaults, as cpp/schema/releases.table has them. A value.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string_view>
 #include <vector>
 
-#include "metadata/broker_config.h"
+#include "metadata/cluster_image.h"
 #include "metadata/record.h"
 #include "wire/api_key.h"
 #include "wire/config_table.h"
 
 namespace pabal::metadata {
+
+class BrokerConfig;
 
 class KafkaRelease {
 public:
@@ -24,9 +25,13 @@ public:
 
     // Returns nothing for a broker that answers as itself.
     static std::optional<KafkaRelease> imitated_by(const BrokerConfig& config);
+    // Returns nothing if the table has no release of this name.
+    static std::optional<KafkaRelease> named(std::string_view name);
+    static KafkaRelease newest();
 
     // Returns a name such as "3.7".
     std::string_view name() const;
+    bool is_before(std::string_view release) const;
     // Returns -1 if the release's brokers do not offer the API to clients.
     std::int16_t highest_version(wire::ApiKey api) const;
     std::optional<Feature> feature(std::string_view name) const;
@@ -40,6 +45,9 @@ private:
 
     std::size_t index_;  // Counts from the oldest release.
 };
+
+// Returns the row with the bounds that the setting has in the release, if one is imitated.
+wire::ConfigRow with_bounds_of(const std::optional<KafkaRelease>& release, wire::ConfigRow row);
 
 // Returns the default of a setting on a broker with `config`; nothing if it is null.
 std::optional<std::string_view> default_of(const BrokerConfig& config, const wire::ConfigRow& row);

@@ -37,13 +37,16 @@ SettingReview review_unsupported(wire::ConfigScope scope, std::string_view name,
         return {Verdict::differs, fmt::format("{} is ignored. pabal uses no ZooKeeper.", name)};
     const auto* unused = wire::find_unused_config(scope, wire::without_listener(name));
     if (!unused) return {Verdict::differs, wire::unknown_config(scope, name).message};
-    if (unused->consequence.empty() || value.empty() ||
-        security::to_lower(value) == security::to_lower(unused->harmless_value))
-        return {Verdict::harmless, ""};
+    if (value.empty() || is_harmless(*unused, value)) return {Verdict::harmless, ""};
     return {Verdict::differs, fmt::format("{} is ignored. {}", name, unused->consequence)};
 }
 
 }  // namespace
+
+bool is_harmless(const wire::UnusedConfig& unused, std::string_view value) {
+    return unused.consequence.empty() ||
+           security::to_lower(security::trim(value)) == security::to_lower(unused.harmless_value);
+}
 
 bool names_security_class(std::string_view name) {
     return security::contains(
@@ -53,12 +56,13 @@ bool names_security_class(std::string_view name) {
         wire::without_listener(name));
 }
 
-SettingReview review_file_setting(std::string_view name, std::string_view value) {
+SettingReview review_file_setting(std::string_view name, std::string_view value,
+                                  const std::optional<KafkaRelease>& imitated) {
     constexpr auto scope = wire::ConfigScope::broker;
     value = security::trim(value);
     if (names_security_class(name)) return review_security_class(name, value);
     if (!wire::find_config(scope, name)) return review_unsupported(scope, name, value);
-    const Status valid = validate_config(ResourceType::broker, name, value);
+    const Status valid = validate_config(ResourceType::broker, name, value, imitated);
     if (valid.ok()) return {};
     // Kafka also takes host names for the first, and pabal 0.3 took any text for the second.
     const bool is_optional =
@@ -67,7 +71,8 @@ SettingReview review_file_setting(std::string_view name, std::string_view value)
 }
 
 SettingReview review_stored_setting(ResourceType type, std::string_view name,
-                                    std::string_view value) {
+                                    std::string_view value,
+                                    const std::optional<KafkaRelease>& imitated) {
     if (type == ResourceType::client_metrics || is_link_setting(name)) return {};
     value = security::trim(value);
     if (type == ResourceType::topic && is_tiered({{std::string(name), std::string(value)}}))
@@ -80,7 +85,7 @@ SettingReview review_stored_setting(ResourceType type, std::string_view name,
         return {Verdict::differs,
                 fmt::format("{} is ignored. pabal reads it only from the properties file.", name)};
     }
-    const Status valid = validate_config(type, name, value);
+    const Status valid = validate_config(type, name, value, imitated);
     if (valid.ok()) return {};
     return {Verdict::differs,
             fmt::format("{}; pabal uses '{}' instead", valid.error().message, row->fallback)};

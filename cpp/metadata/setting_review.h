@@ -4,11 +4,13 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "base/exported.h"
 #include "metadata/cluster_image.h"
+#include "metadata/kafka_release.h"
 
 namespace pabal::metadata {
 
@@ -24,9 +26,14 @@ struct SettingReview {
     std::string text;  // Names the setting and the consequence, if it differs or is refused.
 };
 
-PABAL_EXPORTED SettingReview review_file_setting(std::string_view name, std::string_view value);
-PABAL_EXPORTED SettingReview review_stored_setting(ResourceType type, std::string_view name,
-                                                   std::string_view value);
+PABAL_EXPORTED SettingReview review_file_setting(std::string_view name, std::string_view value,
+                                                 const std::optional<KafkaRelease>& imitated = {});
+PABAL_EXPORTED SettingReview
+review_stored_setting(ResourceType type, std::string_view name, std::string_view value,
+                      const std::optional<KafkaRelease>& imitated = {});
+
+// Returns whether ignoring this value of the setting changes nothing.
+bool is_harmless(const wire::UnusedConfig& unused, std::string_view value);
 
 // Returns whether the setting names a Java class that decides who a client is or what it may do.
 bool names_security_class(std::string_view name);

@@ -70,7 +70,9 @@ struct ConfigRow {
 struct UnusedConfig {
     ConfigScope scope;
     std::string_view name;
-    UpdateMode update;  // Read-only if clients cannot set it.
+    UpdateMode update;  // Of a broker's setting; read-only if clients cannot set it.
+    ConfigType type;
+    std::optional<std::int64_t> min;
     std::string_view consequence;     // Of ignoring it; empty if it only tunes Kafka.
     std::string_view harmless_value;  // With this value, there is no consequence.
 };

@@ -24,6 +24,7 @@
 #include "broker/access.h"
 #include "broker/current_leader.h"
 #include "broker/dispatch.h"
+#include "broker/imitation.h"
 #include "metadata/restores.h"
 #include "record/record_batch.h"
 #include "runtime/coordinators/participation.h"
@@ -172,6 +173,11 @@ public:
                 if (refusal.code != ErrorCode::none) {
                     refuse(result, refusal.code, refusal.message);
                     if (each.records) early.add(target, *each.records, refusal.code);
+                    continue;
+                }
+                if (const Status enough = check_replica_count(*topic, each.index); !enough.ok()) {
+                    refuse(result, enough.error().code, enough.error().message);
+                    if (each.records) early.add(target, *each.records, result->error_code);
                     continue;
                 }
                 Produced batch{one_piece(each.records), result};
@@ -324,6 +330,14 @@ private:
             return refusal;
         }
         return {ErrorCode::none, {}};
+    }
+
+    Status check_replica_count(const runtime::Topic& topic, PartitionIndex index) const {
+        const std::int32_t min_in_sync = topic.config->min_in_sync_replicas;
+        const auto* partition = topic.image->partition(index);
+        if (!partition || std::ssize(partition->replicas) >= min_in_sync) return {};
+        if (acks_ != RequiredAcks::all || restores_) return {};
+        return Imitation(*context_, *request_).refuse_few_replicas(*partition, min_in_sync);
     }
 
     // The usual case needs no coroutine: small batches for this shard, outside of transactions.

@@ -51,7 +51,9 @@ class ConfigRow:
 class Ignored:
     """What is known of a setting without effect."""
 
-    update: str
+    update: str = "read-only"
+    type: str = "string"
+    low: int | None = None
     consequence: str = ""
     harmless_value: str = ""
 
@@ -102,6 +104,18 @@ def read_row(words):
     return row
 
 
+def read_ignored(words):
+    ignored = Ignored()
+    for word in words:
+        if word in UPDATES:
+            ignored.update = word
+        elif word in TYPES:
+            ignored.type = word
+        else:
+            ignored.low, _ = bounds(word)
+    return ignored
+
+
 def read(path):
     """Returns the rows, and the `known` settings as (scope, name, Ignored)."""
     found, known = [], []
@@ -122,8 +136,7 @@ def read(path):
                 else:
                     row.doc = f"{row.doc} {sentence}".strip()
             elif words[0] == "known" and words[1] in SCOPES:
-                update = UPDATES[(words[3:] or ["read-only"])[0]]
-                known.append((words[1], words[2], Ignored(update)))
+                known.append((words[1], words[2], read_ignored(words[3:])))
             elif words[0] in SCOPES:
                 found.append(read_row(words))
             else:
@@ -206,7 +219,8 @@ def source(found, known):
             f"     .reason = {cpp_string(row.reason)}}},"
         )
     unused = "\n".join(
-        f'    {{ConfigScope::{scope}, "{name}", UpdateMode::{ignored.update}, '
+        f'    {{ConfigScope::{scope}, "{name}", UpdateMode::{UPDATES[ignored.update]}, '
+        f"ConfigType::{TYPES[ignored.type]}, {optional(ignored.low)}, "
         f"{cpp_string(ignored.consequence)}, {cpp_string(ignored.harmless_value)}}},"
         for scope, name, ignored in sorted(known)
     )
