@@ -161,10 +161,13 @@ def test_the_transaction_of_a_fenced_or_late_producer_is_aborted(three, method):
 
 def test_a_transaction_survives_the_move_of_its_coordinator(three):
     producer = open_transaction(three)
-    three.move_coordinator(transactional_id="bill")
+    successor = three.move_coordinator(transactional_id="bill")
     producer.commit_transaction(30)
     assert committed(three) == [b"tea"]
-    assert "NotCoordinator" in [one.outcome for one in three.requests("EndTxn")]
+    # librdkafka may look the coordinator up again by itself, and then never asks the former one.
+    served = three.requests("InitProducerId", "EndTxn", transactional_id="bill")
+    began, ended = (request.broker for request in served if request.outcome == "ok")
+    assert began != ended == successor
 
 
 def test_faults_reach_a_secured_cluster():
