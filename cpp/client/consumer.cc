@@ -757,6 +757,9 @@ io::Task<Result<std::vector<std::int64_t>>> Consumer::list_offsets(std::vector<O
     std::vector<std::int64_t> offsets(queries.size(), -1);
     std::vector<bool> answered(queries.size(), false);
     Error last{ErrorCode::leader_not_available, "no partition has a leader"};
+    const bool has_new_topic = std::ranges::any_of(queries, [this](const OffsetQuery& query) {
+        return brokers_.topic(query.partition.topic) == nullptr;
+    });
     for (int attempt = 0; !stopping_; ++attempt) {
         if (attempt > 0) {
             if (rpc::is_login_failure(last.code) ||
@@ -764,6 +767,8 @@ io::Task<Result<std::vector<std::int64_t>>> Consumer::list_offsets(std::vector<O
                 break;
             const bool may_retry = co_await brokers_.wait_to_retry(attempt, deadline);
             if (!may_retry) break;
+        }
+        if (attempt > 0 || has_new_topic) {
             std::set<std::string> topics;
             for (const auto& query : queries) topics.insert(query.partition.topic);
             std::vector<std::string> requested(topics.begin(), topics.end());
