@@ -13,6 +13,11 @@ namespace {
 
 // Buffer size of a partition's first batch, before it is known how full its batches become.
 constexpr std::size_t first_batch_bytes = 2048;
+// What a partition gets of the records without a key before it is another one's turn: Java's
+// default batch.size. As in Java, the headers of batches count.
+constexpr std::size_t sticky_turn_bytes = 16 << 10;
+// How often the sticky partitioner looks at the clock, which is too slow for each small record.
+constexpr std::size_t bytes_per_look = 2 << 10;
 // The number of distinct failures. Any further ones are counted with the last of them.
 constexpr std::size_t max_failures = 64;
 
@@ -127,16 +132,26 @@ PartitionIndex RecordAccumulator::choose(const Lock&, ProducedTopic* topic,
         Lane* lane = &topic->lanes[static_cast<std::size_t>(topic->sticky)];
         if (lane->open && lane->open->size_bytes + bytes > topic->batch_size) {
             close_open(lane);
-        } else {
-            // An open batch is filled first, so that no small one stays behind. Records with keys
-            // may keep a batch open at all times, hence the limit of two batches, as in Java.
-            const std::size_t limit = (lane->open ? 2 : 1) * topic->batch_size;
-            if (topic->sticky_bytes + bytes <= limit) return lane->partition;
+        } else if (keeps_turn(*lane, bytes)) {
+            return lane->partition;
         }
     }
     topic->sticky = available[random_.below(available.size())].value();
     topic->sticky_bytes = 0;
     return PartitionIndex(topic->sticky);
+}
+
+// Returns true if the sticky partition also gets the next record, which fits into its open batch.
+bool RecordAccumulator::keeps_turn(const Lane& lane, std::size_t bytes) const {
+    const std::size_t before = lane.topic->sticky_bytes;
+    const std::size_t after = before + bytes;
+    if (after <= std::min(lane.topic->batch_size, sticky_turn_bytes)) return true;
+    // An open batch is filled first, so that no small one stays behind. Records with keys may keep
+    // a batch open at all times, hence the limit of two batches, as in Java.
+    if (!lane.open || after > 2 * lane.topic->batch_size) return false;
+    // A batch that is overdue waits for a slow broker, which must not get longer turns than others.
+    return before / bytes_per_look == after / bytes_per_look ||
+           now_() <= lane.open->began + options_.linger;
 }
 
 std::size_t RecordAccumulator::size_bound(std::optional<ByteView> key,
@@ -160,6 +175,9 @@ Batch* RecordAccumulator::begin(Lane* lane, std::size_t first_bytes) {
         Buffer(std::max(first_bytes, std::min(lane->topic->batch_size,
                                               std::max(lane->usual_bytes, first_batch_bytes))));
     batch->began = now_();
+    if (lane->partition.value() == lane->topic->sticky) {
+        lane->topic->sticky_bytes += record::header_size;
+    }
     outstanding_.insert(batch->id);
     lane->open = std::move(batch);
     list(lane);

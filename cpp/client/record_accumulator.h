@@ -121,7 +121,7 @@ struct ProducedTopic {
 };
 
 enum class Partitioning {
-    // By a hash of the key. Records without a key stay on one partition for a batch (KIP-794).
+    // By a hash of the key. Records without a key stay on one partition for a while (KIP-794).
     sticky,
     round_robin,  // One partition after the other; keys are ignored.
 };
@@ -241,6 +241,7 @@ public:
     void close(Error why);
 
 private:
+    bool keeps_turn(const Lane& lane, std::size_t bytes) const;
     void list(Lane* lane);
     void awaken();
     void changed();

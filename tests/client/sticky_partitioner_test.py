@@ -2,6 +2,7 @@
 
 import random
 from datetime import datetime
+from itertools import groupby
 
 import pytest
 
@@ -63,3 +64,30 @@ def test_keys_keep_their_partitions_and_do_not_hold_the_others(pabal_cluster):
 def test_the_simulation_divides_no_batch_either():
     spread, single = explore.batch_fill(12, "sticky"), explore.batch_fill(1, "sticky")
     assert spread.batches == single.batches
+
+
+def test_a_slow_sender_changes_the_partition_as_often_as_java(pabal_cluster):
+    pabal_cluster.create_topic("clicks", PARTITIONS, replace=True)
+    with pabal_cluster.producer() as producer:
+        chosen = [producer.send("clicks", f"job-{n:04}").result().partition for n in range(2200)]
+    # With its header, each batch has 76 bytes. The same partition may be drawn again.
+    runs = [len(list(run)) for _, run in groupby(chosen)]
+    assert len(runs) > 1
+    assert all(length % 216 == 0 for length in runs[:-1])
+
+
+def test_a_busy_sender_fills_its_batches(pabal_cluster):
+    pabal_cluster.create_topic("clicks", PARTITIONS, replace=True)
+    with pabal_cluster.producer(linger="1h") as producer:
+        producer.send_many("clicks", [bytes(1000)] * 1300)
+    assert sorted(len(keys) for _, keys in stored_batches(pabal_cluster))[1:] == [129] * 10
+
+
+def test_a_batch_that_waits_for_its_broker_does_not_prolong_the_turn(pabal_cluster):
+    pabal_cluster.create_topic("clicks", PARTITIONS, replace=True)
+    with pabal_cluster.producer(linger_ms=0, max_in_flight_requests_per_connection=1) as producer:
+        producer.send("clicks", b"").result()
+        with pabal_cluster.delay_clients("1s"):
+            chosen = [producer.send("clicks", bytes(1000)).partition for _ in range(600)]
+    runs = sorted(len(list(run)) for _, run in groupby(chosen))
+    assert runs[len(runs) // 2] <= 17
