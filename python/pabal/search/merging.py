@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from itertools import takewhile
+from heapq import heappop, heappush
 
 from pabal._core import RecordList, merge_records
 from pabal.records import Record
@@ -15,6 +15,9 @@ _FIRST_WINDOW = 16
 _LARGEST_WINDOW = 1 << 20
 _ENOUGH_BYTES = 4 << 20  # A window whose matches have this size stops growing.
 _RECORD_BYTES = 150  # What a record takes in memory besides its content.
+_FEW_LANES = 16  # So many are merged together in any case, since timestamps need not ascend.
+
+_Rank = tuple[float, int]
 
 
 def size_of(record: Record) -> int:
@@ -50,6 +53,8 @@ class _Lane:
     start: int
     stop: int
     edge: int | None = None  # The timestamp beside the unread offsets, which gives them their turn.
+    window_start: int = 0  # The offset at which the reader has begun its last window.
+    last_time: int = 0  # Of the last match of its last window.
     window_size: int = _FIRST_WINDOW
     matches: RecordList = field(default_factory=RecordList)
 
@@ -66,7 +71,10 @@ class Merge:
         self._pending = RecordList()  # Merged, but not yet yielded.
         spans = sorted(ranges.items(), reverse=backwards)
         self._lanes = {one: _Lane(one, span.start, span.stop) for one, span in spans if span}
+        self._turns: list[tuple[_Rank, _Lane]] = []  # A heap, without the lanes that are in use.
         self._total = sum(map(len, ranges.values()))
+        self._unread_count = self._total  # Offsets, including those of `_windows`.
+        self._passed_in_ended = reader.passed_count  # Its part that is not of `_windows`.
         self._windows: dict[int, tuple[int, Window]] = {}  # Being read, with their first offsets.
         self._slack = self._new_slack()
 
@@ -81,17 +89,21 @@ class Merge:
 
     def lists(self) -> Iterator[RecordList]:
         """Yield the same in lists, and an empty list after each poll."""
-        while not self._room.is_full():
-            lanes = sorted(filter(self._has_more, self._lanes.values()), key=self._rank)
-            if not lanes:
-                return
-            if due := list(takewhile(lambda lane: not lane.matches, lanes)):
-                yield from self._read(due)
-                continue
-            unread = ((lane.edge or 0, lane.partition) for lane in lanes if not lane.matches)
-            merged = self._take(lanes, next(unread, None), has_sequels=True)
-            self._room.take(merged.size_bytes, len(merged))
-            yield merged
+        self._queue(self._lanes.values())
+        while not self._room.is_full() and (first := self._front()):
+            if first.matches:
+                lanes = self._next_to_merge()
+                rival = self._front()
+                before = rival and (self._time(rival) or 0, rival.partition)
+                merged = self._take(lanes, before, has_sequels=True)
+                self._room.take(merged.size_bytes, len(merged))
+                yield merged
+            else:
+                lanes = []
+                while (lane := self._front()) and not lane.matches:
+                    lanes.append(heappop(self._turns)[1])
+                yield from self._read(lanes)
+            self._queue(lanes)
 
     def rest(self) -> dict[int, int]:
         """Return the next offset of each partition that may have further matches."""
@@ -106,18 +118,40 @@ class Merge:
 
     def fraction(self) -> float:
         """Return the part of all offsets that was read."""
-        unread = sum(max(0, lane.stop - lane.start) for lane in self._lanes.values())
-        unread -= sum(window.position - first for first, window in self._windows.values())
-        return 1 - unread / self._total if self._total else 1.0
+        passed = self._reader.passed_count - self._passed_in_ended if self._windows else 0
+        return 1 - (self._unread_count - passed) / self._total if self._total else 1.0
 
     def _has_more(self, lane: _Lane) -> bool:
         is_readable = lane.partition not in self._reader.problems
         return bool(lane.matches) or (lane.start < lane.stop and is_readable)
 
-    def _rank(self, lane: _Lane) -> tuple[float, int]:
-        time = lane.matches.first().timestamp if lane.matches else lane.edge
+    def _time(self, lane: _Lane) -> int | None:
+        return lane.matches.first().timestamp if lane.matches else lane.edge
+
+    def _rank(self, time: int | None, partition: int) -> _Rank:
         sign = -1 if self._backwards else 1
-        return -math.inf if time is None else sign * time, sign * lane.partition
+        return -math.inf if time is None else sign * time, sign * partition
+
+    def _queue(self, lanes: Iterable[_Lane]) -> None:
+        for lane in filter(self._has_more, lanes):
+            heappush(self._turns, (self._rank(self._time(lane), lane.partition), lane))
+
+    def _front(self) -> _Lane | None:
+        """Return the lane whose turn is next."""
+        while self._turns and not self._has_more(self._turns[0][1]):
+            heappop(self._turns)
+        return self._turns[0][1] if self._turns else None
+
+    def _next_to_merge(self) -> list[_Lane]:
+        """Remove and return the lanes that may have a turn before one of them runs out."""
+        lanes: list[_Lane] = []
+        end: _Rank = math.inf, 0
+        while (lane := self._front()) and lane.matches:
+            if len(lanes) >= _FEW_LANES and self._turns[0][0] > end:
+                break
+            lanes.append(heappop(self._turns)[1])
+            end = min(end, self._rank(lane.last_time, lane.partition))
+        return lanes
 
     def _take(
         self, lanes: list[_Lane], before: tuple[int, int] | None = None, has_sequels: bool = False
@@ -132,6 +166,7 @@ class Merge:
         for lane in lanes:
             size = min(lane.window_size, lane.stop - lane.start)
             first = lane.stop - size if self._backwards else lane.start
+            lane.window_start = first
             self._windows[lane.partition] = first, Window(lane.partition, first, first + size)
         edges: dict[int, int] = {}
         for sifted, ended in self._reader.read([window for _, window in self._windows.values()]):
@@ -164,19 +199,23 @@ class Merge:
 
     def _end(self, lane: _Lane, edge: int | None) -> None:
         first, window = self._windows.pop(lane.partition)
+        self._passed_in_ended += window.position - lane.window_start
         if lane.partition in self._reader.problems:
             lane.matches = RecordList()  # Backwards, they would come before newer, unread ones.
             return
         self._slack.take(lane.matches.size_bytes, len(lane.matches))
-        if self._backwards:
-            lane.stop = first
-        else:
-            lane.start = window.stop
-        lane.start = max(lane.start, self._reader.log_starts.get(lane.partition, 0))
+        start, stop = (lane.start, first) if self._backwards else (window.stop, lane.stop)
+        self._leave_unread(lane, max(start, self._reader.log_starts.get(lane.partition, 0)), stop)
+        if lane.matches:
+            lane.last_time = lane.matches.last().timestamp
         if edge is not None:
             lane.edge = edge
         if lane.matches.size_bytes < _ENOUGH_BYTES:
             lane.window_size = min(4 * lane.window_size, _LARGEST_WINDOW)
+
+    def _leave_unread(self, lane: _Lane, start: int, stop: int) -> None:
+        self._unread_count += len(range(start, stop)) - len(range(lane.start, lane.stop))
+        lane.start, lane.stop = start, stop
 
     def _new_slack(self) -> Room:
         """Return what may be added before the next pruning, whose cost grows with the lanes."""
@@ -194,7 +233,7 @@ class Merge:
                 dropped = lane.matches.first()
                 lane.edge = dropped.timestamp
                 if self._backwards:
-                    lane.stop = dropped.offset + 1
+                    self._leave_unread(lane, lane.start, dropped.offset + 1)
                 else:
-                    lane.start = dropped.offset
+                    self._leave_unread(lane, dropped.offset, lane.stop)
             lane.matches = kept.get(lane.partition, RecordList())

@@ -67,6 +67,7 @@ class Reader(ExitStack):
         self.problems: dict[int, str] = {}
         self.log_starts: dict[int, int] = {}  # Of partitions in which retention overtook a window.
         self.high_watermarks: dict[int, int] = {}  # At the last call of `ends`.
+        self.passed_count = 0  # The offsets that all windows have moved on by.
         self._topic = topic
         self._sieve = sieve
         self._timeout = timeout
@@ -234,7 +235,9 @@ class Reader(ExitStack):
         states = self._fetcher.states()
         for window in active:
             position = states[self._topic, window.partition][0]
-            window.position = max(window.position, min(position, window.stop))
+            passed = max(0, min(position, window.stop) - window.position)
+            window.position += passed
+            self.passed_count += passed
             if problem:
                 self.problems.setdefault(window.partition, problem)
         return sifted

@@ -10,10 +10,12 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Collection
 from contextlib import suppress
+from dataclasses import dataclass
 from decimal import Decimal
 from functools import reduce
 from typing import Any
 
+from pabal._base.notices import warn
 from pabal.rows.arrow_types import arrow_type, pa, pc
 from pabal.rows.column_types import ANY, NULL, Columns, Type, list_of, structure_of
 from pabal.rows.csv_layout import MAX_COLUMNS
@@ -23,6 +25,8 @@ from pabal.rows.type_names import is_real
 from pabal.tables.core_columns import read_json
 
 _MAX_DEPTH = 48  # Arrow allows 64.
+_MANY_FIELDS = 200
+_MANY_CELLS = 1_000_000  # About 10 MB.
 _UNWANTED = Type("null", form="untyped")  # The core only checks the syntax of such a field.
 _LOCAL = r"^\d{4}-\d\d-\d\d([Tt ][\d:.,]+)?$"
 
@@ -41,6 +45,11 @@ class JsonColumns:
         self._fitting: Counter[str] = Counter()  # The number of values in each column.
         self._refused: dict[str, Counter[Type]] = defaultdict(Counter)  # And of the others.
         self._outvoted: set[str] = set()
+        self._names = _Names.of(self.types)
+        self._row_count = 0
+        self._examined_count = 0  # The rows that Python has seen, and the fields that they use.
+        self._used_count = 0
+        self._has_warned = False
 
     def select(self, wanted: Collection[str] | None) -> None:
         """Read only these of the wanted fields from now on."""
@@ -68,8 +77,13 @@ class JsonColumns:
         """Make the columns fit these types too."""
         self.types = self.types | {name: self._wider(name, kind) for name, kind in types.items()}
 
-    def read(self, values: Any, declared: Columns) -> tuple[dict[str, Any], dict[int, str]]:
-        """Return the columns, and why some rows do not fit them. A null is a row of nulls."""
+    def read(
+        self, values: Any, declared: Columns, *, skips: bool = True
+    ) -> tuple[dict[str, Any], dict[int, str]]:
+        """Return the columns, and why some rows do not fit them. A null is a row of nulls.
+
+        Unless the caller ``skips`` such rows, the first one with too many fields ends the reading.
+        """
         present = values.drop_null()
         self._add_names(present[:1])  # So that the columns are in the order of the fields.
         self.declare(declared)
@@ -90,8 +104,11 @@ class JsonColumns:
                     texts[at], examined[row] = self._learn(texts[at]), ""
                 except (ValueError, RecursionError) as error:
                     examined[row] = str(error)
+                    if isinstance(error, _TooManyFieldsError) and not skips:
+                        return {}, {row: examined[row]}
             values = pc.replace_with_mask(values, mask_of(refused, len(values)), _array(texts))
         self._add_names(present[-1:])  # The core accepts an unknown field that is null.
+        self._warn_if_sparse(len(present))
         self._fitting.update({name: len(at) - at.null_count for name, at in columns.items()})
         for row, reason in reasons.items():
             if not examined[row] and (name := self.blamed(reason)):
@@ -99,6 +116,24 @@ class JsonColumns:
         hint = "; schema={name: type} chooses a field's type, and str takes every value"
         explained = {row: examined[row] or reason + hint for row, reason in reasons.items()}
         return columns, self._without_zone(values) | explained
+
+    def _warn_if_sparse(self, row_count: int) -> None:
+        """Warn once of columns that are mostly empty, before the next batches fill the memory."""
+        self._row_count += row_count
+        if self._has_warned or not self._examined_count:
+            return
+        counts = {n: _field_count(self.types[n]) for n in self.types if self.is_learned(n)}
+        total, used = sum(counts.values()), self._used_count / self._examined_count
+        if total > max(_MANY_FIELDS, 10 * used) and total * self._row_count > _MANY_CELLS:
+            self._has_warned = True
+            name = max(counts, key=counts.__getitem__)
+            way = "columns=[...] chooses some of them, and read() returns dicts"
+            if 2 * counts[name] > total:
+                way = f"schema={{{name!r}: str}} keeps that object as text"
+            warn(
+                f"the records have {total:,} different fields, but each uses only a few, and a "
+                f"frame takes memory for all of them in every row: {way}"
+            )
 
     def _without_zone(self, values: Any) -> dict[int, str]:
         """Return the rows with a time that the core takes for UTC, against the caller's zone."""
@@ -125,20 +160,79 @@ class JsonColumns:
         """Widen the types for an object, and return it with numbers that the core accepts."""
         row, types = json_object(text), dict(self.types)
         to_json(row).encode()  # Refuses half a surrogate pair.
+        most = max(MAX_COLUMNS, 2 * len(row))  # It is meant for names that are data, such as ids.
+        # This takes time only for the row's own fields, whereas widening takes it for all.
+        new_counts = {name: self._new_count(name, value) for name, value in row.items()}
+        if (new_count := sum(new_counts.values())) and self._names.count + new_count > most:
+            raise _TooManyFieldsError(most)
         for name, value in row.items():
             old = types.get(name, NULL)
             new = old if old == ANY else self._wider(name, _type_in(old, value))
             row[name] = _respelled(value, new, may_round=name in self.chosen)
-            if old in (NULL, new) or not _fits(row[name], old):
+            if new_counts[name] or old in (NULL, new) or not _fits(row[name], old):
                 types[name] = new
-        most = max(MAX_COLUMNS, 2 * len(row))  # It is meant for names that are data, such as ids.
-        if types != self.types and _field_count(structure_of(types)) > most:
-            raise ValueError(
-                f"the records have more than {most} different fields; "
-                "schema={name: str} keeps an object as text"
-            )
-        self.types = types
+        if types != self.types:
+            if (names := _Names.of(types)).count > most:
+                raise _TooManyFieldsError(most)
+            self.types, self._names = types, names
+        self._examined_count += 1
+        self._used_count += _value_count(row)
         return to_json(row).encode()
+
+    def _new_count(self, name: str, value: object) -> int:
+        """Return a number of fields that a member of a row adds at least."""
+        if self._names.types is not self.types:
+            self._names = _Names.of(self.types)
+        is_open = name not in self.chosen and (self._wanted is None or name in self._wanted)
+        return _unknown_count({name: value}, self._names.tree) if is_open else 0
+
+
+class _TooManyFieldsError(ValueError):
+    def __init__(self, most: int) -> None:
+        super().__init__(
+            f"the records have more than {most} different fields; "
+            "schema={name: str} keeps an object as text"
+        )
+
+
+@dataclass(frozen=True)
+class _Names:
+    """The names of all fields in ``types``, as nested dicts and lists, and their `_field_count`."""
+
+    types: Columns
+    tree: dict[str, Any]
+    count: int
+
+    @staticmethod
+    def of(types: Columns) -> _Names:
+        count = _field_count(row := structure_of(types))
+        return _Names(types, _tree_of(row), count)
+
+
+def _tree_of(kind: Type) -> Any:
+    if kind.kind == "list":
+        return [_tree_of(kind.item)]
+    return {field.name: field.type.fields and _tree_of(field.type) for field in kind.fields}
+
+
+def _unknown_count(value: object, tree: Any) -> int:
+    """Return how many names with a value a row adds at least, to objects that have fields."""
+    match value, tree:
+        case dict() as members, dict() if tree:
+            return sum(
+                _unknown_count(member, tree[name]) if name in tree else member is not None
+                for name, member in members.items()
+            )
+        case list() as items, [inner]:
+            return max((_unknown_count(item, inner) for item in items), default=0)
+    return 0
+
+
+def _value_count(value: object) -> int:
+    """Return how many of the `_field_count` a value uses. Of a list, its first item counts."""
+    if isinstance(value, dict):
+        return sum(map(_value_count, value.values()))
+    return _value_count(value[0]) if isinstance(value, list) and value else 1
 
 
 def json_object(text: bytes) -> dict[str, Any]:

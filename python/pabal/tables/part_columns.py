@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import replace
-from functools import reduce
+from functools import partial, reduce
 from types import SimpleNamespace
 from typing import Any, Literal
 
@@ -82,6 +82,7 @@ class PartColumns:
         self._form: Form = "deserialized" if decoder.has_deserializer(part) else "plain"
         self._plain_type = TEXT if part == "key" else NULL
         self._fallback_types: Columns = {}  # For the columns that have only nulls so far.
+        self._merged: tuple[Columns, Columns, Columns] = {}, {}, {}  # See `types`.
         registry = None if decoder.has_deserializer(part) else decoder.registry
         wanted = decoder.fields if part == "value" else set()
         self._avro = None if registry is None else AvroTexts(part, registry, decoder.topic, wanted)
@@ -98,10 +99,15 @@ class PartColumns:
         """The columns that are known so far."""
         if self._form == "plain" and self._plain_type != NULL:
             return {self._part: self._plain_type}
-        return {
-            name: self._fallback_types.get(name, NULL) if kind == NULL else kind
-            for name, kind in self._fields.types.items()
-        }
+        # Callers ask once for each column. Both dicts are replaced when they change.
+        learned, fallbacks = self._fields.types, self._fallback_types
+        if self._merged[0] is not learned or self._merged[1] is not fallbacks:
+            types = {
+                name: fallbacks.get(name, NULL) if kind == NULL else kind
+                for name, kind in learned.items()
+            }
+            self._merged = learned, fallbacks, types
+        return self._merged[2]
 
     @property
     def knowledge(self) -> object:
@@ -169,9 +175,10 @@ class PartColumns:
         self, texts: Any, declared: Columns, declaring: dict[Lookalike, Any]
     ) -> _Result:
         """Parse JSON objects. ``declaring`` has the rows that declare bytes or durations."""
-        columns, failures = self._fields.read(texts, declared)
+        read = partial(self._fields.read, texts, declared, skips=self._decoder.misfits.skips)
+        columns, failures = read()
         while self._turn_decimals_into_text(failures):
-            columns, failures = self._fields.read(texts, declared)
+            columns, failures = read()
         columns = {name: columns[name] for name in columns if self._fields.types[name] != NULL}
         learned = {name: columns[name] for name in self._learned_types(columns)}
         misfits = {row: f"does not fit the columns: {why}" for row, why in failures.items()}
