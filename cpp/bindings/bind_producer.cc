@@ -119,6 +119,14 @@ public:
         return noted(
             send_lists(appender_, topic, values, keys, partition, timestamps, headers, wait), wait);
     }
+    // Stops, and returns false, once a record of this producer has failed. A flush reports it.
+    bool send_run(const std::string& topic, RowRecords* rows, const py::object& partition,
+                  const py::object& headers) {
+        return bindings::send_run(appender_, topic, rows, partition, headers, [this] {
+            prepare_send();
+            return records_->totals(records_->lock()).failed_count == 0;
+        });
+    }
     embedded::BulkDelivery send_arrow(const std::string& topic, const py::object& data,
                                       const py::object& partition, bool wait) {
         prepare_send();
@@ -447,6 +455,7 @@ void bind_producer(py::module_& module) {
         .def("send_many", &Producer::send_many, py::arg("topic"), py::arg("values"),
              py::arg("keys"), py::arg("partition"), py::arg("timestamps"), py::arg("wait") = true,
              py::arg("headers") = py::none())
+        .def("send_run", &Producer::send_run)
         .def("send_arrow", &Producer::send_arrow, py::arg("topic"), py::arg("data"),
              py::arg("partition"), py::arg("wait") = true)
         .def("follow", &Producer::follow, py::arg("time"))

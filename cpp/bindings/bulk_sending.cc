@@ -40,6 +40,13 @@ std::optional<ByteView> item_bytes(const py::list& items, std::size_t index, con
     return argument->view();
 }
 
+std::optional<ByteView> part_bytes(const RowRecords::Part& part, const char* what,
+                                   ByteArgument* held) {
+    if (!part.object) return part.bytes;
+    if (!held->take(part.object.ptr(), what)) throw py::error_already_set();
+    return held->view();
+}
+
 std::optional<std::int64_t> partition_argument(const py::object& partition) {
     if (partition.is_none()) return std::nullopt;
     return integer_argument(partition.ptr(), "partition");
@@ -51,15 +58,17 @@ std::string place_of_error(std::size_t index, std::size_t sent) {
            std::to_string(sent) + " on were not sent)";
 }
 
+[[noreturn]] void raise_at(embedded::AppendError failure, std::size_t index) {
+    failure.error.message += place_of_error(index, index);
+    raise(failure);
+}
+
 void append_all(RecordAppender& appender, const std::string& topic,
                 std::optional<std::int64_t> partition, std::span<const NewRecord> records,
                 bool wait, BulkDelivery* delivery) {
     const auto appended =
         appender.append(topic, partition, records, wait ? block_until_change : nullptr, delivery);
-    if (appended.ok()) return;
-    embedded::AppendError failure = appended.error();
-    failure.error.message += place_of_error(delivery->size(), delivery->size());
-    raise(failure);
+    if (!appended.ok()) raise_at(appended.error(), delivery->size());
 }
 
 std::size_t result(const BulkDelivery& delivery, const py::object& timeout) {
@@ -130,6 +139,26 @@ BulkDelivery send_lists(RecordAppender& appender, const std::string& topic, cons
         append_all(appender, topic, where, records, wait, &delivery);
     }
     return delivery;
+}
+
+bool send_run(RecordAppender& appender, const std::string& topic, RowRecords* rows,
+              const py::object& partition, const py::object& headers,
+              const std::function<bool()>& may_go_on) {
+    const auto where = partition_argument(partition);
+    HeadersArgument held_headers;
+    const auto shared_headers = held_headers.convert(headers);
+    while (const RowRecords::Encoded* row = rows->next()) {
+        if (!may_go_on()) return false;
+        ByteArgument value;
+        ByteArgument key;
+        const WallTime time = row->time < 0 ? appender.now() : WallTime{row->time};
+        const NewRecord record{part_bytes(row->value, "value", &value),
+                               part_bytes(row->key, "key", &key), time, shared_headers};
+        const auto appended = appender.append(topic, where, record, block_until_change);
+        if (!appended.ok()) raise_at(appended.error(), rows->count());
+        rows->count_taken();
+    }
+    return true;
 }
 
 BulkDelivery send_arrow(RecordAppender& appender, const std::string& topic, const py::object& data,

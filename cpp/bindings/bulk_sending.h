@@ -1,12 +1,14 @@
-// Sends several records with one call, from Python lists or from Arrow data, and binds the
+// Sends several records with one call, from Python lists, rows or Arrow data, and binds the
 // delivery that the call returns.
 #pragma once
 
 #include <pybind11/pybind11.h>
 
+#include <functional>
 #include <optional>
 #include <string>
 
+#include "bindings/row_records.h"
 #include "embedded/bulk_delivery.h"
 #include "embedded/record_appender.h"
 
@@ -23,6 +25,12 @@ embedded::BulkDelivery send_lists(embedded::RecordAppender& appender, const std:
                                   const pybind11::object& partition,
                                   const std::optional<pybind11::list>& timestamps,
                                   const pybind11::object& headers, bool wait);
+
+// Sends each remaining record of a run as soon as its row comes, with that moment as its default
+// timestamp. Returns false if it has stopped early, because `may_go_on` has returned false.
+bool send_run(embedded::RecordAppender& appender, const std::string& topic, RowRecords* rows,
+              const pybind11::object& partition, const pybind11::object& headers,
+              const std::function<bool()>& may_go_on);
 
 // Sends the rows of a table, a data frame or an array in Arrow's layout.
 embedded::BulkDelivery send_arrow(embedded::RecordAppender& appender, const std::string& topic,

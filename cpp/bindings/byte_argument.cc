@@ -2,6 +2,7 @@
 
 #include <string_view>
 
+#include "bindings/json_encoder.h"
 #include "bindings/released.h"
 
 namespace pabal::bindings {
@@ -32,10 +33,12 @@ bool ByteArgument::take_other(PyObject* from, const char* what) {
     }
     const bool is_value = std::string_view(what) == "value";
     if (PyDict_Check(from) && is_value) {
-        const auto json = pybind11::reinterpret_steal<pybind11::object>(
-            call_python("pabal.serializers", "json_serializer", "(O)", from));
-        // The buffer keeps the text alive.
-        return json && take_buffer(json.ptr(), &buffer_, &view_);
+        json_ = json_bytes(from);
+        if (!json_) {
+            json_ = pybind11::reinterpret_steal<pybind11::object>(
+                call_python("pabal.serializers", "dict_bytes", "(O)", from));
+        }
+        return json_ && take(json_.ptr(), what);
     }
     if (std::string_view(what) == "header value") {
         PyErr_Format(PyExc_TypeError, "a %s must be bytes, str, a buffer or None, not %.100s", what,

@@ -36,6 +36,7 @@ private:
 
     std::optional<ByteView> view_;
     Py_buffer buffer_{};
+    pybind11::object json_;
 };
 
 }  // namespace pabal::bindings

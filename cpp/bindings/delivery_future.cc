@@ -201,8 +201,26 @@ Future& checked_future(py::handle object) {
     return *as_future(object.ptr());
 }
 
+PyObject* batch_id(PyObject*, PyObject* future) {
+    return guarded([&] { return PyLong_FromVoidPtr(checked_future(future).delivery.get()); });
+}
+
+PyObject* delivered_position(PyObject*, PyObject* object) {
+    return guarded([&] {
+        Future& future = checked_future(object);
+        await(&future, nullptr);
+        return error_of(future) ? Py_NewRef(Py_None) : metadata_of(future).release().ptr();
+    });
+}
+
 // pabal's own uses of a future, which hand no error to the program.
 void bind_observers(py::module_& module) {
+    // An event loop calls these for each record.
+    static PyMethodDef functions[] = {
+        {"batch_id", batch_id, METH_O, "Equal for the futures that end together, while they live."},
+        {"delivered_position", delivered_position, METH_O, "The result; None if it has failed."},
+        {nullptr, nullptr, 0, nullptr}};
+    if (PyModule_AddFunctions(module.ptr(), functions) != 0) throw py::error_already_set();
     module.def("watch_delivery", [](py::handle future, py::handle action) {
         checked_future(future);
         if (!py::reinterpret_steal<py::object>(watch_future(future.ptr(), action.ptr(), false))) {

@@ -54,6 +54,9 @@ PYBIND11_MODULE(_core, module) {
     pabal::bindings::bind_partitioner(module);
     pabal::bindings::bind_batch_codecs(module);
     pabal::bindings::bind_rows(module);
+    pabal::bindings::bind_json(module);
+    pabal::bindings::bind_row_records(module);
+    pabal::bindings::bind_row_iterator(module);
     pabal::bindings::bind_reader(module);
     pabal::bindings::bind_consumer(module);
     pabal::bindings::bind_share_consumer(module);

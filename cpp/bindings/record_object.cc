@@ -3,6 +3,7 @@
 #include <new>
 #include <string>
 
+#include "bindings/json_decoder.h"
 #include "bindings/released.h"
 #include "client/record_cursor.h"
 
@@ -163,9 +164,15 @@ void record_free(PyObject* self) {
     Py_DECREF(type);
 }
 
-PyObject* deserialized(const py::object& deserializer, PyObject* record, PyObject* data) {
-    if (data == nullptr) throw py::error_already_set();
-    const auto bytes = py::reinterpret_steal<py::object>(data);
+PyObject* deserialized(const py::object& deserializer, PyObject* record, const std::uint8_t* data,
+                       std::int32_t size) {
+    if (size > 0 && has_json_shortcut(deserializer)) {
+        const std::string_view text(reinterpret_cast<const char*>(data),
+                                    static_cast<std::size_t>(size));
+        if (py::object value = decoded_json(text)) return value.release().ptr();
+    }
+    const auto bytes = py::reinterpret_steal<py::object>(bytes_or_none(data, size));
+    if (!bytes) throw py::error_already_set();
     const FetchedBatch& batch = *as_record(record)->batch;
     return call_with(deserializer, bytes, *batch.topic, batch.partition.value(),
                      as_record(record)->parts.offset)
@@ -182,10 +189,10 @@ py::object make_record(const std::shared_ptr<FetchedBatch>& batch, const RecordP
     new (&record->batch) std::shared_ptr<FetchedBatch>(batch);
     record->parts = parts;
     if (deserializers.key) {
-        record->key = deserialized(deserializers.key, made, record_key(made, nullptr));
+        record->key = deserialized(deserializers.key, made, parts.key, parts.key_size);
     }
     if (deserializers.value) {
-        record->value = deserialized(deserializers.value, made, record_value(made, nullptr));
+        record->value = deserialized(deserializers.value, made, parts.value, parts.value_size);
     }
     return held;
 }

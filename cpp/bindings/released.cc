@@ -1,5 +1,7 @@
 #include "bindings/released.h"
 
+#include <pybind11/eval.h>
+
 #include <atomic>
 
 namespace py = pybind11;
@@ -32,6 +34,20 @@ py::object call_python(py::handle function, std::span<PyObject* const> arguments
     });
     if (result == nullptr) throw py::error_already_set();
     return py::reinterpret_steal<py::object>(result);
+}
+
+py::object next_item(py::handle iterator) {
+    PyObject* item = unless_interpreter_ends([&] { return PyIter_Next(iterator.ptr()); });
+    if (item == nullptr && PyErr_Occurred() != nullptr) throw py::error_already_set();
+    return py::reinterpret_steal<py::object>(item);
+}
+
+void let_python_run() {
+    static PyObject* empty_function = nullptr;  // Never freed.
+    if (empty_function == nullptr) {
+        empty_function = py::eval("lambda: None", py::dict()).release().ptr();
+    }
+    call_python(empty_function, {});
 }
 
 py::object imported(const char* module, const char* name) {

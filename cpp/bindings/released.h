@@ -74,6 +74,13 @@ pybind11::object call_with(const pybind11::object& function, Arguments&&... argu
 // Returns a member of a module, which is imported if needed.
 pybind11::object imported(const char* module, const char* name);
 
+// Returns the next item of an iterator, which may be a generator; null at its end.
+pybind11::object next_item(pybind11::handle iterator);
+
+// Lets the interpreter do what it does between two bytecodes, such as raising KeyboardInterrupt and
+// switching threads. A long loop that runs no Python code calls it now and then.
+void let_python_run();
+
 class Released {
 public:
     Released() : state_(PyEval_SaveThread()) {}

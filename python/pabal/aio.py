@@ -237,8 +237,7 @@ class Producer(_Client[blocking_producer.Producer]):
         super().__init__(lambda: blocking_producer.Producer(bootstrap_servers, **config))
         self._steps = blocking_producer.ProducerSteps(self._blocking)
         self._core = blocking_producer.core_of(self._blocking)
-        self._sender = LoopSender(self._core, self._steps.max_block)
-        self._send_at_once = self._core.send_at_once
+        self._sender = LoopSender(self._core, self._steps.max_block, is_plain=self._steps.is_plain)
 
     async def send(
         self,
@@ -255,8 +254,17 @@ class Producer(_Client[blocking_producer.Producer]):
         The coroutine itself waits only for the topic's metadata, or while the buffer is full. If it
         is cancelled meanwhile, the record is not sent.
         """
+        sender = self._sender
+        if sender.is_direct():
+            try:
+                sent = sender.send_at_once(
+                    topic, value, key=key, partition=partition, timestamp=timestamp, headers=headers
+                )
+                return sender.awaitable(sent)
+            except BlockingIOError:
+                pass
         self._check_loop()
-        topic, sender = named(topic), self._sender
+        topic = named(topic)
         sender.check_open()
         key, value = self._steps.prepare(topic, key, value)
         if partition is None and self._steps.choose_partition is not None:
@@ -275,7 +283,7 @@ class Producer(_Client[blocking_producer.Producer]):
                 return sender.awaitable(span.until(sent))
         if not (sender.lines and topic in sender.lines):
             try:
-                return sender.awaitable(self._send_at_once(topic, value, **options))
+                return sender.awaitable(sender.send_at_once(topic, value, **options))
             except BlockingIOError:
                 pass
         return sender.awaitable(await sender.send_in_turn(topic, value, **options))

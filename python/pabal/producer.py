@@ -80,8 +80,8 @@ class Producer(Connected):
         str (sent as UTF-8), a buffer or None. A value may also be a dict, which is sent as JSON.
     partitioner : str or callable, optional
         Chooses the partition if `send` does not name one. The default, ``"sticky"``, hashes keys
-        like the Java client (murmur2), and sends records without a key to one partition until its
-        batch is full. ``"round_robin"`` ignores keys. The name of another client, such as
+        like the Java client (murmur2), and sends records without a key to one partition for a
+        while. ``"round_robin"`` ignores keys. The name of another client, such as
         ``"librdkafka"``, hashes keys like that client; `pabal.explore` lists the names. A callable
         gets ``(topic, key, value, partitions)``, with key and value as bytes and the number of
         partitions, and returns a partition. It runs in the thread that calls `send`.
@@ -170,8 +170,9 @@ class Producer(Connected):
         self._core = _core.Producer(self._bootstrap, options)
         self._send = _in_span(self._core.send, self._spans) if self._spans else self._core.send
         self._transactions = Transactions(self._core, has_id=self._transactional_id is not None)
-        plain = key_serializer is None and value_serializer is None and self._partitioner is None
-        if plain and not (tracing or self._transactional_id) and type(self).send is _OWN_SEND:
+        hooks = key_serializer, value_serializer, self._partitioner, self._transactional_id
+        self._is_plain = not tracing and all(hook is None for hook in hooks)
+        if self._is_plain and type(self).send is _OWN_SEND:
             # There is nothing to do in Python, so callers get the native function.
             self.__dict__["send"] = self._core.stand_in_for_send(self)
         self._meter = Meter(self._core.outages)
@@ -207,7 +208,7 @@ class Producer(Connected):
         value, key : bytes, str, buffer or None
             The record's value and key. With a serializer, pass any object that it accepts. A value
             of None is a tombstone. If the value or its serializer's result is a dict, it is sent
-            as JSON.
+            as JSON. It may hold a `UUID`, a `Decimal` and the like, as a row of `Topic.write` may.
         partition : int, optional
             The partition to send to. By default, the partitioner chooses it.
         timestamp : datetime or int, optional
@@ -783,6 +784,7 @@ class ProducerSteps:
         self.prepare = producer._prepared
         self.overdue = producer._overdue
         self.max_block = producer._max_block
+        self.is_plain = producer._is_plain
         self.is_transactional = producer._transactional_id is not None
         self.choose_partition = None if producer._partitioner is None else producer._chosen
         self.limit_after = producer._limit_after

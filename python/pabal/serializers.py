@@ -20,13 +20,15 @@ import dataclasses
 import json
 import math
 import struct
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from datetime import date, time
 from types import MethodType
 from typing import TYPE_CHECKING, Any, Literal
 
+from pabal import _core
 from pabal._base.arguments import InvalidTextError
 from pabal._base.frame_values import is_missing, python_value
+from pabal._base.object_contents import content_of
 
 if TYPE_CHECKING:
     import uuid
@@ -58,6 +60,8 @@ Deserializer = Callable[[bytes], object]
 Format = Literal["json", "string", "bytes", "short", "integer", "long", "double", "uuid"]
 
 _encode_json = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode
+_parse_json = _core.with_json_shortcut(json.loads)
+_BINARY = (bytes, bytearray, memoryview)
 
 
 class RegistryUnavailableError(ConnectionError):
@@ -153,7 +157,8 @@ def record_deserializer(
                 failure.add_note(advice)
             raise failure from error
 
-    return deserialize
+    is_json = deserializer is json_deserializer or deserializer is json.loads
+    return _core.with_json_shortcut(deserialize) if is_json else deserialize
 
 
 def _reason(error: Exception) -> str:
@@ -254,8 +259,8 @@ def json_serializer(data: object) -> bytes | None:
     """Encode an object as JSON in UTF-8; only None is a tombstone.
 
     NaN, NaT and ``pandas.NA``, which mark missing values in data frames, become ``null``. Numbers
-    and arrays of NumPy are written like Python's, dataclasses like dicts, and dates and times in
-    ISO 8601.
+    and arrays of NumPy are written like Python's, dataclasses and models like dicts, dates and
+    times in ISO 8601, and a `UUID`, a `Decimal` or an enum as `pabal.Topic.write` writes it.
 
     Raises
     ------
@@ -270,24 +275,41 @@ def json_serializer(data: object) -> bytes | None:
     Traceback (most recent call last):
     ValueError: $.cups[1] is inf, which JSON cannot express; replace it with None or a str
     """
-    if data is None:
-        return None
+    return None if data is None else _core.json_bytes(data) or _json_bytes(data)
+
+
+def dict_bytes(data: object) -> bytes:
+    """Return what a producer sends for a dict that the core's encoder has refused.
+
+    Examples
+    --------
+    >>> dict_bytes({"photo": b"1"})
+    b'{"photo":"MQ=="}'
+    """
+    return _json_bytes(data, takes_bytes=True)
+
+
+def _json_bytes(data: object, *, takes_bytes: bool = False) -> bytes:
     try:
         text = _encode_json(data)
     except (TypeError, ValueError):
         text = None
-    return (text or _encode_json(json_value(data))).encode()
+    if text is None:
+        from pabal._base.json_writing import to_json  # It imports decimal and uuid.
+
+        text = to_json(json_value(data, takes_bytes=takes_bytes))
+    return text.encode()
 
 
-def json_value(data: object) -> object:
+def json_value(data: object, *, takes_bytes: bool = False) -> object:
     """Return ``data`` in the types of JSON, as `json_serializer` writes it."""
     try:
-        return _json_value(data, "$")
+        return _json_value(data, "$", takes_bytes)
     except RecursionError:
         raise ValueError("the value contains itself, or is nested too deeply") from None
 
 
-def _json_value(data: Any, path: str) -> object:
+def _json_value(data: Any, path: str, takes_bytes: bool) -> object:
     if isinstance(data, str | int):
         return data
     value = python_value(data)
@@ -298,21 +320,40 @@ def _json_value(data: Any, path: str) -> object:
             f"{path} is {value}, which JSON cannot express; replace it with None or a str"
         )
     if isinstance(value, str | int | float):
-        return value
+        return float.__float__(value) if isinstance(value, float) else value
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        value = dataclasses.asdict(value)
-    if isinstance(value, dict):
-        return {_json_key(key): _json_value(item, f"{path}.{key}") for key, item in value.items()}
+        value = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+    if isinstance(value, Mapping):
+        return {
+            _json_key(key): _json_value(item, f"{path}.{key}", takes_bytes)
+            for key, item in value.items()
+        }
     if isinstance(value, list | tuple):
-        return [_json_value(item, f"{path}[{index}]") for index, item in enumerate(value)]
+        return [_json_value(item, f"{path}[{at}]", takes_bytes) for at, item in enumerate(value)]
     if isinstance(value, date | time):
         return value.isoformat()
-    if type(value).__name__ == "datetime64":
-        return str(value)
-    raise TypeError(
-        f"{path} has the type {type(value).__name__}, which is not JSON serializable; convert it "
-        "to a str or a number"
-    )
+    return _as_in_a_row(value, path, takes_bytes)
+
+
+def _as_in_a_row(value: object, path: str, takes_bytes: bool) -> object:
+    """Return a value of any other type as `pabal.Topic.write` spells it."""
+    from pabal._base.json_writing import spelled  # It imports decimal and uuid.
+
+    def refuse(_: object) -> object:
+        raise TypeError(
+            f"{path} has the type {type(value).__name__}, which is not JSON serializable; convert "
+            "it to a str or a number"
+        )
+
+    if isinstance(value, type) or (isinstance(value, _BINARY) and not takes_bytes):
+        return refuse(value)
+    try:
+        content = content_of(value)
+    except ValueError as error:
+        raise ValueError(f"{path} cannot be written: {error}") from error
+    if type(content) is type(value):
+        return spelled(value, refuse)
+    return _json_value(content, path, takes_bytes)
 
 
 def _json_key(key: object) -> object:
@@ -323,7 +364,7 @@ def _json_key(key: object) -> object:
 
 def json_deserializer(data: bytes) -> object:
     """Decode JSON."""
-    return json.loads(data)
+    return _parse_json(data)
 
 
 FORMATS: dict[str, tuple[Serializer, Deserializer]] = {

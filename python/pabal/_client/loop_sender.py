@@ -25,8 +25,9 @@ T = TypeVar("T")
 class AwaitedDelivery(asyncio.Future[RecordMetadata]):
     """The delivery of a record. It tells the core's future when the program gets its error."""
 
-    __slots__ = ("sent",)
+    __slots__ = ("sender", "sent")
     sent: DeliveryFuture
+    sender: asyncio.Task[Any] | None  # Until the delivery has ended.
 
     def __await__(self) -> Generator[Any, None, RecordMetadata]:
         try:
@@ -71,9 +72,11 @@ class _Line:
 class LoopSender:
     """A send waits only behind earlier ones to its topic. If it is cancelled, nothing is sent."""
 
-    def __init__(self, core: _core.Producer, max_block: float) -> None:
+    def __init__(self, core: _core.Producer, max_block: float, *, is_plain: bool) -> None:
+        self.send_at_once = core.send_at_once
         self.lines: dict[str, _Line] = {}
         self.is_closing = False
+        self._is_plain = is_plain
         self._core = core
         self._max_block = max_block
         self._loop = asyncio.get_running_loop()
@@ -81,8 +84,14 @@ class LoopSender:
         self._descriptor: int | None = None
         self._waiters = Waiters()
         self._lookups: dict[str, asyncio.Future[int]] = {}
+        self._batches: dict[int, list[AwaitedDelivery]] = {}  # The open futures, by batch.
         self._failed = weakref.WeakKeyDictionary[asyncio.Task[Any], DeliveryFuture]()
         core.set_hook(self._watch)
+
+    def is_direct(self) -> bool:
+        """Return whether a record needs nothing but `send_at_once`, unless that would block."""
+        is_free = self._is_plain and not (self.lines or self.is_closing)
+        return is_free and asyncio.get_running_loop() is self._loop
 
     def check_open(self) -> None:
         """Refuse a new send that would come behind the last flush."""
@@ -125,8 +134,12 @@ class LoopSender:
     def awaitable(self, sent: DeliveryFuture) -> AwaitedDelivery:
         """Return a future of the loop for a record of the running task."""
         future = AwaitedDelivery(loop=self._loop)
-        future.sent = sent
-        _core.watch_delivery(sent, partial(self._resolve, future, asyncio.current_task(self._loop)))
+        future.sent, future.sender = sent, asyncio.current_task(self._loop)
+        if futures := self._batches.get(batch := _core.batch_id(sent)):
+            futures.append(future)
+        else:
+            self._batches[batch] = [future]
+            _core.watch_delivery(sent, self._resolve)
         return future
 
     async def await_deliveries(self, limit: float) -> bool:
@@ -194,21 +207,25 @@ class LoopSender:
             line.error = error
             raise
 
-    def _resolve(
-        self, future: AwaitedDelivery, task: asyncio.Task[Any] | None, sent: DeliveryFuture
-    ) -> None:
-        if self._loop.is_closed():
-            return  # The future cannot be awaited any more.
+    def _resolve(self, first: DeliveryFuture) -> None:
+        """Resolve the futures of a batch that has ended."""
+        if self._loop.is_closed():  # They cannot be awaited any more.
+            del self._batches[_core.batch_id(first)]
         # Closing the producer runs callbacks in the thread that closes it.
-        if threading.get_ident() != self._thread:
-            self._loop.call_soon_threadsafe(self._resolve, future, task, sent)
-        elif (error := _core.delivery_error(sent)) is None:
-            if not future.done():
-                future.set_result(sent.result())
+        elif threading.get_ident() != self._thread:
+            self._loop.call_soon_threadsafe(self._resolve, first)
         else:
-            if task is not None:
-                self._failed.setdefault(task, sent)
-            if not future.done():
-                future.set_exception(error)
-                # The producer logs it, so asyncio need not for each record.
-                asyncio.Future.exception(future)
+            for future in self._batches.pop(_core.batch_id(first)):
+                if (position := _core.delivered_position(future.sent)) is None:
+                    self._fail(future)
+                elif not future.done():
+                    future.set_result(position)
+                future.sender = None
+
+    def _fail(self, future: AwaitedDelivery) -> None:
+        if future.sender is not None:
+            self._failed.setdefault(future.sender, future.sent)
+        if not future.done() and (error := _core.delivery_error(future.sent)) is not None:
+            future.set_exception(error)
+            # The producer logs it, so asyncio need not for each record.
+            asyncio.Future.exception(future)

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import dataclasses
 from collections.abc import Mapping
-from datetime import timedelta
-from enum import Enum
 from typing import Any
 
-from pabal._base.frame_values import is_missing, python_value
+from pabal._base.frame_values import is_missing
+from pabal._base.object_contents import content_of
 from pabal.rows.json_values import to_text
 
 
@@ -28,24 +26,9 @@ def as_data(value: Any, *, keeps_nan: bool = False) -> Any:
         return {name: as_data(item, keeps_nan=keeps_nan) for name, item in value.items()}
     if isinstance(value, list | tuple) and not hasattr(value, "_asdict"):
         return [as_data(item, keeps_nan=keeps_nan) for item in value]
-    if type(content := _content(value)) is not type(value):
+    if type(content := content_of(value)) is not type(value):
         return as_data(content, keeps_nan=keeps_nan)
     return None if is_missing(value) else value
-
-
-def _content(value: Any) -> Any:
-    if type(value).__name__ == "datetime64" and not is_missing(value):
-        return str(value)
-    if isinstance(value, timedelta) and getattr(value, "nanoseconds", None):
-        raise ValueError(f"the nanoseconds of {value} can only be written as a part of a frame")
-    if isinstance(value, Enum):
-        return value.value
-    if dataclasses.is_dataclass(value):
-        return {one.name: getattr(value, one.name) for one in dataclasses.fields(value)}
-    for method in ("_asdict", "model_dump"):  # Of a named tuple, and of pydantic.
-        if hasattr(value, method):
-            return getattr(value, method)()
-    return python_value(value)
 
 
 def key_data(key: object) -> Any:

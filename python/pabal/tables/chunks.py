@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from datetime import date, datetime, time
-from itertools import groupby, islice
+from functools import lru_cache, partial
+from operator import methodcaller
 from typing import Any, NamedTuple
 
 from pabal._base.arguments import text, timestamp
 from pabal._base.notices import warn
+from pabal._base.object_contents import Shortcut, shortcut_for
 from pabal._base.positions import parse_time
+from pabal._core import RowRecords
 from pabal.records import Record
 from pabal.registry_client import RegistryClient, urls_of
 from pabal.rows.changes import Headers
@@ -23,6 +26,7 @@ from pabal.tables.encoding import encoded
 from pabal.tables.row import METADATA, Row
 
 CHUNK_ROWS = 16_384
+_TELLING_FIELDS = ("offset", "_offset")  # `Recipe.check_metadata` warns only of rows with one.
 
 Key = str | Sequence[str] | Callable[[Any], object] | None
 
@@ -34,6 +38,9 @@ class Chunk(NamedTuple):
     keys: Sequence[bytes | None] | None
     timestamps: Sequence[int] | None
     headers: Headers
+    # Further records of this kind, whose rows an iterator has yet to yield. Those that nobody takes
+    # from here come in the next chunks.
+    rest: RowRecords | None = None
 
 
 class Recipe:
@@ -154,16 +161,44 @@ def chunks_of_values(
     values: Iterable[object], recipe: Recipe, declared: Headers = ()
 ) -> Iterator[Chunk]:
     """Yield the records for dicts, plain values and records, with the ``declared`` types if any."""
-    records = (_record(index, value, recipe) for index, value in enumerate(values))
-    for (has_time, headers), run in groupby(records, lambda one: (one[2] >= 0, one[3])):
-        while some := list(islice(run, CHUNK_ROWS)):
-            contents, keys, times, _ = zip(*some, strict=True)
-            yield Chunk(contents, keys, times if has_time else None, declared or headers)
+    records = _row_records(values, recipe)
+    while (headers := records.begin_run(CHUNK_ROWS)) is not None:
+        yield Chunk(*records.take(CHUNK_ROWS), declared or headers)
+
+
+def chunks_of_stream(values: Iterable[object], recipe: Recipe) -> Iterator[Chunk]:
+    """Yield the same without reading ahead: each chunk has one record, and the `Chunk.rest`."""
+    records = _row_records(values, recipe)
+    while (headers := records.begin_run(CHUNK_ROWS)) is not None:
+        yield Chunk(*records.take(1), headers, records)
+
+
+def _row_records(values: Iterable[object], recipe: Recipe) -> RowRecords:
+    has_plain_key = len(recipe.key_fields) == 1 and not recipe.key_serializer
+    return RowRecords(
+        values,
+        record_of=partial(_record, recipe),
+        key_and_time_of=partial(_key_and_time, recipe),
+        shortcut_for=None if recipe.value_serializer else _shortcut_in_rows,
+        has_key=recipe.key is not None,
+        key_field=recipe.key_fields[0] if has_plain_key else None,
+        time_field=recipe.timestamp,
+        telling_fields=_TELLING_FIELDS,
+    )
+
+
+@lru_cache(maxsize=256)
+def _shortcut_in_rows(kind: type) -> Shortcut:
+    """Like `shortcut_for`, but a named tuple is an object, and a copied row needs more care."""
+    if kind.__bases__ == (tuple,) and hasattr(kind, "_fields") and hasattr(kind, "_asdict"):
+        return methodcaller("_asdict")
+    return None if issubclass(kind, Row) else shortcut_for(kind)
 
 
 def _record(
-    index: int, item: object, recipe: Recipe
+    recipe: Recipe, index: int, item: object
 ) -> tuple[bytes | None, bytes | None, int, Headers]:
+    """Return the value, the key, the time or -1, and the headers of a row's record."""
     try:
         key, moment = None, -1
         own: Headers = []
@@ -191,8 +226,26 @@ def _record(
             recipe.check_nan(index, item, data)
         return value, key, moment, copied_headers(own, data, headers)
     except (TypeError, ValueError, RecursionError) as error:
-        kind = TypeError if isinstance(error, TypeError) else ValueError
-        raise kind(f"cannot write the row at index {index} to {recipe.topic}: {error}") from error
+        raise _refusal(recipe, index, error) from error
+
+
+def _key_and_time(
+    recipe: Recipe, index: int, item: object, fields: dict[str, Any]
+) -> tuple[bytes | None, int]:
+    """Return those of `_record`, for a row whose value the core has written."""
+    try:
+        recipe.check_fields(fields)
+        if not callable(recipe.key):
+            item = {name: as_data(fields[name]) for name in recipe.key_fields}
+        key, name = recipe.key_of(item), recipe.timestamp
+        return key, -1 if name is None else milliseconds(as_data(fields[name]))
+    except (TypeError, ValueError, RecursionError) as error:
+        raise _refusal(recipe, index, error) from error
+
+
+def _refusal(recipe: Recipe, index: int, error: Exception) -> Exception:
+    kind = TypeError if isinstance(error, TypeError) else ValueError
+    return kind(f"cannot write the row at index {index} to {recipe.topic}: {error}")
 
 
 def _kept_parts(row: Any, recipe: Recipe) -> tuple[dict[Part, bytes | None], Headers]:

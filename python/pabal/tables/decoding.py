@@ -11,14 +11,15 @@ from typing import TYPE_CHECKING, NamedTuple
 from pabal._base.arguments import flag
 from pabal._base.notices import warn
 from pabal._base.plurals import counted
+from pabal._core import RecordList, RowIterator
 from pabal.records import Record
 from pabal.registry_client import urls_of
 from pabal.rows.changes import Headers
 from pabal.rows.inference import type_of
-from pabal.rows.json_values import from_json
+from pabal.rows.json_values import ExactNumber, from_json
 from pabal.rows.layout import IS_TEXT
 from pabal.rows.protobuf_types import message_fields
-from pabal.rows.registry_formats import PARTS, Decoder, Encoded, Part, framed
+from pabal.rows.registry_formats import PARTS, SCHEMA_IDS, Decoder, Encoded, Part, framed
 from pabal.rows.unwrapping import Unwrapper
 from pabal.search.filtering import Sieve
 from pabal.search.key_choice import KeySieve
@@ -126,6 +127,18 @@ class RowDecoder:
     def rows(self, records: Iterable[Record]) -> Iterator[Row]:
         """Yield the rows of the records that are not skipped."""
         return filter(None, map(self.row, records))
+
+    def rows_in(self, lists: Iterable[RecordList]) -> RowIterator:
+        """Like `rows`. The core decodes JSON and text itself, and calls `row` for the others."""
+        return RowIterator(
+            lists,
+            row_of=self.row,
+            has_shortcut=not any(self._chosen.values()),
+            row_class=Row,
+            headers_class=RowHeaders,
+            number_class=ExactNumber,
+            unusual_headers=[IS_TEXT, *((name, None) for name in SCHEMA_IDS.values())],
+        )
 
     def row(self, record: Record) -> Row | None:
         """Return the row of a record; None if it is skipped."""

@@ -54,7 +54,7 @@ class HeldChunks(HeldRows):
         self.topic = name
         self._batches: list[Any] = []
         schema, first = batch_of([]).schema, 0
-        for values, _, _, headers in chunks:
+        for values, _, _, headers, _ in chunks:
             same = {"partition": 0, "timestamp": None, "key": None, "headers": list(headers)}
             columns = {
                 part: pa.repeat(pa.scalar(item, schema.field(part).type), len(values))

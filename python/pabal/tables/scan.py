@@ -24,7 +24,7 @@ from pabal._base.duration import seconds
 from pabal._base.notices import log_once, warn
 from pabal._base.plurals import counted
 from pabal._base.positions import ALL_TIMES, bounds, times_between
-from pabal._core import OffsetSet, RecordList
+from pabal._core import OffsetSet, RecordList, list_of_rows
 from pabal._requests import Client
 from pabal.display import progress_line
 from pabal.errors import OffsetOutOfRangeError, PabalError
@@ -121,18 +121,22 @@ class Scan:
         if backwards and self._bookmark.is_used:
             raise TypeError("tail() takes neither group nor positions: use read() or head()")
         decoder, self.rest = self.decoder(), {}
-        with closing(self.records(backwards=backwards)) as records:
+        with closing(self._chosen(is_merged=True, backwards=backwards)) as lists:
+            rows = decoder.rows_in(lists)
             test = self.where if callable(self.where) else None
-            yield from islice(filter(test, decoder.rows(records)), self.limit)
+            yield from islice(filter(test, rows), self.limit)
+        stops = {partition: span.stop for partition, span in self.ranges.items()}
+        self.rest = stops if rows.has_ended else self.rest | rows.positions
         decoder.misfits.report()
+
+    def listed_rows(self, *, backwards: bool = False) -> list[Row]:
+        """Return all `rows`, with less work for the garbage collector than `list` would cause."""
+        return list_of_rows(self.rows(backwards=backwards))
 
     def records(self, *, backwards: bool = False) -> Generator[Record, None, None]:
         """Yield the undecoded records. The caller applies `limit` and a callable filter."""
         with closing(self._chosen(is_merged=True, backwards=backwards)) as lists:
-            for record in chain.from_iterable(lists):
-                self.rest[record.partition] = record.offset + 1
-                yield record
-        self.rest = {partition: span.stop for partition, span in self.ranges.items()}
+            yield from chain.from_iterable(lists)
 
     def lists(self) -> Generator[RecordList, None, None]:
         """Yield undecoded records in lists, as they arrive. Only each partition is in order."""
@@ -304,8 +308,7 @@ class Scan:
                 total = sum(map(len, ranges.values()))
                 with closing(reader.read(windows, is_sequential=self.is_sequential)) as polls:
                     for sifted, _ in polls:
-                        unread = sum(window.stop - window.position for window in windows)
-                        advance(1 - unread / total)
+                        advance(reader.passed_count / total)
                         yield from (run.records for run in sifted)
         if offsets and (lost := len(offsets) - sieve.admitted_count):
             self._warn(f"lost {counted(lost, 'record')} to compaction or retention: read again")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 
 from pabal._base.notices import warn
@@ -30,17 +30,16 @@ def watching_times(
     oldest, topic, chunks = math.inf, recipe.topic, iter(chunks)
     for chunk in chunks:
         times = chunk.timestamps or ()
-        for unit, span in _OTHER_UNITS.items() if times and recipe.timestamp else ():
-            if min(times) in span and max(times) in span:
-                warn(
-                    f"field {recipe.timestamp} seems to count {unit}, but {times[0]} is taken for "
-                    "milliseconds since 1970: convert it to milliseconds or to a datetime"
-                )
-                yield chunk
-                yield from chunks
-                return
+        if chunk.rest:  # Its times are known only after it was sent.
+            yield chunk
+            times = [*times, *chunk.rest.time_range()]
+        has_warned = _warns_of_unit(times, recipe)
+        if not chunk.rest:
+            yield chunk
+        if has_warned:
+            yield from chunks
+            return
         oldest = min([oldest, *times])
-        yield chunk
     if oldest == math.inf:
         return
     with suppress(TopicAuthorizationFailedError):  # A writer need not be allowed to see settings.
@@ -53,6 +52,17 @@ def watching_times(
                 f"some timestamps are older than the retention of {topic}, so the brokers may "
                 'delete these records at any moment: set topic.config["retention.ms"] = -1'
             )
+
+
+def _warns_of_unit(times: Sequence[int], recipe: Recipe) -> bool:
+    for unit, span in _OTHER_UNITS.items() if times and recipe.timestamp else ():
+        if min(times) in span and max(times) in span:
+            warn(
+                f"field {recipe.timestamp} seems to count {unit}, but {times[0]} is taken for "
+                "milliseconds since 1970: convert it to milliseconds or to a datetime"
+            )
+            return True
+    return False
 
 
 def watching_formats(chunks: Iterable[Chunk], recipe: Recipe) -> Iterator[Chunk]:
@@ -68,7 +78,9 @@ def watching_formats(chunks: Iterable[Chunk], recipe: Recipe) -> Iterator[Chunk]
                     f"those of {recipe.topic}: pass {part}_serializer={_SERIALIZERS[kind]}"
                     "Serializer(...) to use it, or any other serializer to mix formats"
                 )
-        yield chunk
+        # A tombstone says nothing about the rest of a stream, so the next record is checked too.
+        is_open = chunk.rest and "value" in unchecked and chunk.values[0] is None
+        yield chunk._replace(rest=None) if is_open else chunk
 
 
 def _has_text(chunk: Chunk, part: str) -> bool:

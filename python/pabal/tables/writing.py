@@ -5,11 +5,12 @@ from __future__ import annotations
 import io
 import itertools
 import os
+import re
 from collections import deque
-from collections.abc import Iterable, Iterator, Mapping, Sized
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Sized
 from contextlib import ExitStack
 from datetime import date
-from functools import lru_cache, partial
+from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
@@ -19,14 +20,16 @@ from pabal._base.notices import warn
 from pabal._base.plurals import counted
 from pabal.descriptions import TopicDescription
 from pabal.errors import KafkaError
-from pabal.producer import BulkDelivery, Headers, Producer
+from pabal.producer import BulkDelivery, Headers, Producer, core_of
 from pabal.rows import changes
 from pabal.rows.column_types import NULL
 from pabal.rows.frames import library_of
 from pabal.rows.layout import KEY, KEY_COLUMNS, Layout
 from pabal.rows.registry_formats import SCHEMA_IDS
 from pabal.settings import Partitioner
-from pabal.tables.chunks import Chunk, Recipe, chunks_of_values, milliseconds
+from pabal.tables.chunks import Chunk, Recipe, chunks_of_stream, chunks_of_values, milliseconds
+
+_INDEX = re.compile(r"(?<= index )\d+")
 
 
 def chunks_of(data: Any, recipe: Recipe, file_options: Mapping[str, Any]) -> Iterable[Chunk]:
@@ -52,15 +55,25 @@ def chunks_of(data: Any, recipe: Recipe, file_options: Mapping[str, Any]) -> Ite
         data = [data]
     elif hasattr(data, "isna"):  # pandas stores None as NaN in a column of text.
         data = column_items(data, "data", keeps_nan=True)
-    chunks = chunks_of_values(data, recipe)
-    return list(chunks) if isinstance(data, Sized) else chunks  # A bad row then writes nothing.
+    if isinstance(data, Sized):
+        return list(chunks_of_values(data, recipe))  # A bad row then writes nothing.
+    return chunks_of_stream(data, recipe)
 
 
 def with_keys(chunks: Iterable[Chunk], keys: Iterable[object], recipe: Recipe) -> Iterator[Chunk]:
     """Yield the records with the caller's keys."""
     if recipe.key is not None:
         raise TypeError("write() takes either key, which names a field, or keys")
-    encoded, listed = list(map(recipe.encode_key, column_items(keys, "keys"))), list(chunks)
+    encoded: Iterable[bytes | None]
+    if isinstance(keys, Iterator):  # It may be as endless as the rows.
+        encoded = map(recipe.encode_key, keys)
+    else:
+        encoded = list(map(recipe.encode_key, column_items(keys, "keys")))
+    listed = list(itertools.islice(chunks := iter(chunks), 1))
+    if listed and listed[0].rest:
+        yield from _stream_with_keys(listed[0], chunks, encoded)
+        return
+    encoded, listed = list(encoded), [*listed, *chunks]
     if len(encoded) != (count := sum(len(chunk.values) for chunk in listed)):
         raise ValueError(f"write() got {counted(len(encoded), 'key')} for {counted(count, 'row')}")
     start = 0
@@ -69,10 +82,33 @@ def with_keys(chunks: Iterable[Chunk], keys: Iterable[object], recipe: Recipe) -
         start += len(chunk.values)
 
 
+def _stream_with_keys(
+    first: Chunk, others: Iterable[Chunk], keys: Iterable[bytes | None]
+) -> Iterator[Chunk]:
+    records, unused = first.rest, iter(keys)
+    assert records is not None
+
+    def next_keys() -> Iterator[bytes | None]:
+        count = 0
+        for key in unused:
+            count += 1
+            yield key
+        raise ValueError(f"write() got {counted(count, 'key')}, but more rows")
+
+    records.replace_keys(given := next_keys())
+    yield first._replace(keys=[next(given)])
+    yield from others
+    for _ in unused:
+        given_keys = counted(len(keys), "key") if isinstance(keys, Sized) else "too many keys"
+        raise ValueError(f"write() got {given_keys} for {counted(records.count, 'row')}")
+
+
 def with_time(chunks: Iterable[Chunk], time: date) -> Iterator[Chunk]:
     """Yield the records with one timestamp."""
     stamp = milliseconds(time)
     for chunk in chunks:
+        if chunk.rest:
+            chunk.rest.replace_time(stamp)
         yield chunk._replace(timestamps=[stamp] * len(chunk.values))
 
 
@@ -128,37 +164,85 @@ def send(
 ) -> tuple[int, changes.Headers]:
     """Wait for the brokers. Return the number of records, and the headers of the last chunk."""
     common: list[Any] = list(headers.items() if isinstance(headers, Mapping) else headers or ())
-    pending: deque[BulkDelivery] = deque()
-    count, has_begun = 0, False
+    has_begun = False
     own: changes.Headers = ()
     with ExitStack() as stack:
         producer = stack.enter_context(Producer(**settings))
         if is_atomic := bool(settings.get("transactional_id")):
             stack.enter_context(producer.transaction())
-        send_many = partial(producer.send_many, topic, partition=partition)
+        needs_python = callable(settings.get("partitioner")) or bool(settings.get("tracing"))
+        sender = _Sender(producer, topic, partition, needs_python=needs_python)
         try:
-            for values, keys, times, own in chunks:
-                has_begun = True
-                pending.append(
-                    send_many(values, keys=keys, timestamps=times, headers=[*common, *own])
-                )
-                count += len(values)
-                while pending and pending[0].done():
-                    pending.popleft().result()
-            producer.flush()
-            for delivery in pending:
-                delivery.result()
+            for chunk in chunks:
+                has_begun, own = True, chunk.headers
+                sender.send(chunk, [*common, *own])
+            sender.finish()
         except (TypeError, ValueError) as error:
-            if count and not is_atomic:
-                error.args = (
-                    f"{error} (after {counted(count, 'row', commas=True)} had been sent)",
-                )
+            if sender.count and not is_atomic:
+                sent = counted(sender.count, "row", commas=True)
+                error.args = (f"{error} (after {sent} had been sent)",)
             raise
         except BaseException as error:  # Such as Ctrl-C, perhaps in the middle of a chunk.
             if has_begun and not is_atomic and not isinstance(error, KafkaError):
                 ending.note(error, f"write() did not finish, but may have written rows to {topic}")
             raise
-    return count, own
+    return sender.count, own
+
+
+class _Sender:
+    """Hands chunks to a producer, and raises the error of a delivery soon after it has failed.
+
+    With ``needs_python``, the producer does something in Python for each record or call.
+    """
+
+    def __init__(
+        self, producer: Producer, topic: str, partition: int | None, *, needs_python: bool
+    ) -> None:
+        self.count = 0  # The records that the producer has taken.
+        self._producer = producer
+        self._topic = topic
+        self._partition = partition
+        self._needs_python = needs_python
+        self._pending: deque[BulkDelivery] = deque()
+
+    def send(self, chunk: Chunk, headers: changes.Headers) -> None:
+        self._send_many(chunk.values, chunk.keys, chunk.timestamps, headers)
+        if chunk.rest and self._needs_python:
+            while (record := chunk.rest.take(1))[0]:
+                self._send_many(*record, headers)
+        elif chunk.rest:
+            core = core_of(self._producer)
+            try:
+                has_failed = not core.send_run(self._topic, chunk.rest, self._partition, headers)
+            finally:
+                self.count = chunk.rest.count
+            if has_failed:
+                self.finish()
+
+    def finish(self) -> None:
+        self._producer.flush()
+        for delivery in self._pending:
+            delivery.result()
+
+    def _send_many(
+        self,
+        values: Sequence[bytes | None],
+        keys: Sequence[bytes | None] | None,
+        times: Sequence[int] | None,
+        headers: changes.Headers,
+    ) -> None:
+        options: dict[str, Any] = {"keys": keys, "timestamps": times, "headers": headers}
+        try:
+            delivery = self._producer.send_many(
+                self._topic, values, partition=self._partition, **options
+            )
+        except KafkaError as error:  # Its indexes count from the start of the chunk.
+            error.args = (_INDEX.sub(lambda at: str(self.count + int(at[0])), str(error)),)
+            raise
+        self._pending.append(delivery)
+        self.count += len(values)
+        while self._pending and self._pending[0].done():
+            self._pending.popleft().result()
 
 
 def is_frame(data: object) -> bool:

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Sized
 from dataclasses import dataclass, field
 from functools import cached_property
+from io import IOBase
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -117,6 +118,8 @@ def dataset_of(data: Any, options: Mapping[str, Any]) -> Dataset:
         data = pa.table(dict(data))
     if options or not (is_parquet(data) if is_file else is_frame(data)):
         name = data.name if is_file else "the rows"
+        if isinstance(data, Iterable) and not isinstance(data, Sized | IOBase):
+            data = list(data)  # Otherwise each row would be a chunk.
         reader = FrameReader(
             held := HeldChunks(name, chunks_of(data, Recipe(name), options)), metadata=False
         )

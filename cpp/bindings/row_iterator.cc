@@ -1,0 +1,264 @@
+// `_core.RowIterator` yields a pabal.tables.Row for each record in some lists of records. It
+// decodes JSON objects, arrays and plain text itself. For any other record it calls
+// `RowDecoder.row`, which defines what a row is, and may skip the record or raise an error.
+#include <pybind11/stl.h>
+#include <structmember.h>
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "bindings/bind.h"
+#include "bindings/direct_calls.h"
+#include "bindings/json_decoder.h"
+#include "bindings/record_list.h"
+#include "bindings/released.h"
+
+namespace py = pybind11;
+
+namespace pabal::bindings {
+namespace {
+
+constexpr std::array row_attributes{"topic", "partition", "offset", "timestamp",
+                                    "key",   "value",     "headers"};
+// A name, and a value; nothing stands for any value.
+using HeaderPattern = std::pair<std::string, std::optional<std::string>>;
+
+std::string_view view_of(const std::uint8_t* data, std::int32_t size) {
+    return {reinterpret_cast<const char*>(data), static_cast<std::size_t>(std::max(size, 0))};
+}
+
+py::object allocated(const py::type& type) {
+    auto* native = reinterpret_cast<PyTypeObject*>(type.ptr());
+    auto object = py::reinterpret_steal<py::object>(native->tp_alloc(native, 0));
+    if (!object) throw py::error_already_set();
+    return object;
+}
+
+// Returns null unless the bytes are UTF-8 without a zero, and cannot begin with the id of a schema.
+py::object plain_text(std::string_view bytes) {
+    if (bytes.starts_with('\1') || bytes.find('\0') != std::string_view::npos) return {};
+    PyObject* text = PyUnicode_DecodeUTF8(bytes.data(), std::ssize(bytes), nullptr);
+    if (text == nullptr) PyErr_Clear();
+    return py::reinterpret_steal<py::object>(text);
+}
+
+class RowIterator {
+public:
+    RowIterator(const py::iterable& lists, py::object row_of, bool has_shortcut, py::type row_class,
+                py::type headers_class, py::type number_class, std::vector<HeaderPattern> unusual)
+        : lists_(py::iter(lists)),
+          row_of_(std::move(row_of)),
+          has_shortcut_(has_shortcut),
+          row_class_(std::move(row_class)),
+          headers_class_(std::move(headers_class)),
+          number_class_(std::move(number_class)),
+          unusual_(std::move(unusual)) {
+        for (std::size_t index = 0; index < slots_.size(); ++index) {
+            const py::object slot = row_class_.attr(row_attributes[index]);
+            if (Py_TYPE(slot.ptr()) != &PyMemberDescr_Type) throw py::type_error("expected slots");
+            slots_[index] = reinterpret_cast<PyMemberDescrObject*>(slot.ptr())->d_member->offset;
+        }
+    }
+
+    // Returns null after the last row.
+    py::object next() {
+        while ((cursor_ && !cursor_->at_end()) || begin_slice()) {
+            const SlicedRecord record = next_sliced(slice_, &*cursor_);
+            *position_ = record.parts.offset + 1;
+            py::object row = has_shortcut_ ? decoded(record.parts) : py::object();
+            if (!row) row = call_with(row_of_, record.object());
+            if (!row.is_none()) return row;
+        }
+        return {};
+    }
+
+    // Returns the offset after the last record that was taken from each partition.
+    const std::map<int, std::int64_t>& positions() const { return positions_; }
+    bool has_ended() const { return !lists_; }
+
+private:
+    bool begin_slice() {
+        while (next_slice_ == list_.slices().size()) {
+            if (!lists_) return false;
+            const py::object list = next_item(lists_);
+            if (!list) lists_ = {};
+            list_ = list ? list.cast<RecordList>() : RecordList();
+            next_slice_ = 0;
+        }
+        slice_ = list_.slices()[next_slice_++];
+        cursor_.emplace(slice_);
+        if (!topic_) topic_ = py::str(*slice_.batch->topic);
+        position_ = &positions_[slice_.batch->partition.value()];
+        unpaused_count_ += slice_.record_count;
+        if (unpaused_count_ >= records_between_pauses) {
+            unpaused_count_ = 0;
+            let_python_run();
+        }
+        return true;
+    }
+
+    // Returns null to leave the record to Python.
+    py::object decoded(const client::RecordParts& parts) {
+        if (!read_headers(parts)) return {};
+        py::object key =
+            parts.key_size < 0 ? py::none() : plain_text(view_of(parts.key, parts.key_size));
+        if (!key) return {};
+        py::object value =
+            parts.value_size < 0 ? py::none() : value_of(view_of(parts.value, parts.value_size));
+        if (!value) return {};
+        if (parts.timestamp != timestamp_) timestamp_object_ = py::int_(parts.timestamp);
+        timestamp_ = parts.timestamp;
+        py::object headers = allocated(headers_class_);
+        if (PyList_SetSlice(headers.ptr(), 0, 0, headers_.ptr()) != 0) {
+            throw py::error_already_set();
+        }
+        std::array<py::object, row_attributes.size()> attributes{
+            topic_,
+            py::int_(slice_.batch->partition.value()),
+            py::int_(parts.offset),
+            timestamp_object_,
+            std::move(key),
+            std::move(value),
+            std::move(headers)};
+        py::object row = allocated(row_class_);
+        for (std::size_t index = 0; index < slots_.size(); ++index) {
+            char* const slot = reinterpret_cast<char*>(row.ptr()) + slots_[index];
+            *reinterpret_cast<PyObject**>(slot) = attributes[index].release().ptr();
+        }
+        return row;
+    }
+
+    py::object value_of(std::string_view bytes) const {
+        // Numbers, truth values, white space and the byte order mark.
+        constexpr std::string_view other_json_starts = "-0123456789tf \t\r\n\xEF";
+        if (bytes.starts_with('{') || bytes.starts_with('[')) {
+            return decoded_json(bytes, number_class_);
+        }
+        if (!bytes.empty() && other_json_starts.find(bytes[0]) != std::string_view::npos) return {};
+        return plain_text(bytes);
+    }
+
+    // Sets `headers_`. Returns false if one of them may change how the record is decoded.
+    bool read_headers(const client::RecordParts& parts) {
+        const std::string_view bytes(reinterpret_cast<const char*>(parts.headers),
+                                     reinterpret_cast<const char*>(cursor_->at()));
+        if (bytes == header_bytes_) return are_headers_usual_;
+        py::list headers;
+        bool are_usual = true;
+        const auto add = [&](const std::uint8_t* name_data, std::int32_t name_size,
+                             const std::uint8_t* value_data, std::int32_t value_size) {
+            const std::string_view name = view_of(name_data, name_size);
+            const std::string_view value = view_of(value_data, value_size);
+            const py::object text = plain_text(name);
+            are_usual =
+                are_usual && text && std::ranges::none_of(unusual_, [&](const auto& header) {
+                    return header.first == name && (!header.second || header.second == value);
+                });
+            if (!are_usual) return;
+            headers.append(
+                py::make_tuple(text, value_size < 0 ? py::object(py::none()) : py::bytes(value)));
+        };
+        client::for_each_header(parts, cursor_->at(), add);
+        headers_ = std::move(headers);
+        header_bytes_ = bytes;
+        return are_headers_usual_ = are_usual;
+    }
+
+    static constexpr std::size_t records_between_pauses = 2048;
+
+    py::object lists_;  // Null after the last list.
+    py::object row_of_;
+    bool has_shortcut_;
+    py::type row_class_;
+    py::type headers_class_;
+    py::type number_class_;
+    std::vector<HeaderPattern> unusual_;
+    std::array<Py_ssize_t, row_attributes.size()> slots_{};  // Their offsets in a row.
+
+    RecordList list_;
+    std::size_t next_slice_ = 0;
+    client::FetchedSlice slice_;
+    std::optional<client::RecordCursor> cursor_;
+    std::map<int, std::int64_t> positions_;
+    std::int64_t* position_ = nullptr;  // Of the slice's partition.
+    std::size_t unpaused_count_ = 0;
+
+    // Consecutive rows share these objects, except for the list itself, which can be changed.
+    py::object topic_;
+    std::int64_t timestamp_ = 0;
+    py::object timestamp_object_ = py::int_(0);
+    std::string header_bytes_;
+    py::list headers_;
+    bool are_headers_usual_ = true;
+};
+
+// pybind11's dispatch of `__next__` would take a fifth of the time of a row.
+PyObject* next_row(PyObject* self) {
+    return guarded([&] {
+        const auto held = reinterpret_cast<py::detail::instance*>(self)->get_value_and_holder();
+        return held.value_ptr<RowIterator>()->next().release().ptr();
+    });
+}
+
+// Hides objects from the garbage collector while it lives, and keeps them alive.
+class HiddenObjects {
+public:
+    HiddenObjects() = default;
+    HiddenObjects(const HiddenObjects&) = delete;
+    HiddenObjects& operator=(const HiddenObjects&) = delete;
+    ~HiddenObjects() {
+        for (const py::object& object : objects_) {
+            if (PyObject_GC_IsTracked(object.ptr()) == 0) PyObject_GC_Track(object.ptr());
+        }
+    }
+
+    void add(py::handle object) {
+        if (PyObject_GC_IsTracked(object.ptr()) == 0) return;
+        objects_.push_back(py::reinterpret_borrow<py::object>(object));
+        PyObject_GC_UnTrack(object.ptr());
+    }
+
+private:
+    std::vector<py::object> objects_;
+};
+
+// No row can be garbage while the list grows, yet the collector would walk through all of them
+// again and again, for twice the time of the read. So it gets them only when the list is complete.
+// It stays on, and collects everything else meanwhile.
+py::list list_of_rows(const py::iterable& given) {
+    const py::iterator rows = py::iter(given);
+    const auto name = py::reinterpret_steal<py::object>(PyUnicode_InternFromString("headers"));
+    py::list list;
+    HiddenObjects hidden;
+    while (const py::object row = next_item(rows)) {
+        list.append(row);
+        hidden.add(row);
+        hidden.add(py::getattr(row, name));
+    }
+    return list;
+}
+
+}  // namespace
+
+void bind_row_iterator(py::module_& module) {
+    module.def("list_of_rows", &list_of_rows);
+    const py::custom_type_setup iterating([](PyHeapTypeObject* type) {
+        type->ht_type.tp_iter = PyObject_SelfIter;
+        type->ht_type.tp_iternext = next_row;
+    });
+    py::class_<RowIterator>(module, "RowIterator", iterating)
+        .def(py::init<const py::iterable&, py::object, bool, py::type, py::type, py::type,
+                      std::vector<HeaderPattern>>(),
+             py::arg("lists"), py::arg("row_of"), py::arg("has_shortcut"), py::arg("row_class"),
+             py::arg("headers_class"), py::arg("number_class"), py::arg("unusual_headers"))
+        .def_property_readonly("positions", &RowIterator::positions)
+        .def_property_readonly("has_ended", &RowIterator::has_ended);
+}
+
+}  // namespace pabal::bindings

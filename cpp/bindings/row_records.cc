@@ -1,0 +1,197 @@
+#include "bindings/row_records.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "bindings/bind.h"
+#include "bindings/released.h"
+
+namespace py = pybind11;
+
+namespace pabal::bindings {
+namespace {
+
+constexpr std::size_t most_shapes = 1024;
+// Iterating over a list runs no Python code, which would notice Ctrl-C and let other threads run.
+constexpr std::size_t rows_between_pauses = 2048;
+
+// Returns a borrowed reference, or null. The names of an encoded dict compare without an error.
+PyObject* field_in(const py::object& fields, py::handle name) {
+    return PyDict_GetItemWithError(fields.ptr(), name.ptr());
+}
+
+py::object object_of(const RowRecords::Part& part) {
+    if (part.object) return part.object;
+    if (!part.bytes) return py::none();
+    return py::bytes(reinterpret_cast<const char*>(part.bytes->data()), part.bytes->size());
+}
+
+}  // namespace
+
+RowRecords::RowRecords(const py::iterable& rows, py::object record_of, py::object key_and_time_of,
+                       py::object shortcut_for, bool has_key, py::object key_field,
+                       py::object time_field, py::tuple telling_fields)
+    : rows_(py::iter(rows)),
+      record_of_(std::move(record_of)),
+      key_and_time_of_(std::move(key_and_time_of)),
+      shortcut_for_(std::move(shortcut_for)),
+      key_field_(std::move(key_field)),
+      time_field_(std::move(time_field)),
+      telling_fields_(std::move(telling_fields)),
+      has_key_(has_key),
+      encoder_(shortcut_for_, JsonEncoder::Zones::utc) {}
+
+py::object RowRecords::begin_run(std::size_t most) {
+    if (!fetch()) return py::none();
+    run_headers_ = headers_;
+    run_has_times_ = record_.time >= 0;
+    run_end_ = count_ + most;
+    lowest_time_ = INT64_MAX;
+    highest_time_ = -1;
+    return headers_;
+}
+
+const RowRecords::Encoded* RowRecords::next() {
+    if (count_ == run_end_ || !fetch()) return nullptr;
+    if (run_has_times_ != (record_.time >= 0)) return nullptr;
+    if (!headers_.is(run_headers_) && !headers_.equal(run_headers_)) return nullptr;
+    if (keys_) record_.key = {.object = next_item(keys_)};
+    record_.time = fixed_time_.value_or(record_.time);
+    lowest_time_ = std::min(lowest_time_, record_.time);
+    highest_time_ = std::max(highest_time_, record_.time);
+    return &record_;
+}
+
+py::tuple RowRecords::take(std::size_t most) {
+    py::list values;
+    py::list keys;
+    py::list times;
+    for (const Encoded* record = nullptr; most > 0 && (record = next()) != nullptr; --most) {
+        values.append(object_of(record->value));
+        keys.append(object_of(record->key));
+        if (record->time >= 0) times.append(record->time);
+        count_taken();
+    }
+    return py::make_tuple(values, keys, times.empty() ? py::object(py::none()) : times);
+}
+
+py::list RowRecords::time_range() const {
+    return highest_time_ < 0 ? py::list() : py::list(py::make_tuple(lowest_time_, highest_time_));
+}
+
+bool RowRecords::fetch() {
+    if (is_pending_) return true;
+    if (!rows_) return false;
+    if (count_ % rows_between_pauses == rows_between_pauses - 1) let_python_run();
+    const py::object row = next_item(rows_);
+    if (!row) {
+        rows_ = {};
+        return false;
+    }
+    const py::object fields = shortcut_for_.is_none() ? py::object() : encoded_fields(row.ptr());
+    const auto known = fields ? headers_by_shape_.find(shape_) : headers_by_shape_.end();
+    if (known != headers_by_shape_.end() && find_key_and_time(row.ptr(), fields)) {
+        record_.value = {.bytes = as_bytes(encoder_.text())};
+        headers_ = known->second;
+    } else {
+        ask_python(row.ptr());
+        // The bytes differ if another thread has changed the row since it was encoded.
+        if (fields && record_.value.object.equal(py::bytes(encoder_.text()))) {
+            if (headers_by_shape_.size() == most_shapes) headers_by_shape_.clear();
+            headers_by_shape_.emplace(shape_, headers_);
+        }
+    }
+    is_pending_ = true;
+    return true;
+}
+
+py::object RowRecords::encoded_fields(PyObject* row) {
+    // Other rows than plain ones are copied, so that their keys and values agree whatever other
+    // threads do.
+    py::object fields = !PyDict_CheckExact(row) ? encoder_.fields_of(row)
+                        : are_plain_            ? py::reinterpret_borrow<py::object>(row)
+                                     : py::reinterpret_steal<py::object>(PyDict_Copy(row));
+    if (PyErr_Occurred() != nullptr) throw py::error_already_set();
+    shape_.assign(are_plain_ ? 1 : 0, '{');  // The shape of each plain row.
+    if (!fields || !encoder_.encode(fields.ptr(), are_plain_ ? nullptr : &shape_)) return {};
+    if (are_plain_ && !encoder_.is_plain()) {
+        are_plain_ = false;
+        return encoded_fields(row);
+    }
+    const auto is_present = [&](py::handle name) { return field_in(fields, name) != nullptr; };
+    if (std::any_of(telling_fields_.begin(), telling_fields_.end(), is_present)) {
+        Py_ssize_t position = 0;
+        for (PyObject* name = nullptr; PyDict_Next(fields.ptr(), &position, &name, nullptr) != 0;) {
+            shape_ += '\xFE';  // No byte of UTF-8.
+            if (PyUnicode_CheckExact(name)) shape_ += py::handle(name).cast<std::string_view>();
+        }
+    }
+    return fields;
+}
+
+bool RowRecords::find_key_and_time(PyObject* row, const py::object& fields) {
+    record_.key = {};
+    record_.time = -1;
+    bool is_plain = !has_key_;
+    if (!key_field_.is_none()) {
+        PyObject* key = field_in(fields, key_field_);
+        if (key == nullptr) return false;
+        is_plain = take_plain_key(key);
+    }
+    if (!time_field_.is_none()) {
+        PyObject* time = field_in(fields, time_field_);
+        if (time == nullptr) return false;
+        int overflow = 0;
+        if (PyLong_CheckExact(time)) record_.time = PyLong_AsLongLongAndOverflow(time, &overflow);
+        is_plain = is_plain && record_.time >= 0;
+    }
+    if (is_plain) return true;
+    const auto copy = py::reinterpret_steal<py::object>(PyDict_Copy(fields.ptr()));
+    if (!copy) throw py::error_already_set();
+    const py::int_ index(count_);
+    const py::tuple found = call_python(key_and_time_of_, std::array{index.ptr(), row, copy.ptr()});
+    record_.key = {.object = found[0]};
+    record_.time = found[1].cast<std::int64_t>();
+    return true;
+}
+
+bool RowRecords::take_plain_key(PyObject* key) {
+    if (PyUnicode_CheckExact(key)) {
+        Py_ssize_t size = 0;
+        const char* text = PyUnicode_AsUTF8AndSize(key, &size);
+        if (text == nullptr) throw py::error_already_set();
+        key_text_ = py::reinterpret_borrow<py::object>(key);
+        record_.key.bytes = as_bytes(std::string_view(text, static_cast<std::size_t>(size)));
+        return true;
+    }
+    if (!PyLong_CheckExact(key)) return key == Py_None;
+    int overflow = 0;
+    char* const digits = key_digits_.data();
+    char* const end = columns::write_integer(digits, PyLong_AsLongLongAndOverflow(key, &overflow));
+    record_.key.bytes = as_bytes(std::string_view(digits, end));
+    return overflow == 0;
+}
+
+void RowRecords::ask_python(PyObject* row) {
+    const py::int_ index(count_);
+    const py::tuple record = call_python(record_of_, std::array{index.ptr(), row});
+    record_ = {{.object = record[0]}, {.object = record[1]}, record[2].cast<std::int64_t>()};
+    headers_ = record[3];
+}
+
+void bind_row_records(py::module_& module) {
+    py::class_<RowRecords>(module, "RowRecords")
+        .def(py::init<const py::iterable&, py::object, py::object, py::object, bool, py::object,
+                      py::object, py::tuple>(),
+             py::arg("rows"), py::arg("record_of"), py::arg("key_and_time_of"),
+             py::arg("shortcut_for"), py::arg("has_key"), py::arg("key_field"),
+             py::arg("time_field"), py::arg("telling_fields"))
+        .def("begin_run", &RowRecords::begin_run)
+        .def("take", &RowRecords::take)
+        .def("replace_keys", &RowRecords::replace_keys)
+        .def("replace_time", &RowRecords::replace_time)
+        .def("time_range", &RowRecords::time_range)
+        .def_property_readonly("count", &RowRecords::count);
+}
+
+}  // namespace pabal::bindings

@@ -1,0 +1,103 @@
+// Turns the rows of `Topic.write` into records, in runs that have the same headers. It takes a row
+// from its iterator only when a record is asked for, so a slow generator holds nothing back.
+//
+// The function `record_of` in Python defines the record of a row. It gets the first row of each
+// shape, for which it returns the headers and gives the warnings, and each row that the encoder
+// refuses. Needs the interpreter lock, and is used by one thread.
+#pragma once
+
+#include <pybind11/pybind11.h>
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <unordered_map>
+
+#include "base/bytes.h"
+#include "bindings/json_encoder.h"
+#include "columns/numbers.h"
+
+namespace pabal::bindings {
+
+class RowRecords {
+public:
+    // A key or a value. With a serializer, the object need not be bytes.
+    struct Part {
+        std::optional<ByteView> bytes;  // Only if there is no object.
+        pybind11::object object;
+    };
+    struct Encoded {
+        Part value;
+        Part key;
+        std::int64_t time = -1;  // In milliseconds; negative if the row has none.
+    };
+
+    // pabal.tables.chunks has the functions.
+    RowRecords(const pybind11::iterable& rows, pybind11::object record_of,
+               pybind11::object key_and_time_of, pybind11::object shortcut_for, bool has_key,
+               pybind11::object key_field, pybind11::object time_field,
+               pybind11::tuple telling_fields);
+
+    // Begins a run of at most `most` records, and returns its headers; None after the last row.
+    pybind11::object begin_run(std::size_t most);
+    // Returns the next record; null at the end of the run. Call `count_taken` before the next call.
+    const Encoded* next();
+    void count_taken() {
+        is_pending_ = false;
+        ++count_;
+    }
+    // Returns lists with the next values, keys and times of the run; None if it has no times.
+    pybind11::tuple take(std::size_t most);
+
+    // From now on, each record gets the iterator's next key, or this time.
+    void replace_keys(pybind11::iterator keys) { keys_ = std::move(keys); }
+    void replace_time(std::int64_t time) { fixed_time_ = time; }
+
+    // Returns how many records were taken in all runs.
+    std::size_t count() const { return count_; }
+    // Returns the lowest and the highest time that was taken in this run; empty without times.
+    pybind11::list time_range() const;
+
+private:
+    // Encodes the next row, unless one is pending. Returns false if there is none.
+    bool fetch();
+    // Returns the dict whose JSON and shape were just written; null if the row is refused.
+    pybind11::object encoded_fields(PyObject* row);
+    // Returns false if a field is missing.
+    bool find_key_and_time(PyObject* row, const pybind11::object& fields);
+    bool take_plain_key(PyObject* key);
+    void ask_python(PyObject* row);
+
+    pybind11::object rows_;  // Null after the last row.
+    pybind11::object record_of_;
+    pybind11::object key_and_time_of_;
+    pybind11::object shortcut_for_;  // None if the values have a serializer.
+    pybind11::object key_field_;     // None unless the key is one field, without a serializer.
+    pybind11::object time_field_;
+    pybind11::tuple telling_fields_;  // If a row has one, all its names are a part of its shape.
+    bool has_key_ = false;
+    pybind11::object keys_;
+    std::optional<std::int64_t> fixed_time_;
+
+    JsonEncoder encoder_;
+    bool are_plain_ = true;  // All rows so far.
+    std::string shape_;
+    std::unordered_map<std::string, pybind11::object> headers_by_shape_;
+
+    Encoded record_;
+    pybind11::object headers_;
+    pybind11::object key_text_;  // Owns the bytes of the key, like the next one.
+    std::array<char, columns::max_number_bytes> key_digits_{};
+    bool is_pending_ = false;
+    std::size_t count_ = 0;
+
+    pybind11::object run_headers_;
+    bool run_has_times_ = false;
+    std::size_t run_end_ = 0;  // A value of `count_`.
+    std::int64_t lowest_time_ = 0;
+    std::int64_t highest_time_ = -1;
+};
+
+}  // namespace pabal::bindings

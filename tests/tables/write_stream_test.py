@@ -1,0 +1,113 @@
+"""`Topic.write` sends the rows of an iterator as they come."""
+
+import itertools
+import weakref
+from datetime import date, datetime, timezone
+
+import pytest
+
+from pabal import errors
+
+WAYS = {
+    "plain": {},
+    "key": {"key": "n"},
+    "keys": {"keys": range(5)},
+    "serializer": {"value_serializer": "json"},
+    "partitioner": {"partitioner": "round_robin"},
+}
+
+
+@pytest.fixture
+def topic(cluster):
+    return cluster.create_topic("orders", 3, replace=True)
+
+
+@pytest.mark.parametrize("way", WAYS)
+def test_each_row_arrives_before_the_next_is_made_and_has_its_own_time(topic, way):
+    def rows():
+        for n in range(5):
+            yield {"n": n, "day": date.min if n == 2 else None}
+            topic.wait_for(n + 1)
+
+    assert topic.write(rows(), **WAYS[way]) == 5
+    stored = topic.read()
+    assert [row["n"] for row in stored] == list(range(5))
+    assert len({row.timestamp for row in stored}) == 5  # Each has waited for linger_ms.
+
+
+def test_rows_are_not_kept(topic):
+    class Payload(bytearray):
+        pass
+
+    made = []
+
+    def rows():
+        for _ in range(50):
+            assert sum(ref() is not None for ref in made) <= 2
+            made.append(weakref.ref(payload := Payload(100_000)))
+            yield payload
+
+    assert topic.write(rows(), value_serializer=lambda payload: payload) == 50
+
+
+@pytest.mark.parametrize("options", [{}, {"partitioner": "round_robin"}])
+def test_a_bad_row_comes_after_the_earlier_ones(topic, options):
+    rows = [{"n": 0}, {"n": 1}, {"n": 2}, {"n": {3}}, {"n": 4}]
+    with pytest.raises(TypeError, match="index 3"):
+        topic.write(rows, **options)
+    assert len(topic) == 0
+    with pytest.raises(TypeError, match=r"index 3 .*\(after 3 rows had been sent\)"):
+        topic.write(iter(rows), **options)
+    assert sorted(row["n"] for row in topic) == [0, 1, 2]
+
+
+@pytest.mark.parametrize("day", [None, date.min], ids=["like the others", "with other headers"])
+def test_a_record_that_is_too_large_names_its_index(topic, day):
+    rows = iter([{"text": ""}, {"text": ""}, {"text": "x" * 5000, "day": day}, {"text": ""}])
+    with pytest.raises(errors.MessageTooLargeError, match="from index 2 on were not sent"):
+        topic.write(rows, max_request_size=2000)
+    assert len(topic) == 2
+
+
+def test_a_refusal_of_the_brokers_ends_a_slow_stream(cluster):
+    topic = cluster.create_topic("orders", 1, config={"max.message.bytes": 200}, replace=True)
+
+    def rows():
+        yield {"text": "small"}
+        topic.wait_for(1)
+        yield {"text": "x" * 500}
+        for n in itertools.count():
+            assert n < 5000
+            topic.offsets()
+            yield {"text": "small"}
+
+    with pytest.raises(errors.MessageTooLargeError):
+        topic.write(rows())
+
+
+def test_keys_are_paired_as_the_rows_come(topic):
+    assert topic.write(iter([{"n": 0}, "tea", {"n": 2}]), keys=iter("abc"), partition=0) == 3
+    assert topic.read().keys == ["a", "b", "c"]
+    with pytest.raises(ValueError, match=r"2 keys, but more rows \(after 2 rows had been sent"):
+        topic.write(iter([{}, {}, {}]), keys=["a", "b"])
+    with pytest.raises(ValueError, match=r"3 keys for 2 rows \(after 2 rows had been sent"):
+        topic.write(iter([{}, {}]), keys=["a", "b", "c"])
+    with pytest.raises(ValueError, match="1 key for 0 rows"):
+        topic.write(iter([]), keys=["a"])
+
+
+def test_times_come_from_the_rows_or_the_caller(topic):
+    topic.config["retention.ms"] = -1
+    topic.write(({"at": n} for n in range(3)), time="at")
+    topic.write(({"at": n} for n in range(2)), timestamp=datetime.fromtimestamp(1, timezone.utc))
+    assert sorted(row.timestamp for row in topic) == [0, 1, 2, 1000, 1000]
+    topic.write(({"at": at} for at in (1_800_000_000, 1_700_000_000_000)), time="at")
+    with pytest.warns(RuntimeWarning, match="seems to count seconds"):
+        topic.write(({"at": 1_800_000_000 + n} for n in range(3)), time="at")
+
+
+def test_a_transaction_still_writes_all_rows_or_none(topic):
+    with pytest.raises(TypeError, match=r"JSON$"):
+        topic.write(iter([{"n": 0}, {"n": 1}, {"n": {2}}]), transactional_id="till")
+    assert topic.write(iter([{"n": 3}, {"n": 4}]), transactional_id="till") == 2
+    assert sorted(row["n"] for row in topic) == [3, 4]
