@@ -46,10 +46,13 @@ def repair(cluster, learner, dice):
 @pytest.mark.parametrize("seed", seeds(2, of=20, first=SEED))
 def test_random_clicks_can_be_undone_by_clicks(cluster, seed):
     dice, learner = random.Random(seed), PageLearner(cluster.create_topic("orders", 2).live())
+    done = []
     for _ in range(25):
         offered = [button for button in buttons(learner) if button[0] != "Close"]
         weights = [5 if button[0] in ("Kill", "Cut off") else 1 for button in offered]
-        learner.session.act(*dice.choices(offered, weights)[0][1:])
+        ((text, *click),) = dice.choices(offered, weights)
+        done += [text] * learner.session.act(*click)["ok"]
+    assert {"Kill", "Cut off"} & set(done)
     repair(cluster, learner, dice)
 
 

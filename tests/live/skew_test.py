@@ -4,10 +4,11 @@ import random
 import re
 from collections import Counter
 from datetime import date
-from itertools import count
+from itertools import count, repeat
 
 import pandas as pd
 import polars as pl
+import pyarrow as pa
 import pytest
 
 import pabal
@@ -56,6 +57,7 @@ def test_rows_stay_where_they_are_while_partitions_grow_alike():
         counts[dice.randrange(6)] += 1
         assert (order := steady_order(order, counts)) == first
     assert steady_order(order, [*counts, *[0] * 50, 10_000])[:7] == [56, *first]
+    assert steady_order(range(30), [*[1000] * 20, 1500, *[1000] * 9])[0] == 20
 
 
 @pytest.mark.slow
@@ -67,7 +69,8 @@ def test_lag_grows_behind_the_hot_key_and_shrinks_with_a_better_key(cluster):
     learner.sees(r"consumer 6 has partition \d")
     learner.click("20/s", within="keep sending")
     cluster.wait_until(lambda: lags(learner)[hot] > 30, timeout=120)
-    assert sorted(lags(learner).values())[-2] < 15
+    *_, second, first = sorted(lags(learner).values())
+    assert first > 2 * second
     learner.click("title", within="key column")
     peak = lags(learner)[hot]
     cluster.wait_until(lambda: lags(learner)[hot] < peak - 5, timeout=120)
@@ -97,6 +100,9 @@ def test_the_rows_are_sent_as_write_would_send_them(cluster, tmp_path, form):
 def test_an_endless_source_is_cut_and_wrong_rows_are_refused(cluster):
     topic = cluster.create_topic("films")
     PageLearner(topic.live(data=count())).sees("It sends the first 50,000 rows")
+    batch = pa.record_batch({"id": range(30_000)})
+    endless = pa.RecordBatchReader.from_batches(batch.schema, repeat(batch))
+    PageLearner(topic.live(data=endless, key="id")).sees("It sends the first 50,000 rows")
     for arguments, message in [
         ({"data": FILMS, "key": "countri"}, "no field 'countri'"),
         ({"data": []}, "no rows"),

@@ -59,8 +59,8 @@ def test_added_partitions_are_drawn_before_and_after_with_the_keys_that_move(see
     after = before + dice.randint(1, 8)
     rows = rows_of(explore.add_partitions(keys, before, after).svg)
     for own, count, other, arrow in (
-        (rows[:before], before, after, "→"),
-        (rows[before:], after, before, "←"),
+        (rows[:before], before, after, "to"),
+        (rows[before:], after, before, "from"),
     ):
         check_exact(None, placed(keys, count), own)
         for row in own:
@@ -108,6 +108,7 @@ def test_without_times_an_advice_has_neither_a_table_nor_a_drawing():
             {"ann": 1000, "eve": 1000},
             "2 busy keys collide in partition 2 They are ann (17%) and eve",
         ),
+        ({"ann": 12000, "eve": 4000}, "The hot key ann fills partition 2"),
         ({}, "The records are spread evenly"),
         ({None: 6000}, "For 60% of the records, no key chooses the partition"),
     ],
@@ -145,6 +146,17 @@ def test_the_keys_that_collide_are_named_in_their_bar(name):
     drawing = explore.sketch(counts, 5, consumers=2).svg
     assert "3 busy keys collide in partition 3" in words_of(drawing)
     assert [part.name for part in rows_of(drawing)[0].parts[:3]] == busy
+
+
+def test_keys_with_the_same_values_keep_labels_of_their_own():
+    keys = [{"a": 1, "b": 2}, {"a": "1", "b": "2"}, {"x": 1, "y": 2}] * 9
+    assert len({part.name for part in rows_of(explore.spread(keys, 1).svg)[0].parts}) == 3
+
+
+def test_a_sketch_serializes_each_key_once_and_names_it_as_it_was_given():
+    calls = []
+    picture = explore.sketch([7] * 200, 2, key_serializer=lambda key: calls.append(key) or b"\0\7")
+    assert (len(calls), rows_of(picture.svg)[0].parts[0].name) == (200, "7")
 
 
 def test_keys_that_end_alike_keep_labels_of_their_own():

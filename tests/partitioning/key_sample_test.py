@@ -51,6 +51,30 @@ def test_an_open_transaction_gives_its_share_to_no_key(pabal_cluster):
     assert (row.records, row.parts[0][:2]) == ("≤1,000", ("ann", "≈10%"))
 
 
+def test_short_logs_and_named_partitions_keep_their_records(pabal_cluster):
+    topic = pabal_cluster.create_topic("sampled", 6, replace=True)
+    for count, partitions, has_records in [
+        (60, None, True),
+        (600, None, False),
+        (0, range(6), True),
+    ]:
+        topic.write(range(count), keys=countries(count))
+        pabal_cluster.group("sampler").reset("sampled", to="earliest")
+        words = words_of(topic.plot("sampler", partitions=partitions).svg)
+        assert "The hot key US" in words
+        assert "at 0, lag" in words
+        assert ("A box is a record" in words) == has_records
+
+
+def test_sorted_keys_of_one_size_are_estimated_alike(pabal_cluster):
+    topic = pabal_cluster.create_topic("sampled", 4, replace=True)
+    keys = [b"day %d" % (number // 10_000) for number in range(200_000)]
+    with pabal_cluster.producer(compression_type="zstd") as producer:
+        producer.send_many("sampled", [b""] * len(keys), keys=keys)
+    parts = [part for row in rows_of(topic.plot().svg) for part in row.parts]
+    assert {"≈5%"} <= {part.share for part in parts if "day" in part.name} <= {"≈4%", "≈5%", "≈6%"}
+
+
 def test_aborted_records_have_no_share(pabal_cluster):
     topic = pabal_cluster.create_topic("sampled", 2, replace=True)
     with pabal_cluster.producer(transactional_id="sampler") as producer:

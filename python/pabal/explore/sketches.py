@@ -7,13 +7,13 @@ from dataclasses import replace
 from itertools import cycle, repeat
 from random import Random
 
-from pabal._base.arguments import TopicName, whole
+from pabal._base.arguments import TopicName, text, whole
 from pabal._base.guesses import checking_keywords
 from pabal._base.plurals import counted
 from pabal.partitioning.drawn import with_fillings
 from pabal.partitioning.filling import Bar, Filling, bar_of
 from pabal.partitioning.key_counts import key_list, key_text, tally
-from pabal.partitioning.keys import partitions_for
+from pabal.partitioning.keys import encoded_keys, partitions_for
 from pabal.partitioning.lanes import NEWEST_OFFSETS, Lane, fullest, is_crowded
 from pabal.partitioning.picture import Picture
 from pabal.serializers import Format, Serializer
@@ -64,16 +64,20 @@ def sketch(
     if whole(read, "read") and not names:
         raise ValueError("read needs a consumer: pass consumers=1 or more")
     given = key_list(keys, key_serializer)
-    places = partitions_for(
-        given, count, partitioner=partitioner, key_serializer=key_serializer, topic=topic
+    # A serializer is called once for each record, since it may be slow or count its calls.
+    data = (
+        given
+        if key_serializer is None
+        else encoded_keys(given, key_serializer, text(topic, "topic"))
     )
-    logs: list[list[object]] = [[] for _ in range(count)]
+    places = partitions_for(data, count, partitioner=partitioner, topic=topic)
+    logs: list[list[int]] = [[] for _ in range(count)]  # Indexes of the keys.
     choices = cycle(range(count)) if partitioner == "round_robin" else _sticky(count)
-    for key, partition in zip(given, places, strict=True):
-        logs[next(choices) if partition is None else partition].append(key)
+    for record, partition in enumerate(places):
+        logs[next(choices) if partition is None else partition].append(record)
     shown = fullest([len(log) for log in logs])
     lanes = [
-        Lane(index, 0, len(log), len(log), _newest(log) if index in shown else {})
+        Lane(index, 0, len(log), len(log), _newest(log, given) if index in shown else {})
         for index, log in enumerate(logs)
     ]
     picture = Picture(
@@ -84,10 +88,11 @@ def sketch(
         idle_members=tuple(names[count:]),
         notes=tuple(_notes(partitioner, places.count(None))),
     )
-    if not is_crowded(picture.counts, len(shown)):
+    if not is_crowded(picture.counts):
         return picture
     drawn = sorted(shown, key=lambda index: -len(logs[index]))
-    bars = tuple(_bar(index, logs[index], key_serializer, topic) for index in drawn)
+    names = {} if data is given else dict(zip(data, given, strict=True))
+    bars = tuple(_bar(index, [data[at] for at in logs[index]], names) for index in drawn)
     return with_fillings(picture, Filling(picture.counts, bars))
 
 
@@ -96,11 +101,11 @@ def partitioner_name(partitioner: PartitionerName | Partitioner) -> str:
     return getattr(partitioner, "__name__", str(partitioner))
 
 
-def _bar(
-    partition: int, log: list[object], key_serializer: Serializer | Format | None, topic: TopicName
-) -> Bar:
-    own = tally(log, key_serializer, topic)
-    return bar_of(partition, list(zip(own.keys, own.serialized, own.counts, strict=True)))
+def _bar(partition: int, log: list[object], names: dict[object, object]) -> Bar:
+    """Counts the keys of a log. ``names`` has what a serializer was given for each."""
+    own = tally(log, None, "topic")
+    keys = [names.get(key, key) for key in own.keys]
+    return bar_of(partition, list(zip(keys, own.serialized, own.counts, strict=True)))
 
 
 def _sticky(partition_count: int) -> Iterator[int]:
@@ -127,8 +132,8 @@ def _notes(partitioner: PartitionerName | Partitioner, undecided_count: int) -> 
         yield f"{client} itself chooses a random partition for each record."
 
 
-def _newest(log: list[object]) -> dict[int, str]:
-    return {offset: key_text(log[offset]) for offset in range(len(log))[-NEWEST_OFFSETS:]}
+def _newest(log: list[int], keys: list[object]) -> dict[int, str]:
+    return {offset: key_text(keys[log[offset]]) for offset in range(len(log))[-NEWEST_OFFSETS:]}
 
 
 def _shared(lanes: list[Lane], names: list[str], read: int) -> list[Lane]:

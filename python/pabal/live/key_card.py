@@ -47,7 +47,8 @@ def _columns(bench: Bench, controls: Controls) -> Child:
 def _with_reader(bar: Bar, scene: Scene, group: GroupState) -> Bar:
     names = [name for name, own in group.assignments.items() if bar.partition in own]
     lag = scene.lag(group, bar.partition)
-    return bar._replace(reader=", ".join(names) or "no consumer", lag=lag)
+    progress = "" if lag is None else f"lag {lag:,}"
+    return bar._replace(reader=", ".join(names) or "no consumer", progress=progress, lag=lag or 0)
 
 
 def _drawing(filling: Filling) -> Element:

@@ -16,6 +16,7 @@ __all__ = ["Loads", "steady_order"]
 
 # A partition passes another one only with so many times its records, and so many more.
 _CLEAR_FACTOR, _CLEAR_RECORDS = 1.5, 20
+_TOP_FACTOR = 1.2  # The fullest one needs less to take the first row.
 
 
 class Loads:
@@ -106,4 +107,7 @@ def steady_order(before: Sequence[int], counts: Sequence[int]) -> list[int]:
             or (counts[index] and not counts[other] and len(order) >= FEW_BARS)
         )
         order.insert(next(passed, len(order)), index)
+    fullest = max(order, key=counts.__getitem__)
+    if counts[fullest] > _TOP_FACTOR * counts[order[0]] + _CLEAR_RECORDS:
+        order.insert(0, order.pop(order.index(fullest)))
     return order

@@ -112,11 +112,21 @@ def playlist_of(topic: str, data: object, key: Key, options: Mapping[str, Any]) 
 def _repeatable(data: Any) -> Any:
     """Returns data that can be read again for each key. An iterator may be endless."""
     if writing.is_frame(data):
-        return library("pyarrow", "pyarrow").table(data) if isinstance(data, Iterator) else data
+        return _first_batches(data) if isinstance(data, Iterator) else data
     is_stream = isinstance(data, Iterator) and not hasattr(data, "read")  # write() refuses a file.
     return (
         list(islice(data, _MOST_ROWS + 1)) if is_stream or isinstance(data, list | range) else data
     )
+
+
+def _first_batches(stream: Any) -> Any:
+    pyarrow, batches, row_count = library("pyarrow", "pyarrow"), [], 0
+    reader = pyarrow.RecordBatchReader.from_stream(stream)
+    for batch in reader:
+        batches.append(batch)
+        if (row_count := row_count + len(batch)) > _MOST_ROWS:
+            break
+    return pyarrow.Table.from_batches(batches, reader.schema)
 
 
 def _python_for(value: object) -> str:

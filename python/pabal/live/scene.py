@@ -192,7 +192,7 @@ class SceneReader:
         counts = [len(span) for span in spans.values()]
         hidden = sum(counts) - sum(counts[lane.partition] for lane in lanes)
         plays = subject.playlist and subject.cluster
-        if not (plays or is_crowded(counts, len(counts)) or (hidden and not subject.partitions)):
+        if not (plays or is_crowded(counts) or (hidden and not subject.partitions)):
             return None
         shrinks = "compact" in self._settings.get(_POLICY, "")
         return self._loads.filling(client, self._topic, subject.partitions, shrinks=shrinks)

@@ -79,7 +79,9 @@ class Spread(Drawn):
     def svg(self) -> str:
         """The drawing as SVG."""
         keys = counted(sum(self.keys), "key", commas=True)
-        return draw_keys(keys, self._filling())
+        return draw_keys(
+            keys if any(self.keys) or not self.scattered else "scattered", self._filling()
+        )
 
     def plot(self, ax: Axes | None = None) -> Axes:
         """Plot `counts` and their mean, with hot partitions in red. Needs matplotlib."""

@@ -110,7 +110,9 @@ class Examination(Drawn):
         )
 
     def _repr_html_(self) -> str:
-        report = f'<pre style="white-space:pre-wrap">{html.escape(repr(self))}</pre>'
+        report = (
+            f'<pre style="white-space:pre-wrap;word-break:normal">{html.escape(repr(self))}</pre>'
+        )
         return in_page(self.svg + report)
 
     def _heat(self) -> list[str]:

@@ -44,8 +44,8 @@ class Bar(NamedTuple):
     is_read: bool = True  # Otherwise nothing is known of its keys.
     moving: int = 0  # The records whose key moves when partitions are added.
     reader: str = ""  # The member of a group that reads it; empty if no group is drawn.
-    lag: int | None = None
-    is_lag_exact: bool = True
+    progress: str = ""  # The group's position and lag in words.
+    lag: int = 0
 
 
 class Filling(NamedTuple):
@@ -56,6 +56,7 @@ class Filling(NamedTuple):
     scattered: tuple[KeyPart, ...] = ()  # The largest keys that do not decide a partition.
     scattered_count: int = 0  # The records of all such keys, which are not in `counts`.
     sample_count: int = 0  # The records from which keys are estimated, if any are.
+    is_chosen: bool = False  # Whether the user has named the partitions to draw.
 
     @property
     def records(self) -> int:

@@ -88,7 +88,7 @@ class KeyBars:
         if filling.sample_count:
             sample = counted(filling.sample_count, "record", commas=True)
             yield f"≈ marks an estimate from a sample of {sample}."
-        if not all(bar.is_exact and bar.is_lag_exact for bar in filling.bars):
+        if not all(bar.is_exact and "≤" not in bar.progress for bar in filling.bars):
             yield UPPER_BOUND
         if filling.scattered_count:
             yield "The records in the row “any” go to whichever partition the producer chooses."
@@ -140,7 +140,7 @@ class KeyBars:
             x = _LEFT + axis.scale * count
             outline += [(x, index * height), (x, (index + 1) * height)]
         yield polygon([(_LEFT, 0), *outline, (_LEFT, BAR_HEIGHT)], INK, 2 * OTHERS_OPACITY)
-        yield caption(_LEFT - _COLUMN_GAP, _MIDDLE, "others", TEXT_SIZE, text_anchor="end")
+        yield caption(_LEFT - _COLUMN_GAP, _MIDDLE, "the rest", TEXT_SIZE, text_anchor="end")
         yield label(self._edge, _MIDDLE, f"{sum(counts):,}", TEXT_SIZE, text_anchor="end")
         sizes = f"{counts[-1]:,} to {counts[0]:,}" if counts[0] > counts[-1] else f"{counts[0]:,}"
         name, each = counted(len(counts), "partition", commas=True), f"{sizes} records each"
@@ -152,5 +152,4 @@ class KeyBars:
 
 
 def _reader_lines(bar: Bar) -> tuple[str, str]:
-    lag = "" if bar.lag is None else f"lag {'' if bar.is_lag_exact else '≤'}{bar.lag:,}"
-    return shortened(bar.reader, 14), lag
+    return shortened(bar.reader, 14), bar.progress

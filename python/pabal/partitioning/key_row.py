@@ -1,8 +1,8 @@
 """Lays out one bar of the drawing of keys: its parts, and their labels.
 
 A key's label stands in its part of the bar. If it does not fit there, it follows in the nearest
-free room, after a dot in the key's color. A key for whose label there is no room is drawn among
-the others, so color is never the only sign.
+free room, after an arrowhead in the key's color. A key for whose label there is no room is drawn
+among the others, so color is never the only sign.
 """
 
 from __future__ import annotations
@@ -14,17 +14,17 @@ from pabal.partitioning.filling import Bar, KeyPart
 from pabal.partitioning.key_counts import key_text
 from pabal.partitioning.key_words import NAME_COLUMNS, KeyWords, others_text
 from pabal.partitioning.sheet import SMALL
-from pabal.partitioning.svg import INK, box, caption, escaped, key_color, label, pixels
+from pabal.partitioning.svg import INK, box, caption, escaped, key_color, label, pixels, polygon
 
 __all__ = ["BAR_HEIGHT", "OTHERS_OPACITY", "TEXT_SIZE", "Axis", "KeyRow"]
 
 # Lengths are in pixels.
 BAR_HEIGHT, TEXT_SIZE = 32, 12
 OTHERS_OPACITY = 0.1
-_PADDING, _DOT_WIDTH, _LABEL_GAP, _HATCH_STEP = 5, 12, 14, 6
+_PADDING, _ARROW_WIDTH, _LABEL_GAP, _HATCH_STEP = 5, 12, 14, 6
 _FARTHEST = 100  # From the end of a bar to its labels.
 # Names are cut to so many columns at most; to the second only if a busy key would be left out.
-_SHORT_NAME, _SHORTEST_NAME = 14, 6
+_SHORT_NAME, _SHORTEST_NAME = 14, 8
 _MOST_OUTSIDE = 3
 
 
@@ -115,8 +115,10 @@ class KeyRow:
             self._write(left, text)
         for left, text in labels:
             if text.color:
-                self.parts.append(box(left, 6, 8, 8, text.color, 1))
-            self._write(left + _DOT_WIDTH * bool(text.color), text)
+                self.parts.append(
+                    polygon([(left, 10), (left + 8, 5), (left + 8, 15)], text.color, 1)
+                )
+            self._write(left + _ARROW_WIDTH * bool(text.color), text)
         return True
 
     def _deserves_label(self, part: KeyPart) -> bool:
@@ -139,19 +141,20 @@ class KeyRow:
         _, *beside = self._rooms(gray, end)
         if others is None or others.width + 2 * _PADDING > end - gray:
             return _in_a_row([*texts, others] if others else texts, beside)
+        if (after := _in_a_row(texts, beside)) is not None:
+            return [(gray + _PADDING, others), *after]
         last = end - others.width - _PADDING
-        if texts and (within := _in_a_row(texts, [(gray, last - _PADDING)])):
-            return [*within, (last, others)]
-        after = _in_a_row(texts, beside)
-        return None if after is None else [(gray + _PADDING, others), *after]
+        within = _in_a_row(texts, [(gray, last - _PADDING)])
+        return None if within is None else [*within, (last, others)]
 
     def _placed_alone(
         self, keys: list[KeyPart], gray: float, end: float, shortest: int
     ) -> list[tuple[float, _Label]] | None:
         """Finds room for the labels of keys only. The legend says what gray is."""
+        within, *beside = self._rooms(gray, end)
         for columns in range(NAME_COLUMNS, shortest - 1, -2):
             texts = [self._label(part, columns) for part in keys]
-            if (placed := _in_a_row(texts, self._rooms(gray, end))) is not None:
+            if (placed := _in_a_row(texts, [*beside, within])) is not None:
                 return placed
         return None
 
@@ -161,12 +164,12 @@ class KeyRow:
         return next((text for text in texts if text.width <= width), None)
 
     def _label(self, part: KeyPart, columns: int = NAME_COLUMNS) -> _Label:
-        share = f"{self._words.share(part.records, self._bar)} {part.move}".strip()
+        share = ", ".join(filter(None, [self._words.share(part.records, self._bar), part.move]))
         return _Label(self._words.name(part, columns), share, key_color(key_text(part.serialized)))
 
     def _write(self, x: float, text: _Label) -> None:
         self.covers_line |= (
-            x - _DOT_WIDTH * bool(text.color) - 2 < self._axis.even < x + text.width + 2
+            x - _ARROW_WIDTH * bool(text.color) - 2 < self._axis.even < x + text.width + 2
         )
         if text.color:
             self.parts.append(label(x, 14, text.name, TEXT_SIZE))
@@ -179,7 +182,7 @@ def _in_a_row(
     texts: list[_Label], rooms: Sequence[tuple[float, float]]
 ) -> list[tuple[float, _Label]] | None:
     """Places labels side by side in the first room that is wide enough."""
-    widths = [text.width + _DOT_WIDTH * bool(text.color) + _LABEL_GAP for text in texts]
+    widths = [text.width + _ARROW_WIDTH * bool(text.color) + _LABEL_GAP for text in texts]
     for left, right in rooms:
         if not texts or sum(widths) - _LABEL_GAP + 2 * _PADDING <= right - left:
             starts = (left + _PADDING + 1 + sum(widths[:index]) for index in range(len(texts)))

@@ -7,10 +7,12 @@ stretch is left, the keys are counted exactly.
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
+from itertools import repeat
 from random import Random
 from typing import NamedTuple
 
@@ -30,7 +32,7 @@ MOST_RECORDS, MOST_BYTES, MOST_FETCHES = 10_000, 8 << 20, 96
 _FETCHES_PER_ROUND = 4
 _FETCH_BYTES = 64 << 10  # A broker sends at least one batch, even if that is larger.
 _FEWEST_TAKEN, _MOST_TAKEN = 160, 1000  # Of a fetch's records, if they cannot all be read.
-_LEAST_RECORD_BYTES = 64  # Passing over a small record takes as long as fetching this much.
+_LEAST_RECORD_BYTES = 16  # Passing over a small record takes as long as fetching this much.
 _MOST_KEPT_BYTES = 1 << 20  # For the keys of one partition.
 _BYTES_PER_KEY = 100
 _GROWTH = 0.05  # A partition that is estimated is read again when it has grown by this much.
@@ -206,7 +208,9 @@ class _Reading:
             if mark.offset not in gap:
                 self._gaps += [(mark.partition, gap)] if gap else []
                 continue
-            with suppress(CorruptFileError, Malformed):  # Its neighbors then stand for the gap.
+            with suppress(
+                CorruptFileError, Malformed, IndexError
+            ):  # Its neighbors then stand for the gap.
                 if piece := self._piece(part, gap, mark.offset):
                     self._pieces.setdefault(mark.partition, []).append(piece)
                     self._reach = len(piece.offsets)
@@ -227,7 +231,7 @@ class _Reading:
             if batch.base_offset < offsets.stop:
                 content = encoded_records(batch)
                 self._bytes += max(len(content), _LEAST_RECORD_BYTES * batch.count) - batch.size
-                found += ((content, at) for at in _key_positions(batch, content, offsets))
+                found += zip(repeat(content), _record_positions(batch, content, offsets))
         records = len(found)
         # At this rate, the bound on records is reached with the last offset or the last byte.
         rate = MOST_RECORDS / min(self._total, MOST_BYTES / _LEAST_RECORD_BYTES)
@@ -258,15 +262,25 @@ def _committed(batches: list[Batch], aborted: list[Message]) -> Iterator[Batch]:
             yield batch
 
 
-def _key_positions(batch: Batch, content: bytes, offsets: range) -> Iterator[int]:
-    """Yields where each record at these offsets begins. `Batch.records` would decode them all."""
-    cursor = Cursor(content)
-    is_within = batch.base_offset in offsets and batch.last_offset in offsets
+def _record_positions(batch: Batch, content: bytes, offsets: range) -> list[int]:
+    """Returns where each record at these offsets begins. `Batch.records` would decode them all."""
+    positions, at = [], 0
     for _ in range(batch.count):
-        length, at = cursor.unsigned() >> 1, cursor.at
-        if is_within or batch.base_offset + _offset_delta(cursor) in offsets:
-            yield at
-        cursor.at = at + length
+        length = content[at]
+        at += 1
+        if length >= 0x80:  # The length has further bytes.
+            cursor = Cursor(content, at - 1)
+            length, at = cursor.unsigned(), cursor.at
+        positions.append(at)
+        at += length >> 1
+
+    def offset_at(position: int) -> int:
+        return batch.base_offset + _offset_delta(Cursor(content, position))
+
+    first, stop = (
+        bisect_left(positions, end, key=offset_at) for end in (offsets.start, offsets.stop)
+    )
+    return positions[first:stop]
 
 
 def _offset_delta(cursor: Cursor) -> int:

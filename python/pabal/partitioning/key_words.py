@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+from collections import Counter
 from collections.abc import Sequence
 from contextlib import suppress
 
@@ -31,14 +32,21 @@ class KeyWords:
     def __init__(self, filling: Filling) -> None:
         self._filling, self._total = filling, filling.records
         parts = [*filling.scattered, *(part for bar in filling.bars for part in bar.keys)]
-        self._labels = {part.serialized: _label_of(part) for part in parts}
+        labels = {part.serialized: _label_of(part) for part in parts}
+        uses = Counter(labels.values())
+        self._labels = {
+            key: key_text(key) if uses[text] > 1 else text for key, text in labels.items()
+        }
         self._names: dict[int, dict[str, str]] = {}  # By their width.
 
     def name(self, part: KeyPart, columns: int = NAME_COLUMNS) -> str:
-        """Return the label of a key."""
+        """Return a key's label. It is wider than asked if only a number would tell it apart."""
         if columns not in self._names:
             self._names[columns] = distinct_labels(self._labels.values(), columns)
-        return self._names[columns][self._labels[part.serialized]]
+        whole = self._labels[part.serialized]
+        name = self._names[columns][whole]
+        is_numbered = name != whole and re.search(r"#\d+$", name)
+        return self.name(part, columns + 2) if is_numbered and columns < NAME_COLUMNS else name
 
     @property
     def emptiness(self) -> str:
@@ -47,8 +55,10 @@ class KeyWords:
 
     def share(self, records: int, bar: Bar) -> str:
         """Return the share that some records of a bar have of all records."""
-        sign = "≈" if bar.key_count is None and records < bar.records else ""
-        return f"{sign}{share_text(records / self._total)}".replace("≈<", "<")
+        share = records / self._total
+        if bar.key_count is not None or not bar.is_read:
+            return share_text(share)
+        return f"≈{share:.{0 if share >= 0.0095 else 1}%}" if share >= 0.001 else "<0.1%"
 
     def is_busy(self, part: KeyPart, bar: Bar) -> bool:
         """Return whether a key is large, both for a partition and beside its bar's largest key."""
@@ -82,7 +92,8 @@ class KeyWords:
             return cause
         if filling.skew > HOT:
             share = share_text(bar.records / self._total)
-            reason = ", but no single key fills it" if bar.is_read else ""
+            is_mixed = bar.is_read and all(2 * part.records < bar.records for part in bar.keys)
+            reason = ", but no single key fills it" if is_mixed else ""
             return f"Partition {bar.partition} has {share} of the records{reason}", self._largest()
         return self._evenness(), self._largest()
 
@@ -102,15 +113,17 @@ class KeyWords:
         if not busy:
             return None
         where, other = f"partition {bar.partition}", self._other_hot(busy)
-        if len(busy) > 1:
+        # More partitions would separate the keys, but leave the hottest one's partition too full.
+        is_hottest = all(part.records <= largest for part, _ in self._ranked())
+        if busy[1:] and not (is_hottest and largest > max(self._even_share, 2.5 * busy[1].records)):
             texts = [self._with_share(part, bar) for part in busy[:_MOST_LISTED]]
             texts += [f"{len(busy) - _MOST_LISTED} more"] * (len(busy) > _MOST_LISTED)
             listed = f"{', '.join(texts[:-1])} and {texts[-1]}"
             return f"{len(busy)} busy keys collide in {where}", f"They are {listed}. {other}"
-        (part,), share = busy, self.share(largest, bar)
+        part, share = busy[0], self.share(largest, bar)
         if part.serialized is None:
             return f"Records without a key fill {where}", f"They are {share} of all. {other}"
-        if sum(found.serialized == part.serialized for found, _ in self._ranked()) > 1:
+        if self._is_split(part):
             figures = f"Its records there are {share} of all, and it lies in other partitions too."
         else:
             figures = (
@@ -125,6 +138,8 @@ class KeyWords:
 
     def _largest(self) -> str:
         for part, bar in self._ranked()[:1]:
+            if self._is_split(part):
+                return f"The key {self.name(part)} lies in several partitions."
             if part.records > 1:
                 where = f", in partition {bar.partition}" * (len(self._filling.counts) > 1)
                 return f"The largest key is {self._with_share(part, bar)}{where}."
@@ -134,7 +149,7 @@ class KeyWords:
         """Mentions the hot keys besides those that the verdict has named."""
         ranked, known = self._ranked(), {part.serialized for part in named}
         hot = [(at, bar) for at, bar in ranked if self._is_hot(at) and at.serialized not in known]
-        if hot and hot[0] == ranked[0]:
+        if hot and hot[0] == ranked[0] and not self._is_split(hot[0][0]):
             part, bar = hot[0]
             return (
                 f"The hottest key is {self._with_share(part, bar)}, in partition {bar.partition}."
@@ -142,11 +157,16 @@ class KeyWords:
         count = len({part.serialized for part, _ in hot})
         return f"{counted(count, 'other key is', 'other keys are')} hot." if count else ""
 
+    def _is_split(self, part: KeyPart) -> bool:
+        return sum(other.serialized == part.serialized for other, _ in self._ranked()) > 1
+
     def _is_hot(self, part: KeyPart) -> bool:
         return is_hot_key(part.records, self._total, len(self._filling.counts))
 
     def _with_share(self, part: KeyPart, bar: Bar) -> str:
-        return f"{self.name(part, _LISTED_COLUMNS)} ({self.share(part.records, bar)})"
+        name = self.name(part, _LISTED_COLUMNS)
+        name = f"“{name}”" if "," in name else name
+        return f"{name} ({self.share(part.records, bar)})"
 
 
 def others_text(bar: Bar, named_count: int) -> str:
@@ -209,6 +229,8 @@ def _composite_label(key: dict[str, object] | list[object]) -> str:
     if isinstance(key, dict) and key.keys() == {"schema", "payload"}:  # As Kafka Connect writes it.
         key = key["payload"] if isinstance(key["payload"], dict) else [key["payload"]]
     values = key.values() if isinstance(key, dict) else key
+    if any(isinstance(item, dict | list) for item in values):
+        return ""
     texts = [item if isinstance(item, str) else json.dumps(item) for item in values]
     return (
         " ".join([*key, *texts]) if isinstance(key, dict) and len(key) == 1 else " · ".join(texts)

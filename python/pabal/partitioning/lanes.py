@@ -151,9 +151,9 @@ def by_broker(lanes: Iterable[Lane]) -> dict[int, list[tuple[Lane, Replica]]]:
     return dict(sorted(hosted.items()))
 
 
-def is_crowded(counts: Sequence[int], drawn_count: int) -> bool:
-    """Return whether partitions of these sizes have more records than so many lanes can show."""
-    return max(counts) > NEWEST_OFFSETS or len(counts) - counts.count(0) > drawn_count
+def is_crowded(counts: Sequence[int]) -> bool:
+    """Return whether a partition has more records than a lane can show."""
+    return max(counts) > NEWEST_OFFSETS
 
 
 def fullest(counts: Sequence[int]) -> tuple[int, ...]:

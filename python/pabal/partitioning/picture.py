@@ -21,7 +21,7 @@ __all__ = ["Picture"]
 
 _BAR_CHARACTERS = 12
 _KEYS_IN_TEXT = 4
-_FEW_LOGS, _SHORT_LOG = 4, 100
+_SHORT_LOG = 100  # Up to so many records in a partition, the logs are drawn below the bars.
 _OFFSETS = "Large counts are of offsets, which is exact without transactions and compaction."
 
 
@@ -89,7 +89,7 @@ class Picture(Drawn):
                 notes = [instead if note == UPPER_BOUND else note for note in notes]
         if by_broker(drawn):
             add_replicas(sheet, logs, drawn, self.cut_off, has_group=has_group)
-        elif sizes or self._has_logs():
+        elif sizes or self._fillings[0].is_chosen or max(self.counts) <= _SHORT_LOG:
             add_lanes(sheet, logs, sizes, drawn, has_group=has_group)
             legend += sizes.legend() if sizes else ()
         return sheet.finished([*notes, *logs.legend(self.group), *legend])
@@ -106,12 +106,7 @@ class Picture(Drawn):
     def _with_reader(self, bar: Bar) -> Bar:
         lane = self.lanes[bar.partition]
         reader = ", ".join(lane.readers) or "no member"
-        return bar._replace(reader=reader, lag=lane.lag, is_lag_exact=lane.is_lag_exact)
-
-    def _has_logs(self) -> bool:
-        """Returns whether single records are worth drawing below the bars."""
-        is_chosen = len(self.shown) < len(self.lanes)
-        return len(self.shown) <= _FEW_LOGS and (is_chosen or max(self.counts) <= _SHORT_LOG)
+        return bar._replace(reader=reader, progress=lane.progress_text, lag=lane.lag or 0)
 
     def __repr__(self) -> str:
         drawn = [self.lanes[index] for index in self.shown]

@@ -29,14 +29,7 @@ from pabal.partitioning.drawn import with_fillings
 from pabal.partitioning.filling import Filling
 from pabal.partitioning.key_counts import key_text
 from pabal.partitioning.key_sample import KeySample
-from pabal.partitioning.lanes import (
-    MOST_LANES,
-    NEWEST_OFFSETS,
-    Lane,
-    by_broker,
-    fullest,
-    is_crowded,
-)
+from pabal.partitioning.lanes import NEWEST_OFFSETS, Lane, fullest, is_crowded
 from pabal.partitioning.picture import Picture
 from pabal.partitioning.replica_picture import ANSWER_SECONDS, Brokers, most_notable
 
@@ -62,16 +55,18 @@ def picture_of(
     group_id = None if group is None else text(named(group), "group")
     described = _requests.topics.describe(client, topic)
     shown = chosen_partitions(described, partitions)
+    is_chosen = shown is not None
     if replicas:
         picture = _of_replicas(client, described, shown, group_id, cut_off)
-        return _with_keys(picture, client.without_retries(ANSWER_SECONDS), described)
+        return _with_keys(picture, client.without_retries(ANSWER_SECONDS), described, is_chosen)
     # The group is read first, so that it cannot be ahead of the logs.
     reading = None if group_id is None else _read_group(client, topic, group_id)
     spans = _spans(client, described)
     lanes = _counted_lanes(client, described, spans.all(), spans.brokers)
     shown = fullest([lane.records for lane in lanes]) if shown is None else shown
     _read_keys(client, connection, topic, [lanes[index] for index in shown])
-    return _with_keys(_with_group(Picture(topic, tuple(lanes), shown), reading), client, described)
+    picture = _with_group(Picture(topic, tuple(lanes), shown), reading)
+    return _with_keys(picture, client, described, is_chosen)
 
 
 def chosen_partitions(
@@ -126,10 +121,11 @@ def _of_replicas(
     return _with_group(replace(picture, offline=offline, cut_off=tuple(cut_off)), reading)
 
 
-def _with_keys(picture: Picture, client: Client, topic: TopicDescription) -> Picture:
+def _with_keys(
+    picture: Picture, client: Client, topic: TopicDescription, is_chosen: bool
+) -> Picture:
     """Adds which keys fill the partitions, if the picture cannot show all records."""
-    most_drawn = len(picture.shown) if by_broker(picture.lanes) else MOST_LANES
-    if picture.offline or not is_crowded(picture.counts, max(most_drawn, len(picture.shown))):
+    if picture.offline or not is_crowded(picture.counts):
         return picture
     lanes = [picture.lanes[index] for index in picture.shown]
     spans = {lane.partition: range(lane.start, lane.end) for lane in lanes}
@@ -141,7 +137,9 @@ def _with_keys(picture: Picture, client: Client, topic: TopicDescription) -> Pic
     )
     bars = tuple(sorted(found, key=lambda bar: -bar.records))
     counts = dict(enumerate(picture.counts)) | {bar.partition: bar.records for bar in bars}
-    filling = Filling(tuple(counts.values()), bars, sample_count=sample.size(bars))
+    filling = Filling(
+        tuple(counts.values()), bars, sample_count=sample.size(bars), is_chosen=is_chosen
+    )
     return with_fillings(picture, filling)
 
 

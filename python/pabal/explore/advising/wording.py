@@ -233,8 +233,11 @@ def _assumptions(inquiry: Inquiry) -> Iterator[str]:
     kind = "busier keys and larger bursts, not more keys"
     if goal.key_growth > 1:
         kind = "more keys, each as busy as today's"
-    yield f"The table is for the time after the growth (growth=), which means {kind} (new_keys=)."
-    yield "The load is that of the busiest partition, averaged over all the time, pauses included."
+    about_table = (
+        f"The table is for the time after the growth (growth=), which means {kind} (new_keys=).",
+        "The load is that of the busiest partition, averaged over all the time, pauses included.",
+    )
+    yield from () if inquiry.weakness_of_times else about_table
     yield (
         f"Each partition has its own consumer, which takes {_time(goal.work)} for each record "
         f"(work=), and carries up to {size_text(round(goal.bandwidth))} a second (bandwidth=)."
