@@ -184,12 +184,15 @@ Result<BrokerConfig> BrokerConfig::parse(const std::map<std::string, std::string
             "these are the settings of a broker that uses ZooKeeper, which pabal does not support: "
             "migrate the cluster to KRaft with Kafka 3.9; or set process.roles for a new cluster, "
             "and copy the topics that you need with pabal link");
+    const auto release = properties.find("pabal.like.kafka");
+    const auto imitated =
+        release == properties.end() ? std::nullopt : KafkaRelease::named(release->second);
     BrokerConfig config;
     for (const auto& [written_name, text] : properties) {
         const std::string name = written_name.starts_with("listener.name.")
                                      ? security::to_lower(written_name)
                                      : written_name;
-        const SettingReview review = review_file_setting(name, text);
+        const SettingReview review = review_file_setting(name, text, imitated);
         if (review.verdict == Verdict::refused) return invalid(review.text);
         if (review.verdict == Verdict::differs && ignored) ignored->warnings.push_back(review.text);
         if (review.verdict == Verdict::harmless && ignored) ignored->harmless.push_back(name);

@@ -31,12 +31,15 @@ void log_ineffective(const metadata::BrokerConfig& config, const metadata::Clust
     }
 }
 
-void log_unusable_settings(const metadata::ClusterDelta& delta, const metadata::ClusterImage& image,
+void log_unusable_settings(const metadata::BrokerConfig& config,
+                           const metadata::ClusterDelta& delta, const metadata::ClusterImage& image,
                            const Logger& log) {
+    const auto imitated = metadata::KafkaRelease::imitated_by(config);
     std::map<std::string, std::vector<const metadata::ConfigResource*>> by_problem;
     for (const metadata::ConfigResource& resource : delta.configs) {
         for (const auto& [name, value] : image.config(resource.type, resource.name)) {
-            const auto review = metadata::review_stored_setting(resource.type, name, value);
+            const auto review =
+                metadata::review_stored_setting(resource.type, name, value, imitated);
             if (!review.text.empty()) by_problem[review.text].push_back(&resource);
         }
     }

@@ -11,7 +11,8 @@ namespace pabal::node {
 void log_ineffective(const metadata::BrokerConfig& config, const metadata::ClusterImage& image,
                      const Logger& log);
 // Logs the stored settings of the changed resources that pabal cannot use, each of them once.
-void log_unusable_settings(const metadata::ClusterDelta& delta, const metadata::ClusterImage& image,
+void log_unusable_settings(const metadata::BrokerConfig& config,
+                           const metadata::ClusterDelta& delta, const metadata::ClusterImage& image,
                            const Logger& log);
 
 }  // namespace pabal::node

@@ -400,7 +400,8 @@ io::Task<Status> Node::Parts::dry_run() {
     review_absent_disks(stored.image());
     security.apply(stored.image());
     co_await security.reload();
-    log_unusable_settings(metadata::ClusterDelta::all_of(stored.image()), stored.image(), log);
+    log_unusable_settings(config, metadata::ClusterDelta::all_of(stored.image()), stored.image(),
+                          log);
     review_advertised_hosts();
     security.review_trust_stores();
     if (!quorum->is_leader() || stored.image().brokers().size() > 1)
@@ -827,7 +828,7 @@ io::Task<void> Node::Parts::tell_shards(std::shared_ptr<const metadata::ClusterD
         delta =
             std::make_shared<const metadata::ClusterDelta>(metadata::ClusterDelta::all_of(*image));
     }
-    log_unusable_settings(*delta, *image, log);
+    log_unusable_settings(config, *delta, *image, log);
     lost_brokers->apply(*delta, *image);
     co_await first->partitions->apply(delta, image);
     co_await first->siblings.call_each(&BrokerShard::apply, delta, image);
