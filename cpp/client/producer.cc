@@ -18,6 +18,21 @@ namespace {
 // Ends the error of a batch that a broker may have appended without acknowledging it.
 constexpr const char* may_be_written = "; the records were sent, so they may have been written";
 
+// Returns whether a batch may be in the log after an attempt that ended with this error. Brokers
+// give the other errors before they append.
+bool leaves_doubt(ErrorCode code) {
+    switch (code) {
+        case ErrorCode::network_exception:
+        case ErrorCode::request_timed_out:
+        case ErrorCode::broker_not_available:
+        case ErrorCode::invalid_request:         // The response was malformed.
+        case ErrorCode::not_leader_or_follower:  // It may have lost its lead after the append.
+        case ErrorCode::not_enough_replicas_after_append:
+        case ErrorCode::kafka_storage_error: return true;
+        default: return false;
+    }
+}
+
 std::string partition_name(const Batch& batch) {
     return *batch.lane->topic->name + "-" + std::to_string(batch.lane->partition.value());
 }
@@ -63,7 +78,7 @@ io::Task<void> Producer::stop() {
                        brokers_.explain("the producer was closed before delivery")};
     for (auto& batch : take_waiting(Instant::never())) {
         Error error = closed;
-        if (!is_transactional() && batch->attempts > 0) error.message += may_be_written;
+        if (!is_transactional() && batch->may_be_written) error.message += may_be_written;
         accumulator_->fail(std::move(batch), std::move(error));
     }
     accumulator_->close(closed);
@@ -462,6 +477,7 @@ void Producer::answered(BrokerId broker, wire::ProduceResponse& response,
 
 void Producer::refused(std::unique_ptr<Batch> batch, Error error, bool leader_known) {
     Lane* lane = batch->lane;
+    if (leaves_doubt(error.code)) batch->may_be_written = true;
     if (error.code == ErrorCode::message_too_large && batch->record_count > 1 && !stopping_) {
         return split(std::move(batch));
     }
@@ -556,8 +572,7 @@ void Producer::give_up(std::unique_ptr<Batch> batch, Error error) {
             partition_name(*batch) + ": " +
             (error.message.empty() ? std::string(error_message(error.code)) : error.message);
     }
-    const int unclear_attempts = batch->attempts - (may_succeed_later(error.code) ? 0 : 1);
-    if (!is_transactional() && unclear_attempts > 0) error.message += may_be_written;
+    if (!is_transactional() && batch->may_be_written) error.message += may_be_written;
     // The commit of a transaction raises its failures, and `close` those that it causes.
     if (!is_transactional() && !stopping_) {
         options_.brokers.outages->events().warn("records were not delivered: " + error.message);

@@ -377,6 +377,7 @@ std::array<std::unique_ptr<Batch>, 2> RecordAccumulator::split(std::unique_ptr<B
         half->base_sequence = batch->base_sequence;
         half->producer_id = batch->producer_id;
         half->producer_epoch = batch->producer_epoch;
+        half->may_be_written = batch->may_be_written;
     }
     Batch& first = *halves[0];
     Batch& second = *halves[1];

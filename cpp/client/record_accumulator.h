@@ -63,6 +63,7 @@ struct Batch {
     ProducerId producer_id = no_producer_id;
     ProducerEpoch producer_epoch = no_producer_epoch;
     int attempts = 0;
+    bool may_be_written = false;  // An attempt has ended without a clear refusal.
     Error last_error;
 };
 
