@@ -301,7 +301,7 @@ def _value_of(cls: Any, member: object) -> object:
 
 def _is_class(cls: object, module: str, name: str) -> bool:
     """Compare without importing the module, which is slow. Its classes exist only once it is."""
-    return module in sys.modules and cls is getattr(sys.modules[module], name)
+    return module in sys.modules and cls is getattr(sys.modules[module], name, object())
 
 
 def _of_mapping(
