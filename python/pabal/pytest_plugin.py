@@ -53,6 +53,7 @@ import uuid
 from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import nullcontext, suppress
 from importlib.machinery import ModuleSpec, PathFinder
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, cast
 from weakref import WeakKeyDictionary
 
@@ -227,6 +228,11 @@ class _LikeKafkaFlag(argparse.Action):
         """Give the flag a value wherever no release follows it, so that it takes no path."""
         from pabal._base.like_kafka import is_release_word
 
+        for word in args:
+            flag, _, value = word.partition("=")
+            if flag == "--pabal-like-kafka" and value not in ("", "true"):
+                if not is_release_word(value) and not Path(value.partition("::")[0]).exists():
+                    raise pytest.UsageError(f"{flag} takes a release such as 3.7, not {value!r}")
         for index, (word, following) in enumerate(zip(args, args[1:], strict=False)):
             if word == "--pabal-like-kafka" and not is_release_word(following):
                 args[index] += "=true"
@@ -628,6 +634,7 @@ def pabal_cluster_factory(request: pytest.FixtureRequest) -> Iterator[ClusterFac
         security: Security | None = None,
         like_kafka: bool | str | None = None,
     ) -> Cluster:
+        from pabal._base.like_kafka import within
         from pabal.cluster.cluster import Cluster, parts_of
         from pabal.fixtures.options import markers_of
 
@@ -642,7 +649,7 @@ def pabal_cluster_factory(request: pytest.FixtureRequest) -> Iterator[ClusterFac
             racks=racks,
             config=config,
             isolation=isolation,
-            like_kafka=like_kafka,
+            like_kafka=within(defaults["like_kafka"], like_kafka),
         )
         arguments.update(port=port, data_dir=data_dir, security=security)
         cluster = Cluster(**arguments)
