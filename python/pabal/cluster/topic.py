@@ -323,7 +323,7 @@ class Topic(TopicHandle):
             A frame of Polars, pandas, Arrow or DuckDB; dicts, dataclasses, plain values or records;
             one dict; or the path of a CSV, JSON lines or Parquet file. Rows become JSON objects,
             text and bytes stay as they are, and None is a tombstone. Records that you have read
-            from a topic keep their format.
+            from a topic keep their format. The rows of an iterator are sent as they come.
         key : str, list of str or callable, optional
             The field or fields with the key, or a function of a row. The value keeps these fields.
         keys : iterable, optional
@@ -425,7 +425,7 @@ class Topic(TopicHandle):
 
         self._check_may_commit(options)
         scan = self._scan(where, options)
-        rows = Rows(scan.rows())
+        rows = Rows(scan.listed_rows())
         scan.commit()
         return rows
 
@@ -460,7 +460,7 @@ class Topic(TopicHandle):
         from pabal.tables import Rows
 
         options.setdefault("limit", whole(n, "n"))
-        return Rows(self._scan(where, options).rows(backwards=True))[::-1]
+        return Rows(self._scan(where, options).listed_rows(backwards=True))[::-1]
 
     def count(self, where: Filter = None, **options: Unpack[ReadOptions]) -> int:
         """The number of records that `read` would return; ``len(topic)`` counts all.
