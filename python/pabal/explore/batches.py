@@ -26,6 +26,7 @@ __all__ = ["BatchFill", "batch_fill"]
 # Without keys, these choose a partition for each record or batch. The others stay for a time.
 CHOOSING_EACH = ("kafka-python", "aiokafka")
 FILLING_BATCHES = ("sticky", "pabal", "java")
+STICKY_BYTES = 16_384  # After these, pabal and Java choose another partition for the next batch.
 # The default of librdkafka's sticky.partitioning.linger.ms.
 STICKY_SECONDS = 0.01
 # The limits of a plot: its length as a multiple of the linger time, and its number of bars.
@@ -200,7 +201,8 @@ def batch_fill(
         sent.append(len(times) * record_size)
         waited += sum(now - time for time in times)
 
-    per_batch = batch_size // record_size
+    turn_bytes = batch_size if partitioner == "java" else min(batch_size, STICKY_BYTES)
+    per_batch = max(1, turn_bytes // record_size)
     chosen = _keyless_partitions(partitioner, partitions, per_batch, rate, seed, growing)
     for number in range(records):
         now = number / rate

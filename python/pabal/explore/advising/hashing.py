@@ -11,16 +11,15 @@ from pabal.explore.advising.arrivals import Arrivals
 from pabal.explore.advising.dataset import Dataset, decoded, is_text
 from pabal.explore.advising.model import SECOND, Keyed, Model, np
 from pabal.explore.advising.results import Columns, key_name
-from pabal.explore.batches import CHOOSING_EACH, FILLING_BATCHES, STICKY_SECONDS
+from pabal.explore.batches import CHOOSING_EACH, FILLING_BATCHES, STICKY_BYTES, STICKY_SECONDS
 from pabal.partitioning.filling import MOST_KEYS, Filling, bar_of, filling_from
 from pabal.partitioning.lanes import fullest
 from pabal.rows.arrow_types import pa, pc
 from pabal.serializers import Format, Serializer
-from pabal.settings import PartitionerName, ProducerSettings, table_of
+from pabal.settings import PartitionerName
 from pabal.tables.chunks import Recipe
 from pabal.tables.frame_keys import key_column
 
-_JAVA_BATCH_BYTES = 16_384
 _COUNTED_HASHES = 100_000
 _UNIQUE = 0.9  # With more keys per record, hardly any record has an order to keep.
 
@@ -34,12 +33,6 @@ class Writer:
     topic: str
     partitioner: PartitionerName
     key_serializer: Serializer | Format | None
-
-    @property
-    def batch_bytes(self) -> int:
-        """The bytes of records without keys after which a sticky producer changes the partition."""
-        own: Any = table_of(ProducerSettings)["batch_size"].default
-        return _JAVA_BATCH_BYTES if self.partitioner == "java" else int(own)
 
     @property
     def is_sticky(self) -> bool:
@@ -134,7 +127,7 @@ class Writer:
         if self.partitioner == "round_robin" or not len(turns):
             return turns
         if self.partitioner in FILLING_BATCHES:
-            turns = records.sizes.cumsum() // self.batch_bytes
+            turns = records.sizes.cumsum() // STICKY_BYTES
         elif self.is_sticky:
             turns = records.times // round(STICKY_SECONDS * SECOND)
         turns = (np.diff(turns, prepend=turns[0]) > 0).cumsum()

@@ -11,6 +11,7 @@ from pabal.explore.advising.hashing import Writer
 from pabal.explore.advising.model import SECOND, Keyed, Model, np
 from pabal.explore.advising.rehearsal import Rehearsal, Schedule
 from pabal.explore.advising.results import Measures, Replay, key_name
+from pabal.explore.batches import STICKY_BYTES
 from pabal.tables.frame_writing import chunks_of_frame
 
 _MOST_MEMBERS = 256
@@ -41,7 +42,7 @@ def replay_of(
         run.run(
             cluster,
             partitions,
-            {"partitioner": writer.partitioner, "batch_size": writer.batch_bytes},
+            {"partitioner": writer.partitioner, "batch_size": STICKY_BYTES},
         )
 
     keyless = np.flatnonzero(np.isin(played, keyed.scattered))
