@@ -3,6 +3,7 @@
 import random
 import sys
 
+import polars
 import pytest
 
 from pabal.serializers import SerializationError
@@ -34,6 +35,16 @@ def test_wide_frames(cluster, method):
         topic = cluster.create_topic(f"features-{width}", 1, replace=True)
         topic.write([{f"c{index}": index for index in range(width)}] * 5)
         counts.append(lines_run_by(getattr(topic, method)))
+    assert counts[1] < 5 * counts[0]
+
+
+def test_wide_frames_of_enums(cluster):
+    counts, column = [], polars.Series(["S"], dtype=polars.Enum(["S", "L"]))
+    for width in (30, 120):
+        topic = cluster.create_topic(f"sizes-{width}")
+        topic.write(frame := polars.DataFrame({f"c{index}": column for index in range(width)}))
+        assert topic.to_polars(metadata=False).schema == frame.schema
+        counts.append(lines_run_by(topic.to_polars))
     assert counts[1] < 5 * counts[0]
 
 

@@ -86,7 +86,8 @@ class FrameReader:
         named = [*(columns or ()), *(() if where is None else where.meta.root_names())]
         scan.fields |= {name.removeprefix("value.") for name in named if name not in _PARTS}
         self._decoder = RowDecoder(scan.options, scan.topic, scan.fields)
-        self._fields = JsonColumns({} if schema is None else chosen_types(schema), None)
+        chosen = {} if schema is None else chosen_types(schema)
+        self._fields = JsonColumns(chosen, None, skips=self._decoder.misfits.skips)
         self._keys = PartColumns("key", self._decoder, JsonColumns({}, None))
         self._values = PartColumns("value", self._decoder, self._fields)
         self._notes: dict[str, Any] = {}
@@ -135,13 +136,12 @@ class FrameReader:
 
     def polars_frame(self, batch: Any) -> Any:
         """Return a batch of this reader as a frame of Polars."""
-        frame = to_polars(batch)
-        for name, kind in self._values.types.items():
+        frame, enums = to_polars(batch), []
+        for name in frame.columns:
+            kind = NULL if (field := self._field(name)) is None else self._values.types[field]
             if kind.kind == "text" and kind.categories is not None:
-                enum = library("polars", "polars").Enum(kind.categories)
-                named = (column for column in frame if self._field(column.name) == name)
-                frame = frame.with_columns(column.cast(enum) for column in named)
-        return frame
+                enums.append(frame[name].cast(library("polars", "polars").Enum(kind.categories)))
+        return frame.with_columns(enums) if enums else frame
 
     def to_pandas(self) -> Any:
         """Return the same as a frame of pandas. Only the bare fields get their index back."""

@@ -35,10 +35,13 @@ class JsonColumns:
     """The fields that have appeared so far, as `types`.
 
     ``chosen`` has the caller's types, which never change. Fields that are not ``wanted`` may hold
-    anything.
+    anything. Unless the caller ``skips`` misfits, a row with too many fields ends a batch.
     """
 
-    def __init__(self, chosen: Columns, wanted: Collection[str] | None) -> None:
+    def __init__(
+        self, chosen: Columns, wanted: Collection[str] | None, *, skips: bool = True
+    ) -> None:
+        self._skips = skips
         self.types: Columns = {}
         self.chosen = chosen
         self._wanted = wanted
@@ -77,13 +80,8 @@ class JsonColumns:
         """Make the columns fit these types too."""
         self.types = self.types | {name: self._wider(name, kind) for name, kind in types.items()}
 
-    def read(
-        self, values: Any, declared: Columns, *, skips: bool = True
-    ) -> tuple[dict[str, Any], dict[int, str]]:
-        """Return the columns, and why some rows do not fit them. A null is a row of nulls.
-
-        Unless the caller ``skips`` such rows, the first one with too many fields ends the reading.
-        """
+    def read(self, values: Any, declared: Columns) -> tuple[dict[str, Any], dict[int, str]]:
+        """Return the columns, and why some rows do not fit them. A null is a row of nulls."""
         present = values.drop_null()
         self._add_names(present[:1])  # So that the columns are in the order of the fields.
         self.declare(declared)
@@ -104,7 +102,7 @@ class JsonColumns:
                     texts[at], examined[row] = self._learn(texts[at]), ""
                 except (ValueError, RecursionError) as error:
                     examined[row] = str(error)
-                    if isinstance(error, _TooManyFieldsError) and not skips:
+                    if isinstance(error, _TooManyFieldsError) and not self._skips:
                         return {}, {row: examined[row]}
             values = pc.replace_with_mask(values, mask_of(refused, len(values)), _array(texts))
         self._add_names(present[-1:])  # The core accepts an unknown field that is null.

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import replace
-from functools import partial, reduce
+from functools import reduce
 from types import SimpleNamespace
 from typing import Any, Literal
 
@@ -151,7 +151,7 @@ class PartColumns:
             types = frame_columns(declaration)
             self._unlimited_decimals |= unlimited_decimals(declaration)
             if COLUMNS not in dict(declaration):
-                types = {name: types[name] for name in types if self._may_have_field(batch, name)}
+                types = {name: types[name] for name in self._possible_fields(batch, types)}
                 # Topic.write declares an evident type only if the column had nothing but nulls.
                 # The values of other records may therefore overrule it.
                 evident = {name: kind for name, kind in types.items() if kind in _EVIDENT_TYPES}
@@ -160,25 +160,29 @@ class PartColumns:
             declared = widened_columns(declared, types)
         return declared
 
-    def _may_have_field(self, batch: Any, name: str) -> bool:
-        """Return False if no value has a declared field, as after a stream program dropped it."""
-        if name in self._fields.types or self._form != "objects":
-            return True
-        if not (name.isascii() and name.isprintable()):  # Writers escape it in different ways.
-            return True
-        values, quoted = batch[self._part], to_json(name)
-        if pc.match_substring(values[:1], quoted).true_count:  # This usually saves the search.
-            return True
-        return bool(pc.match_substring(values, quoted).true_count)
+    def _possible_fields(self, batch: Any, declared: Columns) -> list[str]:
+        """Leave out the fields that no value has, as after a stream program dropped them."""
+        if self._form != "objects" or declared.keys() <= self._fields.types.keys():
+            return list(declared)
+        values, first = batch[self._part], {}
+        with suppress(ValueError):  # The first value usually saves the search.
+            first = json_object(values[0].as_py() or b"")
+        return [
+            name
+            for name in declared
+            if name in self._fields.types
+            or name in first
+            or not (name.isascii() and name.isprintable())  # Writers escape it in different ways.
+            or pc.match_substring(values, to_json(name)).true_count
+        ]
 
     def _read_objects(
         self, texts: Any, declared: Columns, declaring: dict[Lookalike, Any]
     ) -> _Result:
         """Parse JSON objects. ``declaring`` has the rows that declare bytes or durations."""
-        read = partial(self._fields.read, texts, declared, skips=self._decoder.misfits.skips)
-        columns, failures = read()
+        columns, failures = self._fields.read(texts, declared)
         while self._turn_decimals_into_text(failures):
-            columns, failures = read()
+            columns, failures = self._fields.read(texts, declared)
         columns = {name: columns[name] for name in columns if self._fields.types[name] != NULL}
         learned = {name: columns[name] for name in self._learned_types(columns)}
         misfits = {row: f"does not fit the columns: {why}" for row, why in failures.items()}
