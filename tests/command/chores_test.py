@@ -1,7 +1,6 @@
 """Headers, keys of JSON lines, emptying a topic, and the hints that lead to them."""
 
 import json
-import sys
 
 import pytest
 
@@ -78,13 +77,6 @@ def test_topics_are_cleared_only_if_all_exist(run, pabal_topic_factory):
 def test_the_offsets_of_the_groups_cannot_be_cleared(run, pabal_topic):
     run(f"group reset kitchen {pabal_topic.name} --to earliest")
     assert "cannot clear __consumer_offsets" in run("topic clear __consumer_offsets", status=1)
-
-
-def test_json_has_letters_on_a_terminal_and_escapes_in_a_pipe(run, pabal_topic, monkeypatch):
-    pabal_topic.write(["한글\x9b\u202e\x7f"])
-    assert r'"\ud55c\uae00\u009b\u202e\u007f"' in run(f"consume {pabal_topic.name} --json")
-    monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
-    assert r'"한글\u009b\u202e\u007f"' in run(f"consume {pabal_topic.name} --json")
 
 
 @pytest.mark.parametrize(

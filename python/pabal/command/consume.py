@@ -154,8 +154,7 @@ def _deserialized_line(
 def _formatter(options: Namespace) -> Callable[[Record], bytes]:
     """The function that makes a line of a record. Keys and values keep their bytes."""
     if options.json or options.format == "json":
-        dumps = _legible_json if sys.stdout.isatty() else json.dumps  # Programs may rely on ASCII.
-        return lambda record: dumps(json_of_record(record)).encode()
+        return lambda record: json.dumps(json_of_record(record)).encode()
     if options.format is None:
         return lambda record: record.value or b""
     template = re.sub(r"\\([0nrt\\])", lambda match: _ESCAPES[match[1]], options.format)
@@ -173,12 +172,6 @@ def _formatter(options: Namespace) -> Callable[[Record], bytes]:
         return template.format(**fields).encode(errors="surrogateescape")
 
     return line_of
-
-
-def _legible_json(document: object) -> str:
-    """JSON in which only unprintable characters are escaped."""
-    text = json.dumps(document, ensure_ascii=False)
-    return "".join(letter if letter.isprintable() else json.dumps(letter)[1:-1] for letter in text)
 
 
 def _text(data: bytes | None) -> str:
