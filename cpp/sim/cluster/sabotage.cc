@@ -88,7 +88,7 @@ const std::vector<Sabotage>& sabotages() {
         {"acknowledges-before-the-sync", "acknowledges records before they are on disk",
          "power_loss", 10},
         {"partition-name-is-not-synced",
-         "loses new partitions because their directory is not synced", "power_loss", 4},
+         "loses new partitions because their directory is not synced", "directory_moves", 3},
         {"journal-is-not-synced", "acknowledges before the sync of the commit journal",
          "power_loss"},
         {"journal-is-not-replayed", "does not replay the commit journal at startup", "power_loss"},
