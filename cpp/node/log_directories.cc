@@ -14,6 +14,7 @@
 #include "node/reserve.h"
 #include "raft/voters.h"
 #include "runtime/quorum/quorum_files.h"
+#include "runtime/quorum/synced_mark.h"
 #include "runtime/storage/log_directories.h"
 #include "runtime/storage/partition_directory.h"
 
@@ -232,7 +233,9 @@ Result<std::optional<raft::Voters>> first_voters(const metadata::BrokerConfig& c
 
 bool was_only_voter(io::Disk& disk, const std::string& metadata_folder, BrokerId node) {
     const auto stored = runtime::QuorumFiles(&disk, metadata_folder).read_state();
-    return stored.ok() && stored->state && stored->state->voters == std::vector{node};
+    if (stored.ok() && stored->state) return stored->state->voters == std::vector{node};
+    const auto mark = runtime::SyncedMark(&disk, metadata_folder).read();
+    return mark.ok() && *mark && (*mark)->notes && !(*mark)->notes->has_other_voters;
 }
 
 // If there are other controllers to ask, the first voters must be given explicitly.

@@ -57,9 +57,20 @@ def test_a_listener_without_a_host_stands_for_this_machine_only(host, servers, a
     assert ("would found a new cluster" if founds else "names other controllers") in said
 
 
+@pytest.mark.parametrize(
+    "setting",
+    ["controller.quorum.auto.join.enable=true", "advertised.listeners=PLAINTEXT://b:9092"],
+)
+def test_an_unknown_name_is_another_node_if_anything_points_to_one(host, setting):
+    configure(host, "unknown.example.com")
+    assert "names other controllers" in host.run(f"! {SERVER} --dry-run --override {setting}")
+
+
 def test_an_only_voter_with_data_goes_on_leading(host):
     configure(host, "localhost")
     host.run(f"{START}; pabal topic create orders; echo tea | pabal produce orders; {STOP}")
     configure(host, "alias.example.com other.example.com")
+    assert host.run(f"{START}; pabal consume orders; {STOP}") == "tea\n"
+    host.run("rm data/__cluster_metadata-0/quorum-state")
     assert host.run(f"{START}; pabal consume orders; {STOP}") == "tea\n"
     assert "is the only voter of its cluster" in host.run("cat log")

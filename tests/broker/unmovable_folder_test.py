@@ -2,7 +2,7 @@
 
 import shutil
 import subprocess
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 import pytest
 
@@ -67,7 +67,8 @@ def test_a_new_topic_waits_for_a_folder_that_cannot_be_removed(tmp_path, restart
         with immutable(broker.directory / "orders-0"), cluster.admin() as admin:
             admin.delete_topic("orders")
             cluster.wait_until(lambda: "its space is not freed" in str(broker.log_tail()))
-            admin.create_topic("orders")
+            with suppress(pabal.errors.RequestTimedOutError):  # It has no leader for now.
+                admin.create_topic("orders", timeout=1)
             cluster.wait_until(
                 lambda: "has the records of a deleted topic" in str(broker.log_tail())
             )
@@ -79,3 +80,14 @@ def test_a_new_topic_waits_for_a_folder_that_cannot_be_removed(tmp_path, restart
         cluster.topic("orders").write(["mate"])
         assert cluster.topic("orders").read().values == ["mate"]
     assert_only_new_record(tmp_path)
+
+
+def test_another_replica_leads_meanwhile(tmp_path):
+    with pabal.Cluster(brokers=3, data_dir=tmp_path) as cluster, cluster.admin() as admin:
+        cluster.create_topic("orders").write(["tea"])
+        with immutable(cluster.broker(0).directory / "orders-0"):
+            admin.delete_topic("orders")
+            admin.create_topic("orders", replicas=[[0, 1, 2]])
+            cluster.topic("orders").write(["mate"])
+        cluster.wait_until_in_sync(timeout=120)
+        assert cluster.topic("orders").read().values == ["mate"]

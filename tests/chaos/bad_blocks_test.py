@@ -301,7 +301,7 @@ def test_a_controller_with_a_bad_block_copies_the_metadata(
     assert_orders_are_back(controllers[0])
 
 
-@pytest.mark.parametrize("count", [2, 3])
+@pytest.mark.parametrize("count", [2, pytest.param(3, marks=pytest.mark.exhaustive)])
 def test_a_read_error_that_passes_does_not_end_the_quorum(
     controllers: list[Server], monkeypatch: pytest.MonkeyPatch, count: int
 ) -> None:
@@ -312,6 +312,6 @@ def test_a_read_error_that_passes_does_not_end_the_quorum(
         disk.heal()
     for server in controllers[:count]:
         with pytest.raises(pabal.errors.PabalError, match="can be read again"):
-            server.process.wait(PATIENCE)
+            server.process.wait(3 * PATIENCE)
     start(*controllers[:count])
     assert_orders_are_back(controllers[0])

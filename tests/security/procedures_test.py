@@ -72,8 +72,10 @@ def add_server(operator):
     operator.nodes["node4"] = operator.spare
     ((_, configuration),) = operator.blocks("Configure the hosts")
     operator.spare.run(configuration)
-    operator.follow("Add a server")
-    assert "orders-" in operator.spare.run("ls data")
+    printed = operator.follow("Add a server")
+    if advice := re.search("to use it again, run (.*)", printed):  # Its id was removed before.
+        operator.own.run(f"{advice[1]}; pabal balance")
+    assert "orders-" in operator.spare.run("ls data"), printed
 
 
 def remove_server(operator, steps):

@@ -1,7 +1,6 @@
 #include "runtime/partitions/partition_opener.h"
 
 #include <algorithm>
-#include <cerrno>
 #include <utility>
 
 #include "base/log.h"
@@ -43,10 +42,9 @@ IoResult<bool> claim_folder(io::Disk& disk, PartitionOpening* opening) {
         set_aside_name(opening->path.substr(slash + 1), opening->unique, "stray");
     const std::string stray = opening->path.substr(0, slash + 1) + name;
     if (const auto moved = set_partition_directory_aside(disk, opening->path, stray); !moved.ok()) {
-        // Another program may have a file open, which says nothing about the rest of the disk.
-        return IoError{io::means_bad_block(moved.error()) ? EIO : EAGAIN,
-                       "the directory has the records of a deleted topic; remove it by hand: " +
-                           moved.error().message};
+        // As with a bad block, another replica should lead, and a test judges the rest of the disk.
+        return io::unreadable("the directory has the records of a deleted topic; remove it by "
+                              "hand: " + moved.error().message);
     }
     opening->set_aside = name;
     if (std::exchange(opening->on_disk, false)) {

@@ -51,6 +51,7 @@ io::Task<void> Quorum::follow() {
         // The state has changed again during the wait.
         if (saved_version_ < state_version_) continue;
         warn_while_incomplete();
+        stop_if_log_has_recovered();
         if (failed_) break;
         const std::optional<raft::FetchAsk> ask = machine_.next_fetch();
         if (!ask) {

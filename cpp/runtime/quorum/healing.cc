@@ -13,6 +13,8 @@
 namespace pabal::runtime {
 namespace {
 
+constexpr Duration recovery_check_interval = Duration::seconds(10);
+
 IoError without_other_voters(const std::string& damage, const std::string& advice) {
     return {0, damage + ". There is no other voter to copy the metadata from: " + advice};
 }
@@ -140,6 +142,7 @@ IoStatus Quorum::set_aside(const IoStatus& loaded, const std::string& state_dama
     PABAL_TRY_ASSIGN(const std::string folder,
                      files_.move_aside(!log_damage.empty(), !state_damage.empty()));
     if (may_be_whole) PABAL_TRY(files_.note_unread_log(folder));
+    next_recovery_check_ = ports_.clock.now() + recovery_check_interval;
     for (const std::string& damage : {log_damage, state_damage}) {
         if (damage.empty() || !options_.log) continue;
         // The advice after the first sentence is for a node that cannot heal.
@@ -170,8 +173,14 @@ void Quorum::warn_while_incomplete() {
     if (!options_.log || !machine_.state().incomplete || time < next_incomplete_warning_) return;
     next_incomplete_warning_ = time + Duration::seconds(10);
     options_.log->warning(why_incomplete(), {{"marker", files_.marker_path()}});
-    // No leader has sent a record yet. The other voters may be waiting for the same reason, and
-    // only a start takes the log back.
+}
+
+// If no leader has sent a record for so long, the other voters may be waiting for the same reason.
+// Only a start takes the old log back.
+void Quorum::stop_if_log_has_recovered() {
+    const Instant time = ports_.clock.now();
+    if (!marked_incomplete_ || time < next_recovery_check_) return;
+    next_recovery_check_ = time + recovery_check_interval;
     if (const std::string folder = recovered_log(); !folder.empty())
         fail(IoError{0, folder + " can be read again: start this node again to go on with it"});
 }
@@ -255,7 +264,6 @@ IoStatus Quorum::start_over_if_unreadable(Offset offset, const std::string& reas
     const IoError damage = path.ok() ? IoError{0, reason} : io::unreadable(reason);
     if (!has_other_voters()) return without_other_voters(damage);
     PABAL_TRY(set_aside(damage, ""));
-    next_incomplete_warning_ = ports_.clock.now() + options_.settings.fetch_timeout;
     machine_.log_lost(now());
     caught_up_ = false;
     abandon_fetch();

@@ -251,6 +251,7 @@ private:
     IoStatus set_aside(const IoStatus& loaded, const std::string& state_damage);
     std::string recovered_log() const;
     void warn_while_incomplete();
+    void stop_if_log_has_recovered();
     // Starts to heal after a failed read at `offset`, and returns `error`.
     IoError unreadable(Offset offset, IoError error);
     io::Task<void> heal(Offset offset, std::string reason);
@@ -359,6 +360,7 @@ private:
 
     bool marked_incomplete_ = false;  // The marker is on the disk.
     Instant next_incomplete_warning_;
+    Instant next_recovery_check_;
     bool healing_ = false;
     std::function<io::Task<void>()> snapshot_action_;
 
