@@ -189,7 +189,9 @@ def test_ctrl_c_ends_a_program_whose_clients_are_not_closed(cluster, silence):
             printed, errors = child.communicate("\n", timeout=PATIENCE)
         finally:
             child.kill()
-    assert (child.returncode, printed) == (-signal.SIGINT, "True\n"), errors
+    # CPython exits with 1 instead if another thread evaluates code meanwhile, as imports do.
+    assert child.returncode in (-signal.SIGINT, 1), errors
+    assert printed == "True\n", errors
     assert errors.endswith("KeyboardInterrupt\n")
 
 
