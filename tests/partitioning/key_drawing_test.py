@@ -48,7 +48,7 @@ def test_each_count_and_share_is_that_of_a_counter(seed):
         assert f"{len(keys) - sum(sizes):,} {count - len(sizes):,} partitions" in words_of(
             spread.svg
         )
-    if max(spread.counts) > 16:
+    if max(spread.counts) > 100:
         check_exact(explore.sketch(keys, count, consumers=2).svg, placed(keys, count))
 
 
@@ -59,15 +59,15 @@ def test_added_partitions_are_drawn_before_and_after_with_the_keys_that_move(see
     after = before + dice.randint(1, 8)
     rows = rows_of(explore.add_partitions(keys, before, after).svg)
     for own, count, other, arrow in (
-        (rows[:before], before, after, "to"),
-        (rows[before:], after, before, "from"),
+        (rows[:before], before, after, "→"),
+        (rows[before:], after, before, "←"),
     ):
         check_exact(None, placed(keys, count), own)
         for row in own:
             for part in (part for part in row.parts if part.color != "currentColor"):
                 elsewhere = explore.partition_for(part.name, other)
                 assert part.is_hatched == (elsewhere != row.partition)
-                assert part.share.endswith(f"{arrow} {elsewhere}") == part.is_hatched
+                assert part.move == f"{arrow} {elsewhere}" * part.is_hatched
 
 
 def test_an_examination_draws_keys_where_they_really_lie(pabal_cluster):
@@ -172,7 +172,7 @@ def test_keys_that_end_alike_keep_labels_of_their_own():
 
 def test_a_key_has_one_color_in_all_pictures(pabal_cluster):
     topic = pabal_cluster.create_topic("colored", 2, replace=True)
-    topic.write(range(40), keys=[7] * 40, key_serializer=long_serializer)
+    topic.write(range(200), keys=[7] * 200, key_serializer=long_serializer)
     views = (
         topic.plot(),
         explore.examine(topic),

@@ -35,7 +35,7 @@ OPTIONS = {
 # These come from a bug or a missing check, also if pabal's code raises them.
 ACCIDENTS = {"AssertionError", "AttributeError", "IndexError", "KeyError", "ZeroDivisionError"}
 # The numbers of a lesson, but not those of a format, an index or a time limit.
-NUMBER = r'(?<![\w."\[-])(?<!timeout=)(?<!timeout-ms )\d[\d_]*(?![\w.\]])'
+NUMBER = r'(?<![\w."\[-])(?<!timeout=)(?<!timeout-ms )(?<!_MS = )\d[\d_]*(?![\w.\]])'
 CHART = r"(?m:^.*\b(plt|pyplot|ax|axes|figsize)\b.*)"
 
 

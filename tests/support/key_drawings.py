@@ -12,6 +12,7 @@ class Part(NamedTuple):
     width: float
     color: str
     is_hatched: bool
+    move: str
 
 
 class Row(NamedTuple):
@@ -36,8 +37,9 @@ def rows_of(drawing):
 def _part(group):
     title, shape, *hatching = group
     name, _, share = title.text.rpartition(": ")
+    name, move = re.fullmatch(r"(.*?)(?: ([→←] \d+))?", name).groups("")
     x, width = float(shape.get("x")), float(shape.get("width"))
-    return Part(name, share, x, width, shape.get("fill"), bool(hatching))
+    return Part(name, share, x, width, shape.get("fill"), bool(hatching), move)
 
 
 def words_of(drawing):

@@ -29,7 +29,7 @@ __all__ = ["Growth", "add_partitions"]
 
 _COLUMNS = ("", "before", "after", "moving")
 _MOST_BARS = 16  # On each side.
-_HATCHING = "Hatched keys move to, or come from, the partition that their label names."
+_HATCHING = "Hatched keys move: → points to a key's new partition, and ← to its old one."
 
 
 @guiding()
@@ -188,8 +188,8 @@ def add_partitions(
     first, second = spread_of(tallied, old_places, before), spread_of(tallied, new_places, after)
     return with_fillings(
         Growth(first, second, moved, sum(leaving)),
-        _with_moves(first._filling(), leaving, moved, "to {1}"),
-        _with_moves(second._filling(), arriving, moved, "from {0}"),
+        _with_moves(first._filling(), leaving, moved, "→ {1}"),
+        _with_moves(second._filling(), arriving, moved, "← {0}"),
     )
 
 

@@ -141,20 +141,19 @@ class KeyRow:
         _, *beside = self._rooms(gray, end)
         if others is None or others.width + 2 * _PADDING > end - gray:
             return _in_a_row([*texts, others] if others else texts, beside)
-        if (after := _in_a_row(texts, beside)) is not None:
-            return [(gray + _PADDING, others), *after]
         last = end - others.width - _PADDING
-        within = _in_a_row(texts, [(gray, last - _PADDING)])
-        return None if within is None else [*within, (last, others)]
+        if texts and (within := _in_a_row(texts, [(gray, last - _PADDING)])):
+            return [*within, (last, others)]
+        after = _in_a_row(texts, beside)
+        return None if after is None else [(gray + _PADDING, others), *after]
 
     def _placed_alone(
         self, keys: list[KeyPart], gray: float, end: float, shortest: int
     ) -> list[tuple[float, _Label]] | None:
         """Finds room for the labels of keys only. The legend says what gray is."""
-        within, *beside = self._rooms(gray, end)
         for columns in range(NAME_COLUMNS, shortest - 1, -2):
             texts = [self._label(part, columns) for part in keys]
-            if (placed := _in_a_row(texts, [*beside, within])) is not None:
+            if (placed := _in_a_row(texts, self._rooms(gray, end))) is not None:
                 return placed
         return None
 
@@ -164,8 +163,9 @@ class KeyRow:
         return next((text for text in texts if text.width <= width), None)
 
     def _label(self, part: KeyPart, columns: int = NAME_COLUMNS) -> _Label:
-        share = ", ".join(filter(None, [self._words.share(part.records, self._bar), part.move]))
-        return _Label(self._words.name(part, columns), share, key_color(key_text(part.serialized)))
+        name = " ".join(filter(None, [self._words.name(part, columns), part.move]))
+        share = self._words.share(part.records, self._bar)
+        return _Label(name, share, key_color(key_text(part.serialized)))
 
     def _write(self, x: float, text: _Label) -> None:
         self.covers_line |= (

@@ -19,6 +19,7 @@ __all__ = [
 
 MOST_LANES = 24
 NEWEST_OFFSETS = 16
+_SHORT_LOG = 100  # Records.
 
 Mark = Literal["uncommitted", "unconfirmed", "diverged", "open", "aborted", "marker", "tombstone"]
 
@@ -152,8 +153,8 @@ def by_broker(lanes: Iterable[Lane]) -> dict[int, list[tuple[Lane, Replica]]]:
 
 
 def is_crowded(counts: Sequence[int]) -> bool:
-    """Return whether a partition has more records than a lane can show."""
-    return max(counts) > NEWEST_OFFSETS
+    """Return whether a partition is so long that its newest records say little about it."""
+    return max(counts) > _SHORT_LOG
 
 
 def fullest(counts: Sequence[int]) -> tuple[int, ...]:

@@ -21,7 +21,6 @@ __all__ = ["Picture"]
 
 _BAR_CHARACTERS = 12
 _KEYS_IN_TEXT = 4
-_SHORT_LOG = 100  # Up to so many records in a partition, the logs are drawn below the bars.
 _OFFSETS = "Large counts are of offsets, which is exact without transactions and compaction."
 
 
@@ -29,8 +28,8 @@ _OFFSETS = "Large counts are of offsets, which is exact without transactions and
 class Picture(Drawn):
     """Records in their partitions at one moment, from `pabal.Topic.plot` or `sketch`.
 
-    A notebook shows a drawing, and `print` shows a table. Neither needs another package. If there
-    are more records than fit, the drawing shows which keys fill each partition.
+    A notebook shows a drawing, and `print` shows a table. Neither needs another package. If a
+    partition has over 100 records, the drawing shows which keys fill each partition.
 
     Attributes
     ----------
@@ -89,7 +88,7 @@ class Picture(Drawn):
                 notes = [instead if note == UPPER_BOUND else note for note in notes]
         if by_broker(drawn):
             add_replicas(sheet, logs, drawn, self.cut_off, has_group=has_group)
-        elif sizes or self._fillings[0].is_chosen or max(self.counts) <= _SHORT_LOG:
+        elif sizes or self._fillings[0].is_chosen:
             add_lanes(sheet, logs, sizes, drawn, has_group=has_group)
             legend += sizes.legend() if sizes else ()
         return sheet.finished([*notes, *logs.legend(self.group), *legend])

@@ -28,7 +28,7 @@ _LETTER_WIDTHS = {
     **dict.fromkeys("0123456789abdeghnopqu", 0.64),
     **dict.fromkeys('frt()[]/\\-"!', 0.4),
     **dict.fromkeys("IJijl.,:;'|· ", 0.32),
-    **dict.fromkeys("MWmw%@…≈≤<>→#&+=", 0.95),
+    **dict.fromkeys("MWmw%@…≈≤<>→←#&+=", 0.95),
 }
 # A file has no page to take its colors from.
 _STYLE = (
