@@ -101,6 +101,7 @@ DeclaredType DeclaredType::of(const Field& field) {
     const Type& from = field.type;
     DeclaredType type{.name = field.name, .kind = from.kind, .is_local = from.form == Form::local};
     type.is_float32 = from.form == Form::float32;
+    type.is_int16 = from.form == Form::int16;
     if (const auto midnight = parse_timestamp("1970-01-01T00:00" + from.zone)) {
         type.fixed_offset = -*midnight;
     } else {

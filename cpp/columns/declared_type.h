@@ -28,6 +28,7 @@ struct DeclaredType {
     Kind kind = Kind::null;  // Null if the values decide.
     bool is_local = false;
     bool is_float32 = false;
+    bool is_int16 = false;                      // Each value is a 32-bit float too.
     std::optional<TimeZone> zone = TimeZone();  // Empty if this machine does not know it.
     std::int64_t fixed_offset = 0;              // Microseconds, for a zone such as "+05:30".
     std::vector<std::string> categories;
@@ -38,9 +39,9 @@ inline bool is_float32(const JsonValue& value) {
     return value.type != nullptr && value.type->is_float32;
 }
 
-// Returns true for a 32-bit float, and for a constant, which takes the type of the other operand.
+// Returns true if a number leaves a 32-bit operand its width. A constant has no type of its own.
 inline bool fits_float32(const JsonValue& value) {
-    return value.type == nullptr || value.type->is_float32;
+    return value.type == nullptr || value.type->is_float32 || value.type->is_int16;
 }
 
 inline double as_float32(double value) {

@@ -90,9 +90,10 @@ JsonValue calculate(char operation, JsonValue left, JsonValue right, Arena* aren
         char* const digits = arena->allocate(max_decimal_bytes);
         return {JsonValue::number, {digits, write_decimal(digits, *result)}, type};
     }
-    const DeclaredType* type = left.type != nullptr ? left.type : right.type;
-    if (!fits_float32(left) || !fits_float32(right)) type = DeclaredType::float64();
-    const bool has_32_bits = type != nullptr && type->is_float32;
+    const DeclaredType* type = is_float32(left) || right.type == nullptr ? left.type : right.type;
+    const bool has_32_bits =
+        type != nullptr && type->is_float32 && fits_float32(left) && fits_float32(right);
+    if (type != nullptr && !has_32_bits) type = DeclaredType::float64();
     const auto rounded = [&](double value) { return has_32_bits ? as_float32(value) : value; };
     const auto is_whole = [](JsonValue one) { return one.content.find_first_of(".eENI") == ~0ul; };
     if (operation != '/' && !has_32_bits && is_whole(left) && is_whole(right)) {

@@ -28,6 +28,7 @@ FRAME = pl.DataFrame(
         "n": range(len(ROWS)),
         "level": pl.Series([level for level, _ in ROWS], dtype=pl.Enum(LEVELS)),
         "share": pl.Series([share for _, share in ROWS], dtype=pl.Float32),
+        "two": pl.Series([2] * len(ROWS), dtype=pl.Int8),
         "wide": [share for _, share in ROWS],
     }
 )
@@ -39,6 +40,7 @@ class Log:
     n: int
     level: str | None
     share: float | None
+    two: int
     wide: float | None
 
 
@@ -67,6 +69,7 @@ def random_filter(random):
             lambda col: col("share").is_between(0.1, share),
             lambda col: col("share").is_in([share]),
             lambda col: compare(col("share") * 100, round(share * 100)),
+            lambda col: compare(col("two") * col("share"), 2 * share),
             lambda col: compare(col("share") + 0.1, share),
             lambda col: compare(col("share").fill_null(0), share),
         ]
@@ -97,6 +100,8 @@ def test_a_text_filter_finds_the_boundary(cluster, sign):
     for share in (0.1, 0.7):
         wanted = FRAME.filter(SIGNS[sign](pl.col("share"), share))
         assert cluster.topic("logs").count(f"share {sign} {share}") == len(wanted)
+        listed = FRAME.filter(pl.col("share").is_in([share, 1.5]))
+        assert cluster.topic("logs").count(f"share in [{share}, 1.5]") == len(listed)
 
 
 @pytest.mark.parametrize("seed", seeds(1, of=10, first=SEED))

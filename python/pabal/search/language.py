@@ -267,7 +267,9 @@ class _Parser:
             return self._membership(left, right, is_negated=isinstance(operator, ast.NotIn))
         return self._comparison(_COMPARISONS[type(operator)], left, right)
 
-    def _comparison(self, function: str, left: ast.expr, right: ast.expr) -> Term:
+    def _comparison(
+        self, function: str, left: ast.expr, right: ast.expr, *, is_listed: bool = False
+    ) -> Term:
         one, other = self._operand(left), self._operand(right)
         self._log_if_constant((left, one), (right, other))
         if NULL in (one, other):
@@ -276,7 +278,7 @@ class _Parser:
             is_null = call("is_null", other if one is NULL else one)
             return is_null if function == "equal" else call("not", is_null)
         one, other = self._as_time(left, one, other), self._as_time(right, other, one)
-        compared = terms.compare(function, one, other)
+        compared = terms.compare(function, one, terms.listed(other) if is_listed else other)
         if function in ("equal", "not_equal") and not _CONSTANTS & {one._function, other._function}:
             are_null = call("all", call("is_null", one), call("is_null", other))
             return call(
@@ -309,7 +311,8 @@ class _Parser:
     def _membership(self, left: ast.expr, right: ast.expr, *, is_negated: bool) -> Term:
         if isinstance(right, ast.Tuple | ast.List | ast.Set):
             joint, function = ("all", "not_equal") if is_negated else ("any", "equal")
-            return call(joint, *(self._comparison(function, left, one) for one in right.elts))
+            tests = (self._comparison(function, left, one, is_listed=True) for one in right.elts)
+            return call(joint, *tests)
         whole, part = self._operand(right, may_be_headers=True), self._operand(left)
         if whole is _HEADERS and part._function == "text":
             found = call("has_header", value=part._value)
@@ -320,7 +323,7 @@ class _Parser:
         elif whole._function in ("text", "number"):  # Python would search for a substring of it.
             raise self._error(right, f"write a list as [{self._text(right)}]")
         else:
-            found = _or_else(terms.compare("contains", whole, part), False)
+            found = _or_else(terms.compare("contains", whole, terms.listed(part)), False)
         return call("not", found) if is_negated else found
 
     def _method(
