@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from pabal import _core
-from pabal._base.notices import warn
+from pabal._base.notices import log_once, warn
 from pabal._base.text_lines import (
     READ_ERRORS,
     LineReader,
@@ -133,6 +133,8 @@ def _opened(path: Path, encoding: str | None) -> Iterator[LineReader]:
 
 def _kinds(path: Path, table: FileRows, reader: LineReader) -> dict[str, str]:
     """Return the types of a file that has been observed, and warn of what was guessed."""
+    for note in table.separate_keys(reader) if isinstance(table, CsvRows) else ():
+        log_once(f"{path}: {note}")  # The call may well be right.
     _report(path, [*reader.notes(), *table.notes()])
     if not any(table.kinds().values()):
         warn(f"{path} has no values")

@@ -411,7 +411,7 @@ class CsvSource(_FileSource, CsvFormat):
         self.check_format()
 
     def _rows_of(self, reader: LineReader) -> FileRows:
-        return CsvRows(reader, self, self._key, requires_key=True)
+        return CsvRows(reader, self, self._key, may_grow=True)
 
 
 @dataclass
