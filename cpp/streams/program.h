@@ -63,7 +63,7 @@ struct Source {
     bool is_key_guessed = false;  // From the records, when the program started.
     // A join compares these keys with columns, so a key that is a JSON object stops the task.
     bool needs_plain_keys = false;
-    // If set, the warning for a key that `is_spelled_otherwise` than the example, or without one,
+    // If set, the warning for a key that is spelled otherwise than the example, or without one,
     // than the first key that a task reads.
     std::string spelling_warning;
     std::string example_key;

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <bitset>
 
 #include "columns/json_cursor.h"
 #include "columns/json_value.h"
@@ -38,22 +37,30 @@ bool can_spell(const columns::Type& a, const columns::Type& b, bool is_single) {
     return a.kind == Kind::bytes || (a.kind == Kind::decimal && b.kind == Kind::integer);
 }
 
+// The fields of a key. One object serves for many keys, to save allocations.
 struct KeyFields {
+    void read(std::string_view key, columns::Arena* arena) {
+        names.clear();
+        values.clear();
+        const auto add = [&](std::string_view name, columns::JsonValue value) {
+            names.push_back(name);
+            values.push_back(value);
+        };
+        bracket = key.starts_with('{') || key.starts_with('[') ? key.front() : '\0';
+        if (bracket != 0 && !columns::for_each_part(key, arena, add)) bracket = 0;
+        if (bracket == 0) {
+            names.assign(1, "");
+            values.assign(1, {});
+        }
+        const std::size_t colon = bracket == '{' ? key.find("\":") : std::string_view::npos;
+        has_spaces = colon != std::string_view::npos && key.substr(colon + 2).starts_with(' ');
+    }
+
     char bracket = 0;  // Zero for a bare value.
+    bool has_spaces = false;
     std::vector<std::string_view> names;
     std::vector<columns::JsonValue> values;
 };
-
-KeyFields fields_of_key(std::string_view key, columns::Arena* arena) {
-    KeyFields fields;
-    const auto add = [&](std::string_view name, columns::JsonValue value) {
-        fields.names.push_back(name);
-        fields.values.push_back(value);
-    };
-    if (!columns::for_each_part(key, arena, add)) return {.names = {""}, .values = {{}}};
-    fields.bracket = key.front();
-    return fields;
-}
 
 // Returns 0 for 7, 1 for 7.0 and 2 for 7.50; nothing for 7.5, which is how all writers spell it.
 std::optional<std::size_t> padded_scale(std::string_view number) {
@@ -72,9 +79,12 @@ bool is_value_spelled_alike(const columns::JsonValue& a, const columns::JsonValu
     return !first || !second || first == second;
 }
 
-bool has_space_after_name(std::string_view key) {
-    const std::size_t at = key.find("\":");
-    return at != std::string_view::npos && key.substr(at + 2).starts_with(' ');
+bool is_spelled_otherwise(const KeyFields& a, const KeyFields& b) {
+    if (a.names.size() != b.names.size()) return false;
+    if (a.bracket != b.bracket) return a.bracket == '{' || b.bracket == '{';
+    if (a.names != b.names) return std::ranges::is_permutation(a.names, b.names);
+    return a.has_spaces != b.has_spaces ||
+           !std::ranges::equal(a.values, b.values, is_value_spelled_alike);
 }
 
 }  // namespace
@@ -144,28 +154,17 @@ columns::Column object_keys(const columns::Schema& schema, const columns::Column
     return bytes_column(std::move(objects));
 }
 
-bool is_spelled_otherwise(std::string_view key, std::string_view example) {
-    if (key.empty() || example.empty()) return false;
-    columns::Arena arena;
-    const KeyFields a = fields_of_key(key, &arena);
-    const KeyFields b = fields_of_key(example, &arena);
-    if (a.names.size() != b.names.size()) return false;
-    if (a.bracket != b.bracket) return a.bracket == '{' || b.bracket == '{';
-    if (!std::ranges::is_permutation(a.names, b.names)) return false;
-    return a.names != b.names || !std::ranges::equal(a.values, b.values, is_value_spelled_alike) ||
-           (a.bracket == '{' && has_space_after_name(key) != has_space_after_name(example));
-}
-
 std::optional<std::size_t> find_other_spelling(std::span<const std::string_view> keys,
                                                std::string_view example) {
-    constexpr std::size_t length_count = 128;
-    std::bitset<2 * length_count> is_seen;  // By length, and by whether the key is an object.
+    if (example.empty()) return std::nullopt;
+    columns::Arena arena;
+    KeyFields usual;
+    KeyFields fields;
+    usual.read(example, &arena);
     for (std::size_t index = 0; index < keys.size(); ++index) {
-        const std::string_view key = keys[index];
-        const std::size_t look = (2 * (key.size() % length_count)) + (key.starts_with('{') ? 1 : 0);
-        if (is_seen[look]) continue;
-        if (is_spelled_otherwise(key, example)) return index;
-        is_seen[look] = true;
+        if (keys[index].empty() || (usual.bracket == 0 && !keys[index].starts_with('{'))) continue;
+        fields.read(keys[index], &arena);
+        if (is_spelled_otherwise(fields, usual)) return index;
     }
     return std::nullopt;
 }

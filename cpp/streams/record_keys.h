@@ -23,10 +23,8 @@ columns::Column read_keys(const columns::Schema& schema, KeyForm form, const col
 columns::Column object_keys(const columns::Schema& schema, const columns::Column& keys,
                             columns::Arena* arena);
 
-// Returns true if the writers of two keys would give one key different bytes, as with 1 and
+// Returns the index of a key whose writer would give the example's key other bytes, as with 1 and
 // {"id":2}, or with {"id":1} and {"id": 2}. Keys with other fields are other keys, not spellings.
-bool is_spelled_otherwise(std::string_view key, std::string_view example);
-// Returns the index of such a key. Keys of one length are mostly spelled alike, so it looks at few.
 std::optional<std::size_t> find_other_spelling(std::span<const std::string_view> keys,
                                                std::string_view example);
 

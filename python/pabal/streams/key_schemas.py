@@ -2,8 +2,8 @@
 
 A key's bytes include its schema or the schema's id, and the way in which its writer spells it. They
 choose the partition, so the old records of a key may be in another partition than the new ones, and
-be read later. A table with key columns therefore orders its updates by their time. A source without
-them compares bytes, and can only warn.
+be read later. After a change of the schema, a table therefore orders its updates by their time. Two
+spellings only get a warning, because other writers' timestamps may be times of events.
 """
 
 from __future__ import annotations
@@ -30,16 +30,17 @@ __all__ = ["ordered_across_key_schemas"]
 _SAMPLE_OFFSETS = 8  # At each end of a partition. Some may be the markers of transactions.
 _OWN_HEADERS = {POSITION, KEY_COLUMNS}
 _NOT_ORDERED = (
-    "the keys of %s have several schemas or spellings, so a table with everywhere=True may keep an "
+    "the keys of {} have several schemas or spellings, so a table with everywhere=True may keep an "
     "outdated row; read it without that option"
 )
 _TWO_SPELLINGS = 'the keys of {} have two spellings, such as 1 and {{"id":1}}, '
 _TWO_KEYS = _TWO_SPELLINGS + (
     "which the program takes for different keys; pass key= with the key's columns to compare their "
-    "values. If these results come from a stream too, also run `pabal streams reset`"
+    "values, and give a table time=record.timestamp. If a result comes from a stream too, then run "
+    "`pabal streams reset`"
 )
 _OUTDATED_ROW = _TWO_SPELLINGS + (
-    "so its table may keep an outdated row if the program lags behind; give the table "
+    "which are in different partitions, so its table may keep an outdated row; give the table "
     "time=record.timestamp"
 )
 
@@ -66,41 +67,33 @@ def ordered_across_key_schemas(step: Step, clients: Clients, *, is_key_used: boo
     schemas = {order.schema_of(one.key) for one in sample if one.key is not None}
     # A transform may change the types of the rows, but not those that their deletes declare.
     rows = (dict(one.headers) for one in sample if one.value is not None)
-    if _is_mixed(sample) or len(schemas) > 1 or len({*map(order.spelling_of, rows)} - {()}) > 1:
+    if len(schemas) > 1 or len({*map(order.spelling_of, rows)} - {()}) > 1:
         if options["is_global"]:
-            _log.warning(_NOT_ORDERED, topic)
+            _log.warning("%s", _NOT_ORDERED.format(topic))
         return replace(step, options={**options, "time": record.timestamp})
     step = replace(step, options={**options, "translator": replace(translation, key_order=order)})
-    return _watching(step, sample, _OUTDATED_ROW)
+    return _watching(step, sample, _NOT_ORDERED if options["is_global"] else _OUTDATED_ROW)
 
 
 def _comparing_bytes(source: Step, clients: Clients) -> Step:
     sample: list[Record] = []
     with hasty(clients) as readers:
         sample = _sample(readers, source.options["topic"])
-    if not _is_mixed(sample):
-        return _watching(source, sample, _TWO_KEYS)
-    _log.warning("%s", _TWO_KEYS.format(source.options["topic"]))
-    return source
+    return _watching(source, sample, _TWO_KEYS)
 
 
-def _watching(source: Step, sample: Sequence[Record], warning: str) -> Step:
-    """Return a source that warns of a key which is not spelled like those of the sample."""
-    watch = {
-        "watches_spelling": not _is_own(sample),
-        "spelling_warning": warning.format(source.options["topic"]),
-        "example_key": next((one.key for one in sample if one.key), b""),
-    }
+def _watching(source: Step, sample: Sequence[Record], template: str) -> Step:
+    """Warn if the sample's keys have two spellings, or else have the source watch for a second."""
+    # When pabal's sources and programs respell a key, they delete the old spelling.
+    if sample and all(_OWN_HEADERS & dict(one.headers).keys() for one in sample):
+        return source
+    keys, warning = [one.key for one in sample if one.key], template.format(source.options["topic"])
+    if has_two_spellings(keys):
+        _log.warning("%s", warning)
+        return source
+    example = keys[0] if keys else b""
+    watch = {"watches_spelling": True, "spelling_warning": warning, "example_key": example}
     return replace(source, options={**source.options, **watch})
-
-
-def _is_mixed(sample: Sequence[Record]) -> bool:
-    return not _is_own(sample) and has_two_spellings([one.key for one in sample if one.key])
-
-
-def _is_own(sample: Sequence[Record]) -> bool:
-    """When pabal's sources and programs respell a key, they delete the old spelling."""
-    return bool(sample) and all(_OWN_HEADERS & dict(one.headers).keys() for one in sample)
 
 
 def _sample(clients: Clients, topic: str) -> list[Record]:

@@ -135,7 +135,7 @@ class Trial:
             caplog.clear()
             rows = self.results(self.program(name, *kind, **options))
             if "pass key=" in caplog.text and "key" not in options:
-                options["key"] = self.names
+                options = {"key": self.names, "time": record.timestamp}
             elif "time=record.timestamp" in caplog.text and "time" not in options:
                 options["time"] = record.timestamp
             else:
@@ -197,15 +197,54 @@ def test_each_writer_corrects_each_other(cluster, worker, tmp_path, caplog, firs
     check_readers(trial, caplog, ["sqlite", "duckdb", "delta"])
 
 
-def test_a_corrected_file_needs_no_remedy_where_the_key_is_known(cluster, worker, tmp_path, caplog):
+def test_a_sink_needs_no_remedy_for_a_corrected_file(cluster, worker, tmp_path):
     trial = Trial(cluster, worker, tmp_path, KEYS["integer"])
     trial.fill("csv_source", trial.keys)
     trial.fill("dicts", trial.keys[::2])
-    trial.check(trial.results(trial.program("keyed", trial.row_class, key="id")), "program")
-    assert "spellings" not in caplog.text
     target = targets.make("sqlite", tmp_path, None)
     trial.run(target.config, topics=[trial.topic.name])
     trial.check(target.read(trial.topic.name), "sqlite")
+
+
+def test_a_stray_key_does_not_make_a_table_go_by_the_times_of_events(cluster, worker, tmp_path):
+    trial = Trial(cluster, worker, tmp_path, KEYS["integer"])
+    trial.fill("producer", [{"id": 9}])
+    now = int(time.time() * 1000)
+    rows = [{"id": 1, "n": 1, "at": now - 1000}, {"id": 1, "n": 2, "at": now - 5000}]
+    trial.topic.write(rows, key="id", time="at")
+    trial.rows[1,] = 2
+    trial.check(trial.results(trial.program("keyed", trial.row_class, key="id")), "program")
+
+
+@pytest.mark.parametrize(
+    "stray", ['{"shop":"a","id":1}', '{"id": 1,"shop":""}', '{"id":1.0,"shop":"a"}', '[1,"a"]']
+)
+def test_one_key_of_another_spelling_is_found_among_many(cluster, caplog, stray):
+    topic, usual = cluster.create_topic(next(NAMES), partitions=1), ['{"id":1,"shop":"a"}'] * 20
+    topic.write([{"n": 1}] * 41, keys=[*usual, stray, *usual])
+    cluster.streams(topic.name).table(topic.name, dict).head()
+    assert "two spellings" in caplog.text
+
+
+@pytest.mark.parametrize("key", ["id", ["id", "n"]])
+def test_numbers_that_differ_stay_numbers_with_their_keys(cluster, tmp_path, caplog, key):
+    (path := tmp_path / "floats.csv").write_text("id,n\n1.0,1\n2.5,2\n2.25,3\nNA,4\n")
+    rows = [{"id": number, "n": n} for n, number in enumerate([1.0, 2.5, 2.25, None], 1)]
+    of_file, of_dicts = (cluster.create_topic(next(NAMES), partitions=1) for _ in range(2))
+    with pytest.warns(RuntimeWarning, match="'NA' are null") as caught:
+        of_file.write(path, key=key)
+    of_dicts.write(rows, key=key)
+    assert (of_file.read().values, of_file.read().keys) == (rows, of_dicts.read().keys)
+    assert len(caught) == 1
+    assert "the key '1.0' equals one without the last zero" in caplog.text
+
+
+def test_two_keys_that_are_one_number_are_found_in_a_long_file(cluster, tmp_path):
+    cells = [*(f"{number}.1" for number in range(20_000)), "345.10"]
+    (path := tmp_path / "codes.csv").write_text("id\n" + "\n".join(cells))
+    with pytest.warns(RuntimeWarning, match=r"'345\.1' and '345\.10'.* other partitions"):
+        (topic := cluster.create_topic(next(NAMES))).write(path, key="id")
+    assert sorted(topic.read(latest=True).keys) == sorted(cells)
 
 
 def test_one_spelling_causes_no_warning(cluster, worker, tmp_path, caplog):
@@ -238,8 +277,10 @@ def test_a_stream_that_is_grouped_by_its_key_warns(cluster, worker, tmp_path, ca
     for writer in ("producer", "dicts"):
         trial.fill(writer, trial.keys)
     program = cluster.streams(trial.topic.name, application_server="off")
-    rows = program.stream(trial.topic.name, trial.row_class, key=key).map(lambda row: row)
-    rows.group_by(record.key).agg(count=col("n").len()).to(out := next(NAMES))
+    rows = program.stream(trial.topic.name, trial.row_class, key=key)
+    rows.map(lambda row: row, returns=trial.row_class).group_by(record.key).agg(
+        count=col("n").len()
+    ).to(out := next(NAMES))
     program.run(until="end")
     counts = {row["count"] for row in cluster.topic(out).read(latest=True).values}
     assert (counts, "pass key=" in caplog.text) == (({2}, False) if key else ({1}, True))

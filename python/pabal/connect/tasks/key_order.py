@@ -15,6 +15,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import cache
 from itertools import islice
 from typing import Any
 
@@ -38,6 +39,7 @@ from pabal.rows.registry_formats import framed
 __all__ = ["KeyOrder", "warn_of_altered_keys"]
 
 _Record = Record | ConnectRecord
+_Keys = Callable[[], Mapping[str, Sequence[bytes]]]
 
 _MOST_CHANGES = 10  # Spellings that take turns would otherwise need a commit for each record.
 _MOST_SEARCHED = 1000  # Records of a partition, for one that has a key or a value.
@@ -108,11 +110,8 @@ class KeyOrder:
 
     def write(self, batch: Batch, write: Callable[[Sequence[int]], None]) -> dict[int, _Record]:
         """Write a batch in parts, and return the records that have to wait, by their indexes."""
-        keys = batch.keys()
-        found = (
-            self._topic_of(example) or self._mixed_topic(example, keys.get(example.topic, ()))
-            for example in batch.examples()
-        )
+        keys = cache(batch.keys)
+        found = (self._topic_of(one) or self._mixed_topic(one, keys) for one in batch.examples())
         if not (topics := {topic.name: topic for topic in found if topic}):
             write(range(len(batch)))
             return {}
@@ -207,10 +206,11 @@ class KeyOrder:
             self._topics[name] = topic
         return self._topics.setdefault(name, None)
 
-    def _mixed_topic(self, example: _Record, keys: Sequence[bytes]) -> _Topic | None:
+    def _mixed_topic(self, example: _Record, keys_by_topic: _Keys) -> _Topic | None:
         """Return the state of a topic without schemas, once its keys have two spellings."""
         name, topic = example.topic, _Topic(example.topic, bool(self._decoders), is_mixed=True)
-        if not keys or name in self.own_topics or _is_own(_document(example), example):
+        is_own = name in self.own_topics or _is_own(_document(example), example)
+        if is_own or not (keys := keys_by_topic().get(name)):
             return None
         if name not in self._examples:
             # Other partitions may have older keys, and the sink may have written some before.
