@@ -234,7 +234,7 @@ def _csv_records(
     table = CsvRows(reader, form, key_fields)
     for batch in _batches(table, reader):
         table.observe([row for _, row in batch])
-    for note in (*reader.notes(), *table.notes()):
+    for note in (*table.separate_keys(reader), *reader.notes(), *table.notes()):
         print(f"warning: {name}: {note}", file=sys.stderr)
     types = {column: kind or "text" for column, kind in table.kinds().items()}
     write, headers = table.writer(types), [(changes.COLUMNS, changes.encode_columns(types))]
