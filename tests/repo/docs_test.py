@@ -77,6 +77,15 @@ def test_examples_run(example: str, tmp_path: Path) -> None:
     subprocess.run(command, cwd=tmp_path, check=True, timeout=120)
 
 
+def test_the_first_example_prints_what_the_readme_shows(capsys: pytest.CaptureFixture[str]) -> None:
+    def without_times(table: str) -> str:
+        return re.sub(r"\S+ \S+Z", "", table)
+
+    exec(EXAMPLES[0], {})
+    shown = re.findall(r"```text\n(.*?)```", README, re.DOTALL)[0]
+    assert without_times(capsys.readouterr().out) == without_times(shown)
+
+
 @pytest.mark.parametrize("example", [each for each in EXAMPLES if "def test_" in each])
 def test_examples_of_tests_pass(example: str, tmp_path: Path) -> None:
     (tmp_path / "test_example.py").write_text(example, encoding="utf-8")

@@ -135,7 +135,9 @@ def test_the_readme_quotes_the_measured_figures() -> None:
 
     readme = prose(ROOT / "README.md")
     headline = read_page("reference/performance").split("\n\n")[1]
-    assert set() < figures(readme, "times") <= figures(headline, "times")
+    cost, latency = map(float, re.findall(r"([\d.]+) times", headline))
+    assert figures(readme, "times") == {f"{cost:.1f} times"}
+    assert "latency is about half" in readme and 0.4 < latency < 0.6
     start = re.findall(
         r"^\| start until.*", read_page("reference/feature-performance"), re.MULTILINE
     )
