@@ -115,9 +115,12 @@ std::optional<std::string_view> KafkaRelease::changed_default(std::string_view n
 }
 
 wire::ConfigRow with_bounds_of(const std::optional<KafkaRelease>& release, wire::ConfigRow row) {
-    constexpr std::int64_t least_segment_bytes = 14;  // KIP-1030 has raised it to 1 MiB.
-    const bool is_segment_size = row.name == "segment.bytes" || row.name == "log.segment.bytes";
-    if (is_segment_size && release && release->is_before("4.0")) row.min = least_segment_bytes;
+    if (!release) return row;
+    // KIP-1030 has raised this to 1 MiB, first for brokers and one release later for topics.
+    constexpr std::int64_t least_segment_bytes = 14;
+    if ((row.name == "log.segment.bytes" && release->is_before("4.0")) ||
+        (row.name == "segment.bytes" && release->is_before("4.1")))
+        row.min = least_segment_bytes;
     return row;
 }
 

@@ -19,7 +19,7 @@ from support.clients_world import eventually
 NO_LIMIT = str(2**63 - 1)
 # For a value of a topic's setting, the first and the last release that accept it.
 ACCEPTED = {
-    ("segment.bytes", "14"): ("3.3", "3.9"),
+    ("segment.bytes", "14"): ("3.3", "4.0"),
     ("segment.bytes", "13"): None,
     ("remote.storage.enable", "false"): ("3.3", "4.4"),
     ("local.retention.ms", "-2"): ("3.3", "4.4"),
@@ -33,7 +33,7 @@ ACCEPTED = {
     ("message.downconversion.enable", "maybe"): None,
     ("message.timestamp.difference.max.ms", NO_LIMIT): ("3.3", "3.9"),
 }
-RELEASES = ["3.3", "3.6", "3.7", "3.9", "4.0", "4.4"]
+RELEASES = ["3.3", "3.6", "3.7", "3.9", "4.0", "4.1", "4.4"]
 REAL = [
     pytest.mark.exhaustive,
     pytest.mark.reference,
@@ -63,10 +63,10 @@ def new_topic(cluster, config):
     return cluster.create_topic(f"orders-{uuid.uuid4()}", replication_factor=1, config=config)
 
 
-def is_accepted(change, *arguments):
+def is_accepted(change, *arguments, **options):
     try:
-        change(*arguments)
-    except errors.InvalidConfigError:
+        change(*arguments, **options)
+    except (errors.InvalidConfigError, errors.InvalidRequestError):
         return False
     return True
 
@@ -74,10 +74,20 @@ def is_accepted(change, *arguments):
 def test_the_settings_of_topics(broker):
     release, cluster = broker
     topic = new_topic(cluster, {})
-    for (name, value), span in ACCEPTED.items():
-        expected = span is not None and span[0] <= release <= span[1]
-        assert is_accepted(new_topic, cluster, {name: value}) == expected, (name, value)
-        assert is_accepted(topic.config.update, {name: value}) == expected, (name, value)
+    with cluster.admin() as admin:
+        for (name, value), span in ACCEPTED.items():
+            expected = span is not None and span[0] <= release <= span[1]
+            created = is_accepted(new_topic, cluster, {name: value})
+            changed = is_accepted(admin.alter_configs, "topic", topic, {name: value}, dry_run=True)
+            assert created == changed == expected, (name, value)
+
+
+def test_brokers_take_small_segments_before_4_0(broker):
+    release, cluster = broker
+    small = {"log.segment.bytes": 100}
+    with cluster.admin() as admin:
+        changed = is_accepted(admin.alter_configs, "broker", "1", small, dry_run=True)
+    assert changed == (release < "4.0")
 
 
 def test_a_topic_with_too_few_replicas_takes_acks_all_from_3_7(broker):
