@@ -12,10 +12,10 @@ root=$PWD/build/aarch64-root
 work=$PWD/build/aarch64-python
 python=$work/venv/bin/python
 
-if [ -z "${QEMU_LD_PREFIX:-}" ]; then
-    export QEMU_LD_PREFIX="$root" QEMU_CPU=neoverse-n1  # As in aarch64.cmake.
-    exec unshare --map-root-user --mount sh cmake/check_aarch64.sh "$@"
-fi
+[ "${1:-}" = --in-namespace ] ||
+    exec unshare --map-root-user --mount sh cmake/check_aarch64.sh --in-namespace "$@"
+shift
+export QEMU_LD_PREFIX="$root" QEMU_CPU=neoverse-n1  # As in aarch64.cmake.
 
 # The header of an ELF file for aarch64, and the bits of it that have to match.
 magic='\x7fELF\x02\x01\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00\x02\x00\xb7\x00'
