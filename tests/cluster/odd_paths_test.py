@@ -19,7 +19,9 @@ def lecture(tmp_path, monkeypatch):
 
 
 def test_a_comma_in_data_dir_is_refused(lecture, tmp_path):
-    with pytest.raises(ValueError, match=r"has a comma.* set data_dir to a path without one$"):
+    with pytest.raises(
+        ValueError, match=r"has a comma.* set data_dir to an absolute path without one$"
+    ):
         pabal.Cluster(data_dir="data", security=pabal.Security())
     assert list(tmp_path.rglob("*")) == [lecture]
 
@@ -38,7 +40,7 @@ def test_a_comma_in_tmpdir_is_refused(lecture, tmp_path, monkeypatch):
 def test_a_background_cluster_refuses_a_comma(state, options, source, lecture, monkeypatch, capsys):
     monkeypatch.setenv("XDG_STATE_HOME", str(lecture.parent / state))
     assert main(["cluster", "up", "--port", "0", *options]) == 1
-    assert f"set {source} to a path without one" in capsys.readouterr().err
+    assert f"set {source} to an absolute path without one" in capsys.readouterr().err
     assert list(lecture.parent.rglob("meta.properties")) == []
 
 
@@ -64,6 +66,7 @@ def test_a_path_that_is_not_utf8_is_refused(tmp_path):
 def test_a_list_of_log_directories_refuses_a_comma_in_one(lecture):
     with pytest.raises(ValueError, match=r"log.dirs cannot list .*lecture 3, kafka"):
         pabal.Cluster(config={"log.dirs": [str(lecture)]})
+    pabal.Cluster(config={"log.dirs": ["../a,../b"]}).close()
 
 
 def test_the_tools_do_not_split_the_metadata_directory(lecture):

@@ -99,14 +99,20 @@ def property_text(name: str, value: object) -> str:
         return str(value // timedelta(milliseconds=1))
     if isinstance(value, list | tuple):
         texts = [property_text(name, item) for item in value]
-        split = [item for item in texts if "," in item]
-        if split and name in ("log.dirs", "log.dir", "cordoned.log.dirs"):
-            raise ValueError(f"{name} cannot list {split[0]!r}: a comma separates its folders")
+        if name in ("log.dirs", "log.dir", "cordoned.log.dirs"):
+            _check_folders(name, texts)
         return ",".join(texts)
     raise TypeError(
         f"the value of {name} must be a str, number, bool, timedelta or list, "
         f"not {type(value).__name__}"
     )
+
+
+def _check_folders(name: str, items: list[str]) -> None:
+    """Refuse a path with a comma, unless it is evidently several paths, such as ``/a,/b``."""
+    for item in items:
+        if not all(part.startswith(("/", ".")) for part in list_items(item)[1:]):
+            raise ValueError(f"{name} cannot list {item!r}: a comma separates its folders")
 
 
 def property_texts(config: Mapping[str, object] | None, name: str) -> dict[str, str]:

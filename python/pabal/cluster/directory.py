@@ -81,7 +81,7 @@ def check_parent_of_logs(path: Path, source: str) -> None:
     if "," in str(path):
         raise ValueError(
             f"{refusal}: the path has a comma, which separates the folders in log.dirs; set "
-            f"{source} to a path without one{_misplaced_data(path)}"
+            f"{source} to an absolute path without one{_misplaced_data(path)}"
         )
     if os.fsencode(path) != str(path).encode(errors="replace"):
         raise ValueError(
