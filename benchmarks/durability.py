@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import os
 import re
-import socket
 import statistics
 import tempfile
 import time
@@ -24,6 +23,7 @@ from benchmarks.data_path import round_trips
 from benchmarks.report import Report
 from benchmarks.servers import Server, makers
 from benchmarks.wire import PRODUCE, Connection, produce_body, record_batch
+from support.kafka import free_ports
 
 BLOCK = 4096
 PARTITIONS = 50
@@ -145,13 +145,6 @@ def syncs_per_thousand(before: dict[str, int], after: dict[str, int]) -> float:
     return 1000 * syncs / max(after[name] - before[name], 1)
 
 
-def free_port() -> int:
-    """A port that is currently free."""
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
-
-
 def measure(server: Server, report: Report, rate: float, metrics: int | None) -> None:
     """Runs every measurement once on one server."""
     single: dict[str, float] = {}
@@ -207,7 +200,7 @@ def run(runs: int) -> None:
         f"Aim: added p50 ≤ {2 * overwriting * 1000 + 0.2:.2f} ms."
     )
     for make in makers():
-        metrics = free_port() if make.__name__ == "Pabal" else None
+        metrics = free_ports(1)[0] if make.__name__ == "Pabal" else None
         extra = {"pabal.metrics.listener": f"127.0.0.1:{metrics}"} if metrics else {}
         server = make(extra)
         try:

@@ -14,11 +14,12 @@ from contextlib import closing
 from typing import NamedTuple
 
 import pabal
-from benchmarks.durability import counters, free_port
+from benchmarks.durability import counters
 from benchmarks.options import Options
 from benchmarks.queues import VALUE, Jobs
 from benchmarks.report import Report
 from benchmarks.servers import Pabal, peak_megabytes
+from support.kafka import free_ports
 
 RECORDS, SHORT_RECORDS = 1_000_000, 50_000
 BATCH_RECORDS = 1_000
@@ -52,7 +53,7 @@ def work_off(record_count: int, concurrency: int, has_failures: bool) -> Result:
         if number == good_count:
             worker.stop()
 
-    metrics = free_port()
+    (metrics,) = free_ports(1)
     with closing(Pabal({"pabal.metrics.listener": f"127.0.0.1:{metrics}"})) as server:
         jobs = Jobs(server)
         jobs.fill(batch_count, BATCH_RECORDS)
