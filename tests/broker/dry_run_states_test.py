@@ -23,7 +23,8 @@ from support.volume import small_volume, take_the_last_bytes
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can give files away")
 
-AS_PLAIN_USER = ["setpriv", "--bounding-set=-dac_override,-dac_read_search,-fowner"]
+PRIVILEGES = "-dac_override,-dac_read_search,-fowner"
+AS_PLAIN_USER = ["setpriv", f"--inh-caps={PRIVILEGES}", f"--bounding-set={PRIVILEGES}"]
 METADATA = "a/__cluster_metadata-0"
 OVERWRITE = "printf XXXX | dd bs=1 conv=notrunc status=none"
 # A shell command that changes the log directories a and b, and whether the node starts after it.

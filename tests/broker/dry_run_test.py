@@ -109,7 +109,8 @@ def test_it_runs_beside_a_live_server_and_changes_nothing(server, tmp_path):
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can give up its rights")
 def test_a_folder_that_the_user_may_not_write_is_refused(server, tmp_path):
     (tmp_path / "0").mkdir(mode=0o555)
-    done = dry_run(server.properties, launcher=["setpriv", "--bounding-set=-dac_override"])
+    launcher = ["setpriv", "--inh-caps=-all", "--bounding-set=-dac_override"]
+    done = dry_run(server.properties, launcher=launcher)
     assert "permission denied" in done.stderr
 
 
@@ -118,7 +119,7 @@ def test_metadata_that_the_user_may_not_read_is_refused(server, tmp_path):
     start(server)
     server.stop()
     next(tmp_path.glob("0/__cluster_metadata-0/*.log")).chmod(0)
-    launcher = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"]
+    launcher = ["setpriv", "--inh-caps=-all", "--bounding-set=-dac_override,-dac_read_search"]
     assert "would not start" in dry_run(server.properties, launcher=launcher).stderr
 
 

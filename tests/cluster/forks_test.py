@@ -17,6 +17,7 @@ import pytest
 
 import pabal
 from pabal.http.server import HttpServer, Route
+from support.proc import HAS_FULL_PROC
 from support.wire import Wire
 from support.wire_requests import settled
 
@@ -56,6 +57,7 @@ def test_a_killed_broker_is_gone_and_can_start_again() -> None:
                 broker.start()
 
 
+@pytest.mark.skipif(psutil.LINUX and not HAS_FULL_PROC, reason="psutil cannot list open files")
 def test_a_child_has_no_port_connection_or_lock() -> None:
     earlier = {one.laddr for one in psutil.Process().net_connections()}
     with pabal.Cluster() as cluster, cluster.producer() as producer:
