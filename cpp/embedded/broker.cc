@@ -100,7 +100,7 @@ void add_shards(os::NodePorts& ports, std::size_t count) try {
     while (ports.shard_count() < count) ports.add_shard();
 } catch (const std::system_error& refused) {
     const char* limit = refused.code().value() == EAGAIN
-                            ? "threads (ulimit -u, TasksMax or the container's limit of processes)"
+                            ? "threads or memory (ulimit -u, TasksMax, pids.max or ulimit -v)"
                             : "open files (ulimit -n or LimitNOFILE)";
     throw std::system_error(refused.code(),
                             fmt::format("cannot start shard {}; raise the limit of {}, or {}",

@@ -67,6 +67,13 @@ def test_localhost_leads_to_a_local_cluster_whatever_the_hosts_file_says(hosts, 
     assert done.returncode == 0, done.stdout
 
 
+@pytest.mark.parametrize("limit", [40, 64, 84])
+def test_a_cluster_in_a_process_with_too_few_files_names_the_limit(limit, tmp_path):
+    program = "import pabal; pabal.Cluster(brokers=3, timeout=5).close()"
+    done = run(["prlimit", f"--nofile={limit}", sys.executable, "-c", program], tmp_path)
+    assert "ulimit -n" in done.stdout
+
+
 def start_server(folder, shards, limit):
     with free_port() as port:
         properties = {
@@ -85,7 +92,7 @@ def start_server(folder, shards, limit):
 @pytest.mark.parametrize(
     ("limit", "remedy"),
     # The limit of threads does not apply to root, so the memory for their stacks runs out instead.
-    [("--nofile=256", "ulimit -n"), (f"--as={1 << 30}", "ulimit -u")],
+    [("--nofile=256", "ulimit -n"), (f"--as={1 << 30}", "ulimit -u.*ulimit -v")],
 )
 def test_a_server_with_too_many_shards_for_a_limit_names_both(limit, remedy, tmp_path):
     with pytest.raises(PabalError, match=f"{remedy}.* set pabal.shards to less than 192"):

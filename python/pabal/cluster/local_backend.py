@@ -23,6 +23,7 @@ from pabal.cluster.broker import Broker, BrokerRun, Isolation, raise_crashes, st
 from pabal.cluster.broker_changes import Roster
 from pabal.cluster.clock import Clock
 from pabal.cluster.defaults import default_properties, operating_client_id
+from pabal.cluster.descriptors import warn_of_few_descriptors
 from pabal.cluster.directory import ClusterDirectory, check_parent_of_logs, new_cluster_id
 from pabal.cluster.disk_faults import DiskFaults
 from pabal.cluster.fetch_counters import FetchCounters
@@ -154,12 +155,18 @@ class LocalBackend(Backend):
             start_brokers(self.brokers, time_until(deadline))
             prepare(self, deadline)
         except BaseException:
+            self._warn_of_few_descriptors()
             self._abandon()
             raise
+        self._warn_of_few_descriptors()
         open_clusters.add(self)
         ending.register(self, ending.Stage.CLUSTERS, _close_at_exit)
         for watch in start_watchers:
             watch(self)
+
+    def _warn_of_few_descriptors(self) -> None:
+        if self._isolation == "thread":
+            warn_of_few_descriptors()
 
     def append_broker(self, index: int, rack: str | None, *, is_controller: bool) -> Broker:
         """Add a broker with reserved ports, without starting it."""
