@@ -91,8 +91,8 @@ def sketch(
     if not is_crowded(picture.counts):
         return picture
     drawn = sorted(shown, key=lambda index: -len(logs[index]))
-    names = {} if data is given else dict(zip(data, given, strict=True))
-    bars = tuple(_bar(index, [data[at] for at in logs[index]], names) for index in drawn)
+    originals = {} if data is given else dict(zip(data, given, strict=True))
+    bars = tuple(_bar(index, [data[at] for at in logs[index]], originals) for index in drawn)
     return with_fillings(picture, Filling(picture.counts, bars))
 
 

@@ -92,11 +92,9 @@ class Playlist:
         chunks = writing.chunks_of(self._data, recipe, self._options)
         if key is None and (labels := writing.labels_of(self._data)) is not None:
             chunks = writing.naming_key(writing.with_keys(chunks, labels, recipe), recipe)
-        for values, keys, _, headers in (
-            chunks if key is None else writing.naming_key(chunks, recipe)
-        ):
-            for index, value in enumerate(values):
-                yield Outgoing(None if keys is None else keys[index], value, headers)
+        for chunk in chunks if key is None else writing.naming_key(chunks, recipe):
+            for index, value in enumerate(chunk.values):
+                yield Outgoing(chunk.keys[index] if chunk.keys else None, value, chunk.headers)
 
 
 def playlist_of(topic: str, data: object, key: Key, options: Mapping[str, Any]) -> Playlist | None:
