@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import dataclasses
 import functools
-import sys
 from collections import abc, defaultdict, deque
 from collections.abc import Iterator
 from datetime import datetime
@@ -16,6 +15,7 @@ from decimal import Decimal
 from types import FunctionType, MemberDescriptorType
 from typing import Any, Literal, NamedTuple
 
+from pabal._base.loaded import loaded
 from pabal.rows.json_values import ExactNumber
 from pabal.rows.rules import is_pydantic, pydantic_fields
 
@@ -206,8 +206,7 @@ def is_same_number(value: object, copy: object) -> bool:
 
 def python_scalar(value: Any) -> Any:
     """Return a number, truth value or text of NumPy as Python's, and other values as they are."""
-    numpy = sys.modules.get("numpy")
-    is_scalar = numpy and isinstance(value, numpy.generic) and value.dtype.kind in "biufU"
+    is_scalar = isinstance(value, loaded("numpy", "generic", ())) and value.dtype.kind in "biufU"
     return value.item() if is_scalar else value
 
 
