@@ -304,10 +304,10 @@ check-places: runsc $(VENV)/.test-short $(PRODUCT)
 # One C++ test starts its own program again, which a process under qemu cannot do.
 check-aarch64: export GTEST_FILTER = -RocksStoreTest.a_killed_process_leaves_a_prefix_of_each_kind
 check-aarch64: build/.system-aarch64 $(VENV)/.created
-	CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) sh cmake/check_aarch64.sh
 	$(CONFIGURE) -B build/aarch64 --toolchain cmake/aarch64.cmake
 	cmake --build build/aarch64 -j $(JOBS)
 	$(CTEST) build/aarch64 -L short
+	CMAKE_BUILD_PARALLEL_LEVEL=$(JOBS) sh cmake/check_aarch64.sh
 
 check-macos: $(VENV)/.cross $(VENV)/.installed
 	$(BIN)/python cmake/check_macos.py build/release --jobs $(JOBS)
