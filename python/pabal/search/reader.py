@@ -13,7 +13,6 @@ from datetime import datetime
 from functools import partial
 from typing import Any
 
-from pabal import _requests
 from pabal._base.arguments import LOG_END, LOG_START
 from pabal._base.explanations import with_cause
 from pabal._base.local_clusters import Address
@@ -23,7 +22,7 @@ from pabal._base.real_time import attempts, monotonic
 from pabal._client.interruptions import is_from_handler
 from pabal._client.ranges import RangeReader
 from pabal._client.steps import run_steps
-from pabal.admin import Admin, client_of
+from pabal.admin import Admin
 from pabal.consumer import Consumer, poller_of
 from pabal.errors import (
     BrokerNotAvailableError,
@@ -136,7 +135,9 @@ class Reader(ExitStack):
         if self._leaders.get(partition, -1) < 0:
             self.problems.setdefault(partition, "no leader")
 
-    def offsets(self, partitions: Iterable[int], timestamp: int) -> dict[int, int]:
+    def offsets(
+        self, partitions: Iterable[int], timestamp: int, *, includes_open: bool = False
+    ) -> dict[int, int]:
         """Look up offsets, broker by broker, so that one that is down fails only its partitions."""
         by_leader: dict[int, list[int]] = {}
         for partition in partitions:
@@ -147,7 +148,7 @@ class Reader(ExitStack):
         for led in by_leader.values():
             queries = [(self._topic, partition, timestamp) for partition in led]
             try:
-                offsets = self._fetcher.list_offsets(queries, self._timeout).result()
+                offsets = self._fetcher.list_offsets(queries, self._timeout, includes_open).result()
                 found.update(zip(led, offsets, strict=True))
             except (KafkaError, TimeoutError) as error:
                 if not _may_pass(error):
@@ -157,15 +158,13 @@ class Reader(ExitStack):
 
     def ends(self, partitions: Iterable[int]) -> dict[int, int]:
         """Look up the offsets after the last readable records."""
-        ends = self.high_watermarks = self.offsets(partitions, LOG_END)
-        if self._isolation_level == "read_committed" and ends:
-            client = client_of(self._admin).within(self._timeout)
-            marks = _requests.offsets.of_topic(client, self._topic, LOG_END, ends).items()
-            self.high_watermarks = dict(marks)
-            # The last stable offsets are looked up again after the high watermarks. Otherwise
-            # records that were written in between would count as hidden by a transaction.
-            stable = self.offsets(ends, LOG_END)
-            self._hidden_count = sum(max(0, mark - stable.get(one, mark)) for one, mark in marks)
+        ends = marks = self.offsets(partitions, LOG_END, includes_open=True)
+        if self._isolation_level == "read_committed":
+            # The last stable offsets are looked up after the high watermarks. Otherwise records
+            # that were written in between would count as hidden by a transaction.
+            ends = self.offsets(marks, LOG_END)
+            self._hidden_count = sum(max(0, marks[index] - ends[index]) for index in ends)
+        self.high_watermarks = {index: max(marks[index], ends[index]) for index in ends}
         return ends
 
     def ranges(
