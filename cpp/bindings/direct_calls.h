@@ -15,6 +15,12 @@ PyCFunction erased(Function function) {
     return reinterpret_cast<PyCFunction>(reinterpret_cast<void (*)()>(function));
 }
 
+// Takes over the new reference that a function of CPython has returned, or throws its error.
+inline pybind11::object owned(PyObject* result) {
+    if (result == nullptr) throw pybind11::error_already_set();
+    return pybind11::reinterpret_steal<pybind11::object>(result);
+}
+
 // Runs the body of such a function, and turns its exceptions into Python's, as pybind11 would.
 template <class Body>
 PyObject* guarded(Body body) {

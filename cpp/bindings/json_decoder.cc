@@ -26,20 +26,14 @@ constexpr std::int64_t exact_digits_limit = 1'000'000'000'000'000;
 constexpr std::array powers_of_ten{1e0,  1e1,  1e2,  1e3,  1e4,  1e5,  1e6,  1e7,  1e8, 1e9,
                                    1e10, 1e11, 1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18};
 
-py::object created(PyObject* result) {
-    if (result == nullptr) throw py::error_already_set();
-    return py::reinterpret_steal<py::object>(result);
-}
-
 py::object str_of(std::string_view utf8) {
     const auto size = static_cast<Py_ssize_t>(utf8.size());
-    char all_bits = 0;
-    for (const char byte : utf8) all_bits |= byte;
-    // Python shares the texts of one character.
-    if (size <= 1 || (all_bits & 0x80) != 0) {
-        return created(PyUnicode_DecodeUTF8(utf8.data(), size, nullptr));
+    // Python shares the texts of one character, and checks long ones faster than this loop.
+    const auto is_ascii = [](char byte) { return (byte & 0x80) == 0; };
+    if (size <= 1 || size > 32 || !std::ranges::all_of(utf8, is_ascii)) {
+        return owned(PyUnicode_DecodeUTF8(utf8.data(), size, nullptr));
     }
-    py::object text = created(PyUnicode_New(size, 127));
+    py::object text = owned(PyUnicode_New(size, 127));
     std::memcpy(PyUnicode_DATA(text.ptr()), utf8.data(), utf8.size());
     return text;
 }
@@ -101,13 +95,16 @@ private:
     std::optional<std::string_view> string() {
         columns::JsonString string;
         if (!cursor_.read_string(&string)) return std::nullopt;
-        if (string.has_escapes && columns::has_half_surrogate(string.content)) return std::nullopt;
-        return string.text(&arena_);
+        const std::string_view text = string.text(&arena_);
+        // The cursor turns half a surrogate pair into U+FFFD, whereas Python keeps it.
+        const bool may_differ = string.has_escapes && text.find("\xEF\xBF\xBD") != text.npos;
+        if (may_differ && columns::has_half_surrogate(string.content)) return std::nullopt;
+        return text;
     }
 
     py::object object(int depth) {
         cursor_.skip('{');
-        py::object dict = created(PyDict_New());
+        py::object dict = owned(PyDict_New());
         if (cursor_.skip('}')) return dict;
         do {
             const auto text = cursor_.peek() == '"' ? string() : std::nullopt;
@@ -124,7 +121,7 @@ private:
 
     py::object array(int depth) {
         cursor_.skip('[');
-        py::object list = created(PyList_New(0));
+        py::object list = owned(PyList_New(0));
         if (cursor_.skip(']')) return list;
         do {
             const py::object item = value(depth);
@@ -138,7 +135,7 @@ private:
         columns::JsonNumber number;
         if (!cursor_.read_number(&number)) return {};
         if (!number.is_short) return long_number(number.text);
-        if (number.decimal_count == 0) return created(PyLong_FromLongLong(number.digits));
+        if (number.decimal_count == 0) return owned(PyLong_FromLongLong(number.digits));
         if (number.digits == 0 || std::abs(number.digits) >= exact_digits_limit) {
             return long_number(number.text);
         }
@@ -148,8 +145,7 @@ private:
         // an exponent.
         const bool is_shortest =
             (number.decimal_count == 1 || number.text.back() != '0') && std::abs(real) >= 1e-4;
-        return is_shortest || !exact_number_ ? created(PyFloat_FromDouble(real))
-                                             : exact(number.text);
+        return is_shortest || !exact_number_ ? owned(PyFloat_FromDouble(real)) : exact(number.text);
     }
 
     py::object long_number(std::string_view text) {
@@ -157,7 +153,7 @@ private:
         if (text.back() > '9') return {};             // NaN or an infinity.
         if (std::ranges::all_of(text.substr(1), [](char c) { return c >= '0' && c <= '9'; })) {
             if (text.size() > longest_integer) return {};
-            return created(PyLong_FromString(std::string(text).c_str(), nullptr, 10));
+            return owned(PyLong_FromString(std::string(text).c_str(), nullptr, 10));
         }
         const auto real = parse_double(text);
         if (!real) return {};
@@ -166,7 +162,7 @@ private:
             char* const end = columns::write_real(shortest.data(), *real);
             if (text != std::string_view(shortest.data(), end)) return exact(text);
         }
-        return created(PyFloat_FromDouble(*real));
+        return owned(PyFloat_FromDouble(*real));
     }
 
     py::object exact(std::string_view text) const {
@@ -213,10 +209,10 @@ void bind_json(py::module_& module) {
     static PyMethodDef decode = {"deserialize", erased(decode_or_call), METH_FASTCALL, nullptr};
     static PyMethodDef encode = {"json_bytes", encode_or_none, METH_O,
                                  "Returns a value as JSON, or None to leave it to Python."};
-    module.attr("json_bytes") = created(PyCFunction_New(&encode, nullptr));
+    module.attr("json_bytes") = owned(PyCFunction_New(&encode, nullptr));
     module.def(
         "with_json_shortcut",
-        [](const py::object& parse) { return created(PyCFunction_New(&decode, parse.ptr())); },
+        [](const py::object& parse) { return owned(PyCFunction_New(&decode, parse.ptr())); },
         "Returns a faster twin of a function that parses its first argument as `json.loads` does.");
 }
 

@@ -1,7 +1,7 @@
 #include "columns/json_cursor.h"
 
 #include <algorithm>
-#include <charconv>
+#include <array>
 #include <optional>
 
 #include "columns/json_syntax.h"
@@ -11,14 +11,24 @@ namespace pabal::columns {
 namespace {
 
 constexpr std::size_t code_unit_escape_bytes = 6;
+// The value of each hexadecimal digit. Any other byte has one that makes a code unit too large.
+constexpr auto hex_digits = [] {
+    std::array<std::uint32_t, 256> values{};
+    values.fill(0x10000);
+    for (std::uint8_t digit = 0; digit < 16; ++digit) {
+        values[static_cast<std::uint8_t>("0123456789abcdef"[digit])] = digit;
+        values[static_cast<std::uint8_t>("0123456789ABCDEF"[digit])] = digit;
+    }
+    return values;
+}();
 
 // Returns the UTF-16 code unit of the escape "\uXXXX" at the start of `text`.
 std::optional<std::uint32_t> escaped_code_unit(std::string_view text) {
     if (text.size() < code_unit_escape_bytes || !text.starts_with("\\u")) return std::nullopt;
     std::uint32_t unit = 0;
-    const char* end = text.data() + code_unit_escape_bytes;
-    if (std::from_chars(text.data() + 2, end, unit, 16).ptr != end) return std::nullopt;
-    return unit;
+    for (std::size_t at = 2; at < code_unit_escape_bytes; ++at)
+        unit = unit << 4 | hex_digits[static_cast<std::uint8_t>(text[at])];
+    return unit <= 0xFFFF ? std::optional(unit) : std::nullopt;
 }
 
 // Removes one character that is escaped as one or two code units, and returns its code point.
@@ -54,8 +64,9 @@ std::string_view JsonString::unescape(Arena* arena) const {
     char* to = text;
     for (std::string_view rest = content; !rest.empty();) {
         if (rest[0] != '\\') {
-            *to++ = rest[0];
-            rest.remove_prefix(1);
+            const std::string_view plain = rest.substr(0, rest.find('\\'));
+            to = std::ranges::copy(plain, to).out;
+            rest.remove_prefix(plain.size());
         } else if (rest[1] == 'u') {
             to = write_code_point(to, take_code_point(&rest));
         } else {
@@ -89,10 +100,10 @@ bool JsonCursor::read_string(JsonString* string) {
 bool JsonCursor::skip_escape() {
     const std::string_view rest(at_, end_);
     if (rest[0] != '\\') return fail_because("a control character in a string must be escaped");
-    if (rest.size() >= 2 && escape_letters.find(rest[1]) != rest.npos) {
-        at_ += 2;
-    } else if (escaped_code_unit(rest)) {
+    if (escaped_code_unit(rest)) {
         at_ += code_unit_escape_bytes;
+    } else if (rest.size() >= 2 && escape_letters.find(rest[1]) != rest.npos) {
+        at_ += 2;
     } else {
         return fail("an escape such as \\n or \\u00e9");
     }
