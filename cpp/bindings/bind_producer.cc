@@ -114,15 +114,18 @@ public:
                                      const std::optional<py::list>& keys,
                                      const py::object& partition,
                                      const std::optional<py::list>& timestamps, bool wait,
-                                     const py::object& headers) {
+                                     const py::object& headers,
+                                     const std::optional<py::list>& other_headers,
+                                     const py::object& complete) {
         prepare_send();
-        return noted(
-            send_lists(appender_, topic, values, keys, partition, timestamps, headers, wait), wait);
+        return noted(send_lists(appender_, topic, values, keys, partition, timestamps, headers,
+                                wait, other_headers, complete),
+                     wait);
     }
     // Stops, and returns false, once a record of this producer has failed. A flush reports it.
     bool send_run(const std::string& topic, RowRecords* rows, const py::object& partition,
-                  const py::object& headers) {
-        return bindings::send_run(appender_, topic, rows, partition, headers, [this] {
+                  const py::object& headers, const py::object& complete) {
+        return bindings::send_run(appender_, topic, rows, partition, headers, complete, [this] {
             prepare_send();
             return records_->totals(records_->lock()).failed_count == 0;
         });
@@ -454,7 +457,8 @@ void bind_producer(py::module_& module) {
         .def("counts", &Producer::counts)
         .def("send_many", &Producer::send_many, py::arg("topic"), py::arg("values"),
              py::arg("keys"), py::arg("partition"), py::arg("timestamps"), py::arg("wait") = true,
-             py::arg("headers") = py::none())
+             py::arg("headers") = py::none(), py::arg("other_headers") = py::none(),
+             py::arg("complete") = py::none())
         .def("send_run", &Producer::send_run)
         .def("send_arrow", &Producer::send_arrow, py::arg("topic"), py::arg("data"),
              py::arg("partition"), py::arg("wait") = true)

@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <unordered_map>
 #include <vector>
 
 #include "base/assert.h"
@@ -26,6 +27,36 @@ using embedded::RecordAppender;
 
 // The number of records that are converted and then appended under one lock.
 constexpr std::size_t records_per_lock = 256;
+
+// The headers of the records of one call. Most records have the shared ones. The others come from a
+// function, which is called once for each object.
+class CallHeaders {
+public:
+    CallHeaders(py::handle shared, py::handle complete) : complete_(complete) {
+        if (!shared.is_none()) shared_.headers = shared_.held.convert(shared);
+    }
+
+    std::span<const record::RecordHeader> of(py::handle other) {
+        if (!other || other.is_none()) return shared_.headers;
+        Converted& converted = others_[other.ptr()];
+        if (!converted.given) {
+            converted.given = py::reinterpret_borrow<py::object>(other);
+            converted.headers = converted.held.convert(call_python(complete_, {&other.ptr(), 1}));
+        }
+        return converted.headers;
+    }
+
+private:
+    struct Converted {
+        py::object given;  // Held, so that no other object gets its address.
+        HeadersArgument held;
+        std::span<const record::RecordHeader> headers;
+    };
+
+    py::handle complete_;
+    Converted shared_;
+    std::unordered_map<PyObject*, Converted> others_;
+};
 
 // Returns the bytes of an item. Items that are not bytes are kept in `held`.
 std::optional<ByteView> item_bytes(const py::list& items, std::size_t index, const char* what,
@@ -97,15 +128,14 @@ std::string bulk_delivery_repr(const BulkDelivery& delivery) {
 BulkDelivery send_lists(RecordAppender& appender, const std::string& topic, const py::list& values,
                         const std::optional<py::list>& keys, const py::object& partition,
                         const std::optional<py::list>& timestamps, const py::object& headers,
-                        bool wait) {
+                        bool wait, const std::optional<py::list>& other_headers,
+                        const py::object& complete) {
     const std::size_t count = values.size();
     ASSERT((!keys || keys->size() == count) && (!timestamps || timestamps->size() == count),
            "keys and timestamps have the length of values");
     BulkDelivery delivery;
     std::vector<NewRecord> records;
-    HeadersArgument held_headers;
-    std::span<const record::RecordHeader> shared_headers;
-    if (!headers.is_none()) shared_headers = held_headers.convert(headers);
+    CallHeaders all_headers(headers, complete);
     // A list has a partition for each record.
     const bool has_partitions = PyList_CheckExact(partition.ptr());
     const std::size_t step = has_partitions ? 1 : records_per_lock;
@@ -122,7 +152,8 @@ BulkDelivery send_lists(RecordAppender& appender, const std::string& topic, cons
                 record.value = item_bytes(values, index, "value", &held);
                 if (keys) record.key = item_bytes(*keys, index, "key", &held);
                 record.timestamp = now;
-                record.headers = shared_headers;
+                record.headers =
+                    all_headers.of(other_headers ? (*other_headers)[index].ptr() : nullptr);
                 if (timestamps) {
                     PyObject* time =
                         PyList_GET_ITEM(timestamps->ptr(), static_cast<Py_ssize_t>(index));
@@ -143,17 +174,17 @@ BulkDelivery send_lists(RecordAppender& appender, const std::string& topic, cons
 
 bool send_run(RecordAppender& appender, const std::string& topic, RowRecords* rows,
               const py::object& partition, const py::object& headers,
-              const std::function<bool()>& may_go_on) {
+              const py::object& complete, const std::function<bool()>& may_go_on) {
     const auto where = partition_argument(partition);
-    HeadersArgument held_headers;
-    const auto shared_headers = held_headers.convert(headers);
+    CallHeaders all_headers(headers, complete);
     while (const RowRecords::Encoded* row = rows->next()) {
         if (!may_go_on()) return false;
         ByteArgument value;
         ByteArgument key;
         const WallTime time = row->time < 0 ? appender.now() : WallTime{row->time};
         const NewRecord record{part_bytes(row->value, "value", &value),
-                               part_bytes(row->key, "key", &key), time, shared_headers};
+                               part_bytes(row->key, "key", &key), time,
+                               all_headers.of(rows->other_headers())};
         const auto appended = appender.append(topic, where, record, block_until_change);
         if (!appended.ok()) raise_at(appended.error(), rows->count());
         rows->count_taken();

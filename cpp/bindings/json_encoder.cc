@@ -6,6 +6,7 @@
 #include <cmath>
 #include <cstring>
 
+#include "bindings/direct_calls.h"
 #include "bindings/released.h"
 #include "columns/json_syntax.h"
 #include "columns/numbers.h"
@@ -21,18 +22,13 @@ constexpr int deepest_encoded = 48;
 // A decimal with more digits has another type.
 constexpr std::size_t usual_decimal_digits = 38;
 
-py::object made(PyObject* result) {
-    if (result == nullptr) throw py::error_already_set();
-    return py::reinterpret_steal<py::object>(result);
-}
-
 py::object called(py::handle function, PyObject* argument) {
     return call_python(function, {&argument, 1});
 }
 
 // A property may be written in Python.
 py::object attribute_of(PyObject* object, PyObject* name) {
-    return made(unless_interpreter_ends([&] { return PyObject_GetAttr(object, name); }));
+    return owned(unless_interpreter_ends([&] { return PyObject_GetAttr(object, name); }));
 }
 
 py::object content_by(const py::object& shortcut, PyObject* object) {
@@ -58,18 +54,22 @@ auto unless_invalid(Action action) -> decltype(action()) {
     }
 }
 
-std::string_view utf8_of(PyObject* text) {
+// For a short text that is no value of the caller, such as the digits of a number.
+std::string_view own_text(const py::object& text) {
+    return text.cast<std::string_view>();
+}
+
+}  // namespace
+
+std::string_view utf8_of(PyObject* text, py::object* held) {
     if (PyUnicode_IS_COMPACT_ASCII(text)) [[likely]] {
         return {static_cast<const char*>(PyUnicode_DATA(text)),
                 static_cast<std::size_t>(PyUnicode_GET_LENGTH(text))};
     }
-    Py_ssize_t size = 0;
-    const char* bytes = PyUnicode_AsUTF8AndSize(text, &size);
-    if (bytes == nullptr) throw py::error_already_set();
-    return {bytes, static_cast<std::size_t>(size)};
+    *held = owned(PyUnicode_AsUTF8String(text));
+    return {PyBytes_AS_STRING(held->ptr()),
+            static_cast<std::size_t>(PyBytes_GET_SIZE(held->ptr()))};
 }
-
-}  // namespace
 
 char* JsonEncoder::room(std::size_t size) {
     if (static_cast<std::size_t>(end_ - at_) < size) [[unlikely]] {
@@ -209,7 +209,8 @@ bool JsonEncoder::put_name(PyObject* name) {
 }
 
 bool JsonEncoder::put_text(PyObject* text) {
-    columns::spell_json_string(utf8_of(text), [this](auto part) { put(part); });
+    py::object held;
+    columns::spell_json_string(utf8_of(text, &held), [this](auto part) { put(part); });
     return true;
 }
 
@@ -224,10 +225,10 @@ bool JsonEncoder::put_integer(PyObject* number) {
     // The type of a larger one depends on its digits. Python limits their number.
     const auto held = py::reinterpret_borrow<py::object>(number);
     is_plain_ = false;
-    const py::object digits = made(PyObject_Repr(number));
-    put(utf8_of(digits.ptr()));
+    const py::object digits = owned(PyObject_Repr(number));
+    put(own_text(digits));
     if (shape_ != nullptr) {
-        *shape_ += (overflow < 0 ? '-' : '+') + std::to_string(utf8_of(digits.ptr()).size());
+        *shape_ += (overflow < 0 ? '-' : '+') + std::to_string(own_text(digits).size());
     }
     return true;
 }
@@ -260,7 +261,7 @@ bool JsonEncoder::put_other(PyObject* value, int depth) {
     const py::object shortcut = called(shortcut_for_, py::type::handle_of(value).ptr());
     if (shortcut.is_none()) return false;
     if (PyUnicode_Check(shortcut.ptr())) {
-        return utf8_of(shortcut.ptr()) == "uuid" ? put_uuid(value) : put_decimal(value);
+        return own_text(shortcut) == "uuid" ? put_uuid(value) : put_decimal(value);
     }
     return put_value(content_by(shortcut, value).ptr(), depth + 1);
 }
@@ -275,7 +276,8 @@ bool JsonEncoder::put_datetime(PyObject* moment) {
     } else {
         const py::object key = py::getattr(zone, "key", py::none());
         if (!key.is_none() && !PyUnicode_CheckExact(key.ptr())) return false;
-        note_hidden('z', key.is_none() ? "" : utf8_of(key.ptr()));
+        py::object held;
+        note_hidden('z', key.is_none() ? "" : utf8_of(key.ptr(), &held));
         in_utc = called(py::handle(moment).attr("astimezone"), PyDateTime_TimeZone_UTC);
         moment = in_utc.ptr();
     }
@@ -329,8 +331,8 @@ bool JsonEncoder::put_uuid(PyObject* uuid) {
 }
 
 bool JsonEncoder::put_decimal(PyObject* decimal) {
-    const py::object text = made(PyObject_Str(decimal));
-    const std::string_view digits = utf8_of(text.ptr());
+    const py::object text = owned(PyObject_Str(decimal));
+    const std::string_view digits = own_text(text);
     if (digits.size() > usual_decimal_digits) return false;
     if (digits.find_first_not_of("0123456789.-") != std::string_view::npos) return false;
     const std::size_t point = std::min(digits.find('.'), digits.size() - 1);

@@ -29,7 +29,7 @@ public:
     // dict, and the shape gets a text that is equal for two rows only if the fields whose JSON
     // hides their type have the same names and types, and both or neither have NaN.
     bool encode(PyObject* value, std::string* shape = nullptr);
-    // Returns the dict of a dataclass, a model or the like; null if it refuses the object.
+    // Returns the dict of a dataclass or the like; null if it refuses the object.
     pybind11::object fields_of(PyObject* object);
 
     // These describe the last value. A plain one has only JSON's own types and no NaN. It is read
@@ -76,6 +76,10 @@ private:
     char* at_ = begin_;
     char* end_ = begin_ + small_.size();
 };
+
+// Returns a str as UTF-8, which `held` may own. PyUnicode_AsUTF8 would leave a copy in the str for
+// the rest of its life.
+std::string_view utf8_of(PyObject* text, pybind11::object* held);
 
 // Returns the bytes that pabal.serializers.json_serializer gives, or null if the encoder refuses.
 pybind11::object json_bytes(PyObject* value);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "bindings/bind.h"
+#include "bindings/direct_calls.h"
 #include "bindings/released.h"
 
 namespace py = pybind11;
@@ -20,6 +21,17 @@ PyObject* field_in(const py::object& fields, py::handle name) {
     return PyDict_GetItemWithError(fields.ptr(), name.ptr());
 }
 
+// Rows with an optional date, or with decimals of several scales, differ in this header. A run for
+// each of them would take ten times as long.
+bool has_only_types(py::handle headers) {
+    if (!PyList_Check(headers.ptr()) || PyList_GET_SIZE(headers.ptr()) > 1) return false;
+    if (PyList_GET_SIZE(headers.ptr()) == 0) return true;
+    PyObject* const header = PyList_GET_ITEM(headers.ptr(), 0);
+    if (!PyTuple_Check(header) || PyTuple_GET_SIZE(header) != 2) return false;
+    PyObject* const name = PyTuple_GET_ITEM(header, 0);
+    return PyUnicode_Check(name) && PyUnicode_CompareWithASCIIString(name, "pabal.types") == 0;
+}
+
 py::object object_of(const RowRecords::Part& part) {
     if (part.object) return part.object;
     if (!part.bytes) return py::none();
@@ -28,11 +40,12 @@ py::object object_of(const RowRecords::Part& part) {
 
 }  // namespace
 
-RowRecords::RowRecords(const py::iterable& rows, py::object record_of, py::object key_and_time_of,
-                       py::object shortcut_for, bool has_key, py::object key_field,
-                       py::object time_field, py::tuple telling_fields)
+RowRecords::RowRecords(const py::iterable& rows, py::object record_of, py::object dump_of,
+                       py::object key_and_time_of, py::object shortcut_for, bool has_key,
+                       py::object key_field, py::object time_field, py::tuple telling_fields)
     : rows_(py::iter(rows)),
       record_of_(std::move(record_of)),
+      dump_of_(std::move(dump_of)),
       key_and_time_of_(std::move(key_and_time_of)),
       shortcut_for_(std::move(shortcut_for)),
       key_field_(std::move(key_field)),
@@ -54,7 +67,10 @@ py::object RowRecords::begin_run(std::size_t most) {
 const RowRecords::Encoded* RowRecords::next() {
     if (count_ == run_end_ || !fetch()) return nullptr;
     if (run_has_times_ != (record_.time >= 0)) return nullptr;
-    if (!headers_.is(run_headers_) && !headers_.equal(run_headers_)) return nullptr;
+    has_other_headers_ = !headers_.is(run_headers_) && !headers_.equal(run_headers_);
+    if (has_other_headers_ && !(has_only_types(headers_) && has_only_types(run_headers_))) {
+        return nullptr;
+    }
     if (keys_) record_.key = {.object = next_item(keys_)};
     record_.time = fixed_time_.value_or(record_.time);
     lowest_time_ = std::min(lowest_time_, record_.time);
@@ -66,13 +82,18 @@ py::tuple RowRecords::take(std::size_t most) {
     py::list values;
     py::list keys;
     py::list times;
+    py::list others;
+    bool has_others = false;
     for (const Encoded* record = nullptr; most > 0 && (record = next()) != nullptr; --most) {
         values.append(object_of(record->value));
         keys.append(object_of(record->key));
         if (record->time >= 0) times.append(record->time);
+        others.append(has_other_headers_ ? headers_ : py::none());
+        has_others = has_others || has_other_headers_;
         count_taken();
     }
-    return py::make_tuple(values, keys, times.empty() ? py::object(py::none()) : times);
+    return py::make_tuple(values, keys, times.empty() ? py::object(py::none()) : times,
+                          has_others ? py::object(others) : py::none());
 }
 
 py::list RowRecords::time_range() const {
@@ -88,13 +109,14 @@ bool RowRecords::fetch() {
         rows_ = {};
         return false;
     }
-    const py::object fields = shortcut_for_.is_none() ? py::object() : encoded_fields(row.ptr());
+    const py::object content = shortcut_for_.is_none() ? row : content_of(row);
+    const py::object fields = shortcut_for_.is_none() ? py::object() : encoded_fields(content);
     const auto known = fields ? headers_by_shape_.find(shape_) : headers_by_shape_.end();
     if (known != headers_by_shape_.end() && find_key_and_time(row.ptr(), fields)) {
         record_.value = {.bytes = as_bytes(encoder_.text())};
         headers_ = known->second;
     } else {
-        ask_python(row.ptr());
+        ask_python(row.ptr(), content.ptr());
         // The bytes differ if another thread has changed the row since it was encoded.
         if (fields && record_.value.object.equal(py::bytes(encoder_.text()))) {
             if (headers_by_shape_.size() == most_shapes) headers_by_shape_.clear();
@@ -105,18 +127,23 @@ bool RowRecords::fetch() {
     return true;
 }
 
-py::object RowRecords::encoded_fields(PyObject* row) {
+py::object RowRecords::content_of(const py::object& row) {
+    if (PyDict_CheckExact(row.ptr())) return row;
+    if (py::object fields = encoder_.fields_of(row.ptr())) return fields;
+    const py::int_ index(count_);
+    return call_python(dump_of_, std::array{index.ptr(), row.ptr()});
+}
+
+py::object RowRecords::encoded_fields(const py::object& content) {
+    if (!PyDict_CheckExact(content.ptr())) return {};
     // Other rows than plain ones are copied, so that their keys and values agree whatever other
     // threads do.
-    py::object fields = !PyDict_CheckExact(row) ? encoder_.fields_of(row)
-                        : are_plain_            ? py::reinterpret_borrow<py::object>(row)
-                                     : py::reinterpret_steal<py::object>(PyDict_Copy(row));
-    if (PyErr_Occurred() != nullptr) throw py::error_already_set();
+    const py::object fields = are_plain_ ? content : owned(PyDict_Copy(content.ptr()));
     shape_.assign(are_plain_ ? 1 : 0, '{');  // The shape of each plain row.
-    if (!fields || !encoder_.encode(fields.ptr(), are_plain_ ? nullptr : &shape_)) return {};
+    if (!encoder_.encode(fields.ptr(), are_plain_ ? nullptr : &shape_)) return {};
     if (are_plain_ && !encoder_.is_plain()) {
         are_plain_ = false;
-        return encoded_fields(row);
+        return encoded_fields(content);
     }
     const auto is_present = [&](py::handle name) { return field_in(fields, name) != nullptr; };
     if (std::any_of(telling_fields_.begin(), telling_fields_.end(), is_present)) {
@@ -146,8 +173,7 @@ bool RowRecords::find_key_and_time(PyObject* row, const py::object& fields) {
         is_plain = is_plain && record_.time >= 0;
     }
     if (is_plain) return true;
-    const auto copy = py::reinterpret_steal<py::object>(PyDict_Copy(fields.ptr()));
-    if (!copy) throw py::error_already_set();
+    const py::object copy = owned(PyDict_Copy(fields.ptr()));
     const py::int_ index(count_);
     const py::tuple found = call_python(key_and_time_of_, std::array{index.ptr(), row, copy.ptr()});
     record_.key = {.object = found[0]};
@@ -157,11 +183,8 @@ bool RowRecords::find_key_and_time(PyObject* row, const py::object& fields) {
 
 bool RowRecords::take_plain_key(PyObject* key) {
     if (PyUnicode_CheckExact(key)) {
-        Py_ssize_t size = 0;
-        const char* text = PyUnicode_AsUTF8AndSize(key, &size);
-        if (text == nullptr) throw py::error_already_set();
         key_text_ = py::reinterpret_borrow<py::object>(key);
-        record_.key.bytes = as_bytes(std::string_view(text, static_cast<std::size_t>(size)));
+        record_.key.bytes = as_bytes(utf8_of(key, &key_text_));
         return true;
     }
     if (!PyLong_CheckExact(key)) return key == Py_None;
@@ -172,18 +195,18 @@ bool RowRecords::take_plain_key(PyObject* key) {
     return overflow == 0;
 }
 
-void RowRecords::ask_python(PyObject* row) {
+void RowRecords::ask_python(PyObject* row, PyObject* content) {
     const py::int_ index(count_);
-    const py::tuple record = call_python(record_of_, std::array{index.ptr(), row});
+    const py::tuple record = call_python(record_of_, std::array{index.ptr(), row, content});
     record_ = {{.object = record[0]}, {.object = record[1]}, record[2].cast<std::int64_t>()};
     headers_ = record[3];
 }
 
 void bind_row_records(py::module_& module) {
     py::class_<RowRecords>(module, "RowRecords")
-        .def(py::init<const py::iterable&, py::object, py::object, py::object, bool, py::object,
-                      py::object, py::tuple>(),
-             py::arg("rows"), py::arg("record_of"), py::arg("key_and_time_of"),
+        .def(py::init<const py::iterable&, py::object, py::object, py::object, py::object, bool,
+                      py::object, py::object, py::tuple>(),
+             py::arg("rows"), py::arg("record_of"), py::arg("dump_of"), py::arg("key_and_time_of"),
              py::arg("shortcut_for"), py::arg("has_key"), py::arg("key_field"),
              py::arg("time_field"), py::arg("telling_fields"))
         .def("begin_run", &RowRecords::begin_run)

@@ -1,5 +1,6 @@
-// Turns the rows of `Topic.write` into records, in runs that have the same headers. It takes a row
-// from its iterator only when a record is asked for, so a slow generator holds nothing back.
+// Turns the rows of `Topic.write` into records, in runs whose headers differ at most in the types
+// of the fields. It takes a row from its iterator only when a record is asked for, so a slow
+// generator holds nothing back.
 //
 // The function `record_of` in Python defines the record of a row. It gets the first row of each
 // shape, for which it returns the headers and gives the warnings, and each row that the encoder
@@ -35,7 +36,7 @@ public:
     };
 
     // pabal.tables.chunks has the functions.
-    RowRecords(const pybind11::iterable& rows, pybind11::object record_of,
+    RowRecords(const pybind11::iterable& rows, pybind11::object record_of, pybind11::object dump_of,
                pybind11::object key_and_time_of, pybind11::object shortcut_for, bool has_key,
                pybind11::object key_field, pybind11::object time_field,
                pybind11::tuple telling_fields);
@@ -48,7 +49,10 @@ public:
         is_pending_ = false;
         ++count_;
     }
-    // Returns lists with the next values, keys and times of the run; None if it has no times.
+    // Returns the headers of the record that `next` has returned, unless they are those of the run.
+    pybind11::handle other_headers() const { return has_other_headers_ ? headers_.ptr() : nullptr; }
+    // Returns lists with the next values, keys, times and `other_headers`. Each of the last two is
+    // None if no record has any.
     pybind11::tuple take(std::size_t most);
 
     // From now on, each record gets the iterator's next key, or this time.
@@ -63,15 +67,19 @@ public:
 private:
     // Encodes the next row, unless one is pending. Returns false if there is none.
     bool fetch();
+    // Returns the fields of a dataclass, the dump of a model, or else the row. A dump may have side
+    // effects, so this is called once for each row.
+    pybind11::object content_of(const pybind11::object& row);
     // Returns the dict whose JSON and shape were just written; null if the row is refused.
-    pybind11::object encoded_fields(PyObject* row);
+    pybind11::object encoded_fields(const pybind11::object& content);
     // Returns false if a field is missing.
     bool find_key_and_time(PyObject* row, const pybind11::object& fields);
     bool take_plain_key(PyObject* key);
-    void ask_python(PyObject* row);
+    void ask_python(PyObject* row, PyObject* content);
 
     pybind11::object rows_;  // Null after the last row.
     pybind11::object record_of_;
+    pybind11::object dump_of_;
     pybind11::object key_and_time_of_;
     pybind11::object shortcut_for_;  // None if the values have a serializer.
     pybind11::object key_field_;     // None unless the key is one field, without a serializer.
@@ -90,6 +98,7 @@ private:
     pybind11::object headers_;
     pybind11::object key_text_;  // Owns the bytes of the key, like the next one.
     std::array<char, columns::max_number_bytes> key_digits_{};
+    bool has_other_headers_ = false;
     bool is_pending_ = false;
     std::size_t count_ = 0;
 

@@ -562,9 +562,17 @@ class Producer:
         timestamps: list[Any] | None,
         wait: bool = True,
         headers: Any = None,
+        other_headers: list[Any] | None = None,
+        complete: Callable[[Any], object] | None = None,
     ) -> BulkDelivery: ...
     def send_run(
-        self, topic: str, rows: RowRecords, partition: int | None, headers: object, /
+        self,
+        topic: str,
+        rows: RowRecords,
+        partition: int | None,
+        headers: object,
+        complete: Callable[[Any], object],
+        /,
     ) -> bool: ...
     def send_arrow(
         self, topic: str, data: object, partition: int | None, wait: bool = True
@@ -709,7 +717,8 @@ class RowRecords:
     def __init__(
         self,
         rows: Iterable[object],
-        record_of: Callable[[int, object], tuple[bytes | None, bytes | None, int, object]],
+        record_of: Callable[[int, object, object], tuple[bytes | None, bytes | None, int, object]],
+        dump_of: Callable[[int, object], object],
         key_and_time_of: Callable[[int, object, dict[str, Any]], tuple[bytes | None, int]],
         shortcut_for: Callable[[type], object] | None,
         has_key: bool,
@@ -720,7 +729,7 @@ class RowRecords:
     def begin_run(self, most: int, /) -> Sequence[tuple[str, bytes | None]] | None: ...
     def take(
         self, most: int, /
-    ) -> tuple[list[bytes | None], list[bytes | None], list[int] | None]: ...
+    ) -> tuple[list[bytes | None], list[bytes | None], list[int] | None, list[Any] | None]: ...
     def replace_keys(self, keys: Iterator[bytes | None], /) -> None: ...
     def replace_time(self, time: int, /) -> None: ...
     def time_range(self) -> list[int]: ...

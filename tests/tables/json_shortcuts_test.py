@@ -9,15 +9,19 @@ import sys
 import threading
 import uuid
 import warnings
+from collections.abc import Iterable
 from datetime import date, datetime, timezone
 from decimal import Decimal
+from typing import Annotated
 
+import pydantic
 import pytest
 
 from pabal import _core, serializers
 from pabal.rows.layout import layout_of
 from pabal.tables import chunks
 from pabal.tables.decoding import RowDecoder
+from pabal.tables.row import METADATA
 from support import random_rows
 from support.random_rows import typed
 from support.seed import SEED, seeds
@@ -37,13 +41,14 @@ def outcome(call, *arguments):
 
 def records_by_python(rows, options):
     recipe = chunks.Recipe("orders", **options)
-    return [chunks._record(recipe, index, row) for index, row in enumerate(rows)]
+    return [chunks._record(recipe, index, row, row) for index, row in enumerate(rows)]
 
 
 def records_by_core(rows, options):
     return [
         (value, chunk.keys[at], chunk.timestamps[at] if chunk.timestamps else -1, chunk.headers)
-        for chunk in chunks.chunks_of_values(rows, chunks.Recipe("orders", **options))
+        for mixed in chunks.chunks_of_values(rows, chunks.Recipe("orders", **options))
+        for chunk in mixed.uniform_parts()
         for at, value in enumerate(chunk.values)
     ]
 
@@ -148,6 +153,20 @@ def test_python_sees_only_the_first_row_of_a_usual_shape(row, monkeypatch):
     assert len(seen) == 1
 
 
+@pytest.mark.parametrize("given", [list, iter])
+@pytest.mark.parametrize("partitioner", ["sticky", lambda *_: 0], ids=["core", "python"])
+def test_rows_of_changing_types_keep_their_own_headers(cluster, given, partitioner):
+    topic = cluster.create_topic("orders", 1, replace=True)
+    values = [date.min, None, Decimal("1.5"), Decimal("1.50"), b"odd", None, date.max] * 2
+    rows = [{"id": number, "of": value} for number, value in enumerate(values)]
+    topic.write(given(rows), key="id", headers={"from": "till"}, partitioner=partitioner)
+    assert [row.headers for row in topic] == [
+        [("from", b"till"), *headers, ("pabal.key", b'{"id":null}')]
+        for *_, headers in records_by_python(rows, {})
+    ]
+    assert len(list(chunks.chunks_of_values(rows, chunks.Recipe("orders")))) == 1
+
+
 def test_the_collector_stays_on_and_gets_the_rows(cluster):
     topic = cluster.create_topic("orders", 1, replace=True)
     topic.write([{"n": n} for n in range(3)])
@@ -168,6 +187,38 @@ def test_rows_share_nothing_that_can_be_changed(cluster):
     assert (second.headers["from"], second["tags"]) == (b"till", [])
 
 
+@pytest.mark.parametrize("other", [1, date.min, b"odd"])
+def test_a_model_is_dumped_once(other):
+    class Lazy(pydantic.BaseModel):
+        items: Annotated[Iterable[int], pydantic.PlainSerializer(list)]
+        other: object
+
+    def rows():
+        return [Lazy(items=[1, 2], other=other), {"in": Lazy(items=[3], other=1), "other": other}]
+
+    written = [value for value, *_ in records_by_core(rows() + rows(), {})]
+    for first, second in (written[:2], written[2:], map(serializers.dict_bytes, rows())):
+        assert (json.loads(first)["items"], json.loads(second)["in"]["items"]) == ([1, 2], [3])
+
+
+@pytest.mark.parametrize(
+    "names",
+    [METADATA, ("topic", *METADATA, "value"), ("_key", "_offset")],
+    ids=["frame", "dump", "sink"],
+)
+def test_a_later_row_of_a_topic_or_a_sink_gets_its_warning(names):
+    rows = [{"a": 1}, dict.fromkeys(reversed(names[1:])), dict.fromkeys(names)]
+    assert len(outcome(records_by_core, rows, {})[1]) == 1
+
+
+def test_the_callers_texts_do_not_grow():
+    text = "é" * len(__name__)
+    size = sys.getsizeof(text)
+    records_by_core([{"id": text}] * 2, {"key": "id"})
+    serializers.json_serializer({"id": text})
+    assert sys.getsizeof(text) == size
+
+
 def test_a_function_for_the_key_is_called_once_for_each_row():
     numbers = iter(range(9))
     rows = [{"a": 1}, {"a": 2}, {"a": date.min}, {"a": b"odd"}, {"a": date.max}]
@@ -176,8 +227,13 @@ def test_a_function_for_the_key_is_called_once_for_each_row():
 
 
 def test_a_row_that_changes_itself_while_it_is_written_does_no_harm():
+    @dataclasses.dataclass(init=False)
     class Clearing:
-        def model_dump(self):
+        number: int
+
+        def __getattr__(self, name):
+            if name != "number":
+                raise AttributeError(name)
             inner.clear()
             items.clear()
             gc.collect()
@@ -188,7 +244,7 @@ def test_a_row_that_changes_itself_while_it_is_written_does_no_harm():
     assert json.loads(serializers.json_serializer({"inner": inner})) == {"inner": {}}
 
 
-@pytest.mark.parametrize("other", [1, random_rows.Model(id=1, at=date.min)], ids=["plain", "model"])
+@pytest.mark.parametrize("other", [1, random_rows.Size.SINCE], ids=["plain", "enum"])
 def test_the_key_and_the_headers_fit_a_row_that_another_thread_changes(other):
     row, stop = {"other": other, "id": "0"}, threading.Event()
 

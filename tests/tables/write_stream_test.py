@@ -111,3 +111,24 @@ def test_a_transaction_still_writes_all_rows_or_none(topic):
         topic.write(iter([{"n": 0}, {"n": 1}, {"n": {2}}]), transactional_id="till")
     assert topic.write(iter([{"n": 3}, {"n": 4}]), transactional_id="till") == 2
     assert sorted(row["n"] for row in topic) == [3, 4]
+
+
+def test_a_transaction_does_not_begin_while_the_rows_are_made(topic):
+    def rows():
+        for n in range(20):
+            yield {"n": n}
+            assert topic.offsets() == ((0, 0),) * 3
+
+    assert topic.write(rows(), transactional_id="till", linger_ms=0) == 20
+
+
+@pytest.mark.parametrize("error", [KeyError("n"), UnicodeDecodeError("ascii", b"", 0, 1, "bad")])
+def test_any_error_of_the_generator_says_how_many_rows_were_sent(topic, error):
+    def rows():
+        yield from [{"n": 0}, {"n": 1}]
+        raise error
+
+    arguments = error.args
+    with pytest.raises(type(error), match="after 2 rows had been sent"):
+        topic.write(rows())
+    assert (error.args, len(topic)) == (arguments, 2)

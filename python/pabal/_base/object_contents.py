@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from datetime import date, time, timedelta
 from enum import Enum
 from functools import lru_cache
-from operator import attrgetter, methodcaller
+from operator import attrgetter
 from typing import Any, Literal
 
 from pabal._base.frame_values import is_missing, python_value
@@ -41,6 +41,8 @@ def content_of(value: Any) -> Any:
 def shortcut_for(kind: type) -> Shortcut:
     """Return how the core's JSON encoder reads objects of a class; None leaves them to Python.
 
+    Python may read an object again, so a model has no shortcut: its dump may use up an iterator.
+
     Examples
     --------
     >>> shortcut_for(dataclasses.make_dataclass("Order", ["guest", "cups"])), shortcut_for(set)
@@ -58,9 +60,13 @@ def shortcut_for(kind: type) -> Shortcut:
             type(member.value) in (str, int) and member == member.value for member in kind
         )
         return attrgetter("value") if is_alike and not issubclass(kind, float) else None
-    if issubclass(kind, _BASES):
-        return None
-    if dataclasses.is_dataclass(kind):
+    if dataclasses.is_dataclass(kind) and not issubclass(kind, _BASES):
         return tuple(field.name for field in dataclasses.fields(kind))
-    is_model = hasattr(kind, "model_dump") and not hasattr(kind, "_asdict")
-    return methodcaller("model_dump") if is_model else None
+    return None
+
+
+@lru_cache(maxsize=256)
+def is_model(kind: type) -> bool:
+    """Return whether the objects of a class are written as their ``model_dump()``."""
+    is_other = issubclass(kind, (*_BASES, Enum)) or dataclasses.is_dataclass(kind)
+    return hasattr(kind, "model_dump") and not (is_other or hasattr(kind, "_asdict"))

@@ -5,17 +5,19 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from datetime import date, datetime, time
 from functools import lru_cache, partial
+from itertools import groupby
 from operator import methodcaller
 from typing import Any, NamedTuple
 
 from pabal._base.arguments import text, timestamp
 from pabal._base.notices import warn
-from pabal._base.object_contents import Shortcut, shortcut_for
+from pabal._base.object_contents import Shortcut, is_model, shortcut_for
 from pabal._base.positions import parse_time
 from pabal._core import RowRecords
 from pabal.records import Record
 from pabal.registry_client import RegistryClient, urls_of
 from pabal.rows.changes import Headers
+from pabal.rows.layout import TYPES
 from pabal.rows.python_data import as_data, is_respelled, key_bytes
 from pabal.rows.registry_formats import SCHEMA_IDS, Part, framed
 from pabal.serializers import Format, Serializer, serialized, serializer_of
@@ -32,7 +34,7 @@ Key = str | Sequence[str] | Callable[[Any], object] | None
 
 
 class Chunk(NamedTuple):
-    """Consecutive records with the same headers."""
+    """Consecutive records whose headers differ at most in the types that they declare."""
 
     values: Sequence[bytes | None]
     keys: Sequence[bytes | None] | None
@@ -41,6 +43,28 @@ class Chunk(NamedTuple):
     # Further records of this kind, whose rows an iterator has yet to yield. Those that nobody takes
     # from here come in the next chunks.
     rest: RowRecords | None = None
+    # For each record, None or the headers to put in place of the header TYPES; see `headers_with`.
+    other_types: list[Headers | None] | None = None
+
+    def headers_with(self, types: Headers | None) -> Headers:
+        """Return the headers of a record that has this item in `other_types`."""
+        if types is None:
+            return self.headers
+        return [*types, *(header for header in self.headers if header[0] != TYPES)]
+
+    def taken(self, most: int) -> Chunk:
+        """Remove and return the next records of the `rest`."""
+        assert self.rest is not None
+        values, keys, times, others = self.rest.take(most)
+        return Chunk(values, keys, times, self.headers, None, others)
+
+    def uniform_parts(self) -> Iterator[Chunk]:
+        """Yield the records in chunks that have no `other_types`."""
+        start = 0
+        for types, run in groupby(self.other_types or [None] * len(self.values)):
+            part = slice(start, start := start + len(list(run)))
+            keys, times = self.keys and self.keys[part], self.timestamps and self.timestamps[part]
+            yield Chunk(self.values[part], keys, times, self.headers_with(types))
 
 
 class Recipe:
@@ -163,14 +187,15 @@ def chunks_of_values(
     """Yield the records for dicts, plain values and records, with the ``declared`` types if any."""
     records = _row_records(values, recipe)
     while (headers := records.begin_run(CHUNK_ROWS)) is not None:
-        yield Chunk(*records.take(CHUNK_ROWS), declared or headers)
+        contents, keys, times, others = records.take(CHUNK_ROWS)
+        yield Chunk(contents, keys, times, declared or headers, None, None if declared else others)
 
 
 def chunks_of_stream(values: Iterable[object], recipe: Recipe) -> Iterator[Chunk]:
     """Yield the same without reading ahead: each chunk has one record, and the `Chunk.rest`."""
     records = _row_records(values, recipe)
     while (headers := records.begin_run(CHUNK_ROWS)) is not None:
-        yield Chunk(*records.take(1), headers, records)
+        yield Chunk(*records.take(1)[:3], headers, records)
 
 
 def _row_records(values: Iterable[object], recipe: Recipe) -> RowRecords:
@@ -178,6 +203,7 @@ def _row_records(values: Iterable[object], recipe: Recipe) -> RowRecords:
     return RowRecords(
         values,
         record_of=partial(_record, recipe),
+        dump_of=partial(_dump, recipe),
         key_and_time_of=partial(_key_and_time, recipe),
         shortcut_for=None if recipe.value_serializer else _shortcut_in_rows,
         has_key=recipe.key is not None,
@@ -195,10 +221,21 @@ def _shortcut_in_rows(kind: type) -> Shortcut:
     return None if issubclass(kind, Row) else shortcut_for(kind)
 
 
+def _dump(recipe: Recipe, index: int, item: Any) -> object:
+    """Return the dump of a model, and any other row as it is."""
+    try:
+        return item.model_dump() if is_model(item.__class__) else item
+    except (TypeError, ValueError, RecursionError) as error:
+        raise _refusal(recipe, index, error) from error
+
+
 def _record(
-    recipe: Recipe, index: int, item: object
+    recipe: Recipe, index: int, item: object, content: object
 ) -> tuple[bytes | None, bytes | None, int, Headers]:
-    """Return the value, the key, the time or -1, and the headers of a row's record."""
+    """Return the value, the key, the time or -1, and the headers of a row's record.
+
+    ``content`` is the row itself, or its fields if the caller has read them already.
+    """
     try:
         key, moment = None, -1
         own: Headers = []
@@ -206,8 +243,8 @@ def _record(
         if is_record := isinstance(item, Row | Record):
             kept, own = _kept_parts(item, recipe)
             key = kept["key"] if "key" in kept else recipe.encode_key(item.key)
-            moment, item = item.timestamp, item.value
-        data = as_data(item)
+            moment, item, content = item.timestamp, item.value, item.value
+        data = as_data(content)
         fields = data if isinstance(data, dict) else ()
         recipe.check_fields(fields)
         if not is_record:
@@ -223,7 +260,7 @@ def _record(
             return value, key, moment, copied_headers(own, data)
         value, headers = encoded(data)
         if value is None or b"null" in value:
-            recipe.check_nan(index, item, data)
+            recipe.check_nan(index, content, data)
         return value, key, moment, copied_headers(own, data, headers)
     except (TypeError, ValueError, RecursionError) as error:
         raise _refusal(recipe, index, error) from error

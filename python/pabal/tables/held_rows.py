@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Generator, Iterable, Sequence
 from dataclasses import replace
+from itertools import chain
 from typing import Any, Literal
 
 from pabal.rows.arrow_types import pa
@@ -54,7 +55,8 @@ class HeldChunks(HeldRows):
         self.topic = name
         self._batches: list[Any] = []
         schema, first = batch_of([]).schema, 0
-        for values, _, _, headers, _ in chunks:
+        parts = (chunk.uniform_parts() if chunk.other_types else [chunk] for chunk in chunks)
+        for values, _, _, headers, *_ in chain.from_iterable(parts):
             same = {"partition": 0, "timestamp": None, "key": None, "headers": list(headers)}
             columns = {
                 part: pa.repeat(pa.scalar(item, schema.field(part).type), len(values))

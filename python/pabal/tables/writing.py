@@ -7,10 +7,11 @@ import itertools
 import os
 import re
 from collections import deque
-from collections.abc import Iterable, Iterator, Mapping, Sequence, Sized
+from collections.abc import Iterable, Iterator, Mapping, Sized
 from contextlib import ExitStack
+from dataclasses import dataclass, field
 from datetime import date
-from functools import lru_cache
+from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any
 
@@ -27,9 +28,16 @@ from pabal.rows.frames import library_of
 from pabal.rows.layout import KEY, KEY_COLUMNS, Layout
 from pabal.rows.registry_formats import SCHEMA_IDS
 from pabal.settings import Partitioner
-from pabal.tables.chunks import Chunk, Recipe, chunks_of_stream, chunks_of_values, milliseconds
+from pabal.tables.chunks import (
+    CHUNK_ROWS,
+    Chunk,
+    Recipe,
+    chunks_of_stream,
+    chunks_of_values,
+    milliseconds,
+)
 
-_INDEX = re.compile(r"(?<= index )\d+")
+_INDEX = re.compile(r"(?<=\(at index )\d+|(?<=the records from index )\d+")
 
 
 def chunks_of(data: Any, recipe: Recipe, file_options: Mapping[str, Any]) -> Iterable[Chunk]:
@@ -155,6 +163,17 @@ def _turns(_name: str, _topic_id: str) -> Iterator[int]:
     return itertools.count()
 
 
+def lingering(settings: Mapping[str, Any], data: object) -> Mapping[str, Any]:
+    """Return the producer's settings. Unless the rows are a stream, its batches wait to be filled.
+
+    The end of the write sends them. Rows without keys that fit into one batch then stay in one
+    partition, and in their order, even if the machine pauses in between.
+    """
+    is_stream = isinstance(data, Iterable) and not (isinstance(data, Sized) or is_frame(data))
+    is_chosen = any(name.startswith(("linger", "delivery")) for name in settings)
+    return settings if is_stream or is_chosen else {**settings, "linger_ms": 1000}
+
+
 def send(
     settings: Mapping[str, Any],
     topic: str,
@@ -171,78 +190,93 @@ def send(
         if is_atomic := bool(settings.get("transactional_id")):
             stack.enter_context(producer.transaction())
         needs_python = callable(settings.get("partitioner")) or bool(settings.get("tracing"))
-        sender = _Sender(producer, topic, partition, needs_python=needs_python)
+        sender = _Sender(producer, topic, partition, common, needs_python, is_atomic)
         try:
             for chunk in chunks:
                 has_begun, own = True, chunk.headers
-                sender.send(chunk, [*common, *own])
+                sender.send(chunk)
             sender.finish()
-        except (TypeError, ValueError) as error:
-            if sender.count and not is_atomic:
-                sent = counted(sender.count, "row", commas=True)
-                error.args = (f"{error} (after {sent} had been sent)",)
-            raise
-        except BaseException as error:  # Such as Ctrl-C, perhaps in the middle of a chunk.
+        except BaseException as error:
             if has_begun and not is_atomic and not isinstance(error, KafkaError):
-                ending.note(error, f"write() did not finish, but may have written rows to {topic}")
+                _note_sent_rows(error, topic, sender.count)
             raise
     return sender.count, own
 
 
+def _note_sent_rows(error: BaseException, topic: str, count: int) -> None:
+    unfinished = f"write() did not finish, but may have written rows to {topic}"
+    after = f"(after {counted(count, 'row', commas=True)} had been sent)"
+    if type(error) in (TypeError, ValueError) and len(error.args) == 1:
+        error.args = (f"{error} {after}",) if count else error.args
+    elif isinstance(error, Exception):  # Its text need not come from its arguments.
+        ending.note(error, f"{unfinished} {after}")
+    else:  # Ctrl-C may come in the middle of a chunk.
+        ending.note(error, unfinished)
+
+
+@dataclass
 class _Sender:
-    """Hands chunks to a producer, and raises the error of a delivery soon after it has failed.
+    """Hands chunks to a producer, and raises the error of a delivery soon after it has failed."""
 
-    With ``needs_python``, the producer does something in Python for each record or call.
-    """
+    producer: Producer
+    topic: str
+    partition: int | None
+    common: changes.Headers  # The first headers of each record.
+    needs_python: bool  # The producer has a partitioner in Python, or traces its calls.
+    is_atomic: bool
+    count: int = 0  # The records that the producer has taken.
+    pending: deque[BulkDelivery] = field(default_factory=deque)
 
-    def __init__(
-        self, producer: Producer, topic: str, partition: int | None, *, needs_python: bool
-    ) -> None:
-        self.count = 0  # The records that the producer has taken.
-        self._producer = producer
-        self._topic = topic
-        self._partition = partition
-        self._needs_python = needs_python
-        self._pending: deque[BulkDelivery] = deque()
-
-    def send(self, chunk: Chunk, headers: changes.Headers) -> None:
-        self._send_many(chunk.values, chunk.keys, chunk.timestamps, headers)
-        if chunk.rest and self._needs_python:
-            while (record := chunk.rest.take(1))[0]:
-                self._send_many(*record, headers)
+    def send(self, chunk: Chunk) -> None:
+        if chunk.rest and self.is_atomic:
+            # A transaction's time runs from its first record, and nobody sees that one any sooner.
+            for part in (chunk, chunk.taken(CHUNK_ROWS)):
+                self._send_lists(part)
+            return
+        self._send_lists(chunk)
+        if chunk.rest and self.needs_python:
+            while (part := chunk.taken(1)).values:
+                self._send_lists(part)
         elif chunk.rest:
-            core = core_of(self._producer)
+            send, headers = core_of(self.producer).send_run, partial(self._headers, chunk)
             try:
-                has_failed = not core.send_run(self._topic, chunk.rest, self._partition, headers)
+                is_sent = send(self.topic, chunk.rest, self.partition, headers(None), headers)
             finally:
                 self.count = chunk.rest.count
-            if has_failed:
+            if not is_sent:
                 self.finish()
 
     def finish(self) -> None:
-        self._producer.flush()
-        for delivery in self._pending:
+        self.producer.flush()
+        for delivery in self.pending:
             delivery.result()
 
-    def _send_many(
-        self,
-        values: Sequence[bytes | None],
-        keys: Sequence[bytes | None] | None,
-        times: Sequence[int] | None,
-        headers: changes.Headers,
-    ) -> None:
-        options: dict[str, Any] = {"keys": keys, "timestamps": times, "headers": headers}
-        try:
-            delivery = self._producer.send_many(
-                self._topic, values, partition=self._partition, **options
-            )
-        except KafkaError as error:  # Its indexes count from the start of the chunk.
-            error.args = (_INDEX.sub(lambda at: str(self.count + int(at[0])), str(error)),)
-            raise
-        self._pending.append(delivery)
-        self.count += len(values)
-        while self._pending and self._pending[0].done():
-            self._pending.popleft().result()
+    def _headers(self, chunk: Chunk, types: changes.Headers | None) -> changes.Headers:
+        return [*self.common, *chunk.headers_with(types)]
+
+    def _send_lists(self, chunk: Chunk) -> None:
+        is_split = self.needs_python and chunk.other_types
+        for part in chunk.uniform_parts() if is_split else [chunk]:
+            try:
+                self.pending.append(self._delivery_of(part))
+            except KafkaError as error:  # Its indexes count from the start of the part.
+                error.args = (_INDEX.sub(lambda at: str(self.count + int(at[0])), str(error)),)
+                raise
+            self.count += len(part.values)
+            while self.pending and self.pending[0].done():
+                self.pending.popleft().result()
+
+    def _delivery_of(self, chunk: Chunk) -> BulkDelivery:
+        options: dict[str, Any] = {
+            "keys": chunk.keys,
+            "partition": self.partition,
+            "timestamps": chunk.timestamps,
+            "headers": self._headers(chunk, None),
+        }
+        if not chunk.other_types:
+            return self.producer.send_many(self.topic, chunk.values, **options)
+        options |= {"other_headers": chunk.other_types, "complete": partial(self._headers, chunk)}
+        return core_of(self.producer).send_many(self.topic, list(chunk.values), **options)
 
 
 def is_frame(data: object) -> bool:
