@@ -37,6 +37,7 @@ class Result:
     runs: Mapping[str, Sequence[Run]]
     is_of_brokers: bool = False
     is_quiet: bool = False
+    is_of_objects: bool = False
 
     @property
     def peer(self) -> str:
@@ -196,7 +197,8 @@ def write(path: Path, results: Sequence[Result], conditions: str) -> None:
     brokers = [result for result in results if result.is_of_brokers]
     limit = [result for result in results if result.peer == RAW]
     quiet = [result for result in results if result.is_quiet]
-    others = [result for result in results if result not in (*brokers, *limit, *quiet)]
+    objects = [result for result in results if result.is_of_objects]
+    others = [result for result in results if result not in (*brokers, *limit, *quiet, *objects)]
     ordered = [*brokers, *quiet, *limit, *others]
     text = TEMPLATE.read_text(encoding="utf-8").format(
         headline=_headline(brokers),
@@ -230,7 +232,15 @@ def write(path: Path, results: Sequence[Result], conditions: str) -> None:
             ),
             ([result.name, result.peer or "nothing", *result.cells()] for result in others),
         ),
-        shortfalls="\n".join(_shortfalls(ordered)) or "pabal is ahead in every comparison.",
+        objects=table(
+            ("call", "beside", "µs", "ratio"),
+            (
+                [result.name.removeprefix("objects: "), result.peer, *result.cells(["cost"])[:-1]]
+                for result in objects
+            ),
+        ),
+        shortfalls="\n".join(_shortfalls([*ordered, *objects]))
+        or "pabal is ahead in every comparison.",
         runs=len(results[0].runs[PABAL]),
         conditions=conditions,
     )

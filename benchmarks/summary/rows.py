@@ -20,7 +20,7 @@ from benchmarks.options import Options
 from benchmarks.page import machine
 from benchmarks.quiet.traffic import RECORDS
 from benchmarks.report import progress
-from benchmarks.summary import frames, page, programs
+from benchmarks.summary import frames, objects, page, programs
 from benchmarks.summary.brokers import (
     PACED_RATE,
     Client,
@@ -43,6 +43,7 @@ from support.kafka import VERSION
 
 BACKLOG_COUNT = 2_000_000
 BASELINE = "other release"  # Ends the names of the rows that need --baseline-python.
+OBJECT_COUNT = 200_000
 PACED = f"{PACED_RATE:,} records/s"
 PACED_COUNT = 10 * PACED_RATE  # Enough to fill a segment.
 
@@ -78,6 +79,14 @@ def _frame(sides: Callable[..., Sides], *, latest: bool) -> Row:
     return Row("frames", partial(sides, latest=latest), 1_000_000, 30)
 
 
+def _writing(write: objects.Write, kind: objects.Kind = objects.DICTS) -> Row:
+    return Row("objects", partial(objects.writing, write, kind), OBJECT_COUNT, 15)
+
+
+def _reading(read: objects.Read, kind: objects.Kind = objects.DICTS) -> Row:
+    return Row("objects", partial(objects.reading, read, kind), OBJECT_COUNT, 15)
+
+
 def _quiet(consumer: str, seconds: float) -> Row:
     return Row("three", partial(quiet, consumer), RECORDS, seconds, is_quiet=True)
 
@@ -94,6 +103,19 @@ ROWS = {
     "JSON into Parquet": Row("python", programs.parquet_files, 500_000, 15),
     "Python producer": Row("python", programs.python_producers, 1_000_000, 20),
     "Python consumer": Row("python", programs.python_consumers, 2_000_000, 15),
+    "objects: write, list of dicts": _writing(objects.write_list),
+    "objects: write, iterator of dicts": _writing(objects.write_iterator),
+    "objects: write, dataclasses": _writing(objects.write_list, objects.DATACLASSES),
+    "objects: write, pydantic models": _writing(objects.write_list, objects.MODELS),
+    "objects: send, dicts": _writing(objects.send_dicts),
+    "objects: send, Protobuf": _writing(objects.send_messages, objects.MESSAGES),
+    "objects: send in asyncio, bytes": Row("objects", objects.awaited_sends, OBJECT_COUNT, 15),
+    "objects: read().values": _reading(objects.read_values),
+    "objects: loop over a topic": _reading(objects.loop_over_topic),
+    "objects: consumer, JSON": _reading(objects.consume_json),
+    "objects: consumer, Protobuf": _reading(objects.consume_messages, objects.MESSAGES),
+    "objects: consumer.run, JSON": _reading(objects.run_handler),
+    "objects: read of three records, by the clock": Row("objects", objects.small_read, 50, 15),
     "frame of JSON": _frame(frames.beside_confluent, latest=False),
     "frame of JSON, latest": _frame(frames.beside_confluent, latest=True),
     f"frame of JSON, {BASELINE}": _frame(frames.beside_baseline, latest=False),
@@ -124,7 +146,8 @@ ROWS = {
 
 def conditions(options: Options) -> str:
     """The machine and the versions."""
-    versions = [f"pabal {pabal.__version__}", f"confluent-kafka {version('confluent-kafka')}"]
+    versions = [f"{name} {version(name)}" for name in ("confluent-kafka", "orjson")]
+    versions.insert(0, f"pabal {pabal.__version__}")
     if options.kafka:
         said = subprocess.run(["java", "-version"], capture_output=True, text=True, check=True)
         java = re.findall(r'version "([^"]+)', said.stderr)[0]
@@ -187,6 +210,7 @@ def draw(folder: Path, path: Path | None) -> None:
             {side: [Run(**run) for run in runs] for side, runs in sides.items()},
             is_of_brokers=row.stage in ("one", "three") and not row.is_quiet,
             is_quiet=row.is_quiet,
+            is_of_objects=row.stage == "objects",
         )
         for name, row in ROWS.items()
         if (sides := saved["rows"].get(name))
