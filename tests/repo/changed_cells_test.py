@@ -67,7 +67,8 @@ def is_exercise(cell):
 def is_explained(error):
     """Whether pabal has raised the error, rather than the cell's own code."""
     is_ours = hasattr(errors, error.ename) or any("/pabal/" in line for line in error.traceback)
-    return is_ours and error.evalue and error.ename not in ACCIDENTS
+    is_missing = re.search("has no (broker|partition)", error.evalue)  # An IndexError on purpose.
+    return is_ours and error.evalue and (error.ename not in ACCIDENTS or is_missing)
 
 
 @pytest.mark.parametrize("seed", seeds(1, of=10, first=SEED))
