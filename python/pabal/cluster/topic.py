@@ -389,7 +389,7 @@ class Topic(TopicHandle):
             chunks = writing.with_time(chunks, timestamp)
         chunks = write_checks.watching_times(chunks, recipe, self.config)
         chunks = write_checks.watching_formats(chunks, recipe)
-        settings = self._login(options)
+        settings = writing.lingering(self._login(options), data)
         count, self._written = writing.send(settings, self._name, chunks, partition, headers)
         return count
 
