@@ -94,7 +94,7 @@ class Merge:
             if first.matches:
                 lanes = self._next_to_merge()
                 rival = self._front()
-                before = rival and (self._time(rival) or 0, rival.partition)
+                before = (self._time(rival) or 0, rival.partition) if rival else None
                 merged = self._take(lanes, before, has_sequels=True)
                 self._room.take(merged.size_bytes, len(merged))
                 yield merged

@@ -223,8 +223,9 @@ def _shortcut_in_rows(kind: type) -> Shortcut:
 
 def _dump(recipe: Recipe, index: int, item: Any) -> object:
     """Return the dump of a model, and any other row as it is."""
+    kind: type = type(item)
     try:
-        return item.model_dump() if is_model(item.__class__) else item
+        return item.model_dump() if is_model(kind) else item
     except (TypeError, ValueError, RecursionError) as error:
         raise _refusal(recipe, index, error) from error
 

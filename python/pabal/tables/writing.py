@@ -63,9 +63,9 @@ def chunks_of(data: Any, recipe: Recipe, file_options: Mapping[str, Any]) -> Ite
         data = [data]
     elif hasattr(data, "isna"):  # pandas stores None as NaN in a column of text.
         data = column_items(data, "data", keeps_nan=True)
-    if isinstance(data, Sized):
-        return list(chunks_of_values(data, recipe))  # A bad row then writes nothing.
-    return chunks_of_stream(data, recipe)
+    if not hasattr(type(data), "__len__"):
+        return chunks_of_stream(data, recipe)
+    return list(chunks_of_values(data, recipe))  # A bad row then writes nothing.
 
 
 def with_keys(chunks: Iterable[Chunk], keys: Iterable[object], recipe: Recipe) -> Iterator[Chunk]:
