@@ -5,6 +5,7 @@ from collections import Counter
 
 import pytest
 
+import pabal
 from pabal.partitioning import key_sample
 from support.key_drawings import check_exact, rows_of, words_of
 from support.seed import SEED
@@ -110,3 +111,12 @@ def test_a_large_topic_is_estimated_within_bounds(
         assert float(shares[key].strip("≈%")) == pytest.approx(100 * real[key] / count, abs=4)
     assert len(fetched) <= key_sample.MOST_FETCHES + 4
     assert sum(fetched) <= key_sample.MOST_BYTES + 4 * max(fetched)
+
+
+@pytest.mark.reference
+def test_the_keys_are_counted_on_apache_kafka(kafka_broker):
+    with pabal.Cluster.connect(kafka_broker.bootstrap_servers) as cluster:
+        topic, keys = cluster.create_topic("sampled-keys", 6), countries(6000)
+        topic.write(keys, keys=keys, compression_type="lz4", batch_size=2000)
+        check_exact(topic.plot().svg, Counter((row.partition, row.key) for row in topic.read()))
+        topic.delete()
