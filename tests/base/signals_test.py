@@ -10,6 +10,7 @@ import pytest
 
 import pabal
 from pabal._base.signals import handled_by, interrupted_by
+from support.proc import HAS_FULL_PROC
 
 PROGRAM = """
 import itertools, os, signal, subprocess, sys, pabal
@@ -84,7 +85,7 @@ def test_a_child_can_be_terminated(servers, tmp_path, run):
     assert done.stdout == f"-15 -15 -15 {signal.SIGUSR1:d}\n", done.stderr
 
 
-@pytest.mark.skipif(not Path("/proc/self").exists(), reason="it reads the masks from /proc")
+@pytest.mark.skipif(not HAS_FULL_PROC, reason="it reads the masks from /proc")
 @pytest.mark.parametrize("ignores_sigpipe", [True, False])
 def test_a_thread_of_streams_keeps_its_mask_between_calls(servers, tmp_path, ignores_sigpipe):
     # Each time that it unblocked a signal, it could take it from the main thread, which slept on.
