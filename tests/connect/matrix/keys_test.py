@@ -206,6 +206,14 @@ def test_a_sink_needs_no_remedy_for_a_corrected_file(cluster, worker, tmp_path):
     trial.check(target.read(trial.topic.name), "sqlite")
 
 
+@pytest.mark.parametrize("writer", ["producer", "deletes"])
+def test_a_sink_that_has_appended_rows_names_their_key(cluster, worker, tmp_path, caplog, writer):
+    trial = Trial(cluster, worker, tmp_path, KEYS["integer"])
+    trial.fill("dicts", trial.keys * 2)
+    trial.fill(writer, trial.keys[:3])
+    trial.check(trial.by_sink(caplog, "sqlite"), "sqlite")
+
+
 def test_a_stray_key_does_not_make_a_table_go_by_the_times_of_events(cluster, worker, tmp_path):
     trial = Trial(cluster, worker, tmp_path, KEYS["integer"])
     trial.fill("producer", [{"id": 9}])

@@ -294,8 +294,8 @@ class SqlSink(Sink, ABC):
             self._check_chosen_key(change, place[0])
         if not key and change.layout.key and change.row_key is None:
             self._check_written_key(change, place[0])
-        if key and table and table.is_ours and not table.key and not change.is_of_table:
-            self._check_appended_rows(table, key, place[0])
+        if key and table and table.is_ours and not table.key:
+            self._check_appended_rows(change, table, key, place[0])
         types = change.types
         if table and change.layout.columns and not change.layout.is_complete:
             types = evolution.without_inferred(table, types)
@@ -348,9 +348,10 @@ class SqlSink(Sink, ABC):
                 f"key={list(fields)} to keep one row for each key, or key_from='none' to keep all"
             )
 
-    def _check_appended_rows(self, table: Table, key: Row, topic: str) -> None:
+    def _check_appended_rows(self, change: Change, table: Table, key: Row, topic: str) -> None:
         """Warn of a key that identifies a row, in a table that was made for appended rows."""
-        if (self.key_from, self.mode) == ("auto", "upsert") and not self.key:
+        is_plain = change.is_bare_tombstone or not change.is_of_table
+        if is_plain and (self.key_from, self.mode) == ("auto", "upsert") and not self.key:
             self.context._warn(
                 f"only some keys of {topic} identify their rows, so table {table} may have "
                 f"several rows for one key; set key={list(key)}, and copy the topic to a new table"
