@@ -214,11 +214,11 @@ def _row_records(values: Iterable[object], recipe: Recipe) -> RowRecords:
 
 
 @lru_cache(maxsize=256)
-def _shortcut_in_rows(kind: type) -> Shortcut:
+def _shortcut_in_rows(kind: Any) -> Shortcut:
     """Like `shortcut_for`, but a named tuple is an object, and a copied row needs more care."""
     if kind.__bases__ == (tuple,) and hasattr(kind, "_fields") and hasattr(kind, "_asdict"):
         return methodcaller("_asdict")
-    return None if issubclass(kind, Row) else shortcut_for(kind)
+    return None if Row in kind.__mro__ else shortcut_for(kind)
 
 
 def _dump(recipe: Recipe, index: int, item: Any) -> object:
