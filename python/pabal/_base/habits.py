@@ -201,9 +201,7 @@ LINES = {
         "topic.read()": "consume poll records messages rows to_list to_dicts iter_rows",
         'topic.read("amount > 100")': "filter where query find",
         "{row.key: row.value for row in topic.read(latest=True)}": "latest to_dict",
-        "topic.to_polars()": (
-            "df pl to_df to_frame to_dataframe collect select group_by sort"
-        ),
+        "topic.to_polars()": ("df pl to_df to_frame to_dataframe collect select group_by sort"),
         "topic.scan_polars()": "lazy scan",
         "topic.schema": "dtypes columns",
         'topic.write([None], keys=["ann"])': "delete_key delete_keys remove_key tombstone",
