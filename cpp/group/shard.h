@@ -17,7 +17,6 @@
 #include "base/error_code.h"
 #include "base/prng.h"
 #include "base/result.h"
-#include "group/absent_members.h"
 #include "group/classic/group.h"
 #include "group/consumer/group.h"
 #include "group/effects.h"
@@ -35,6 +34,11 @@
 #include "wire/txn_offset_commit.h"
 
 namespace pabal::group {
+
+// The groups that have lost live members only because a test has advanced the clock. In real time
+// these would still be members, so they keep offsets from expiring. For each group, the topics with
+// offsets to which none of them subscribes.
+using AbsentMembers = std::map<std::string, std::set<std::string>>;
 
 class Shard {
 public:
@@ -146,11 +150,11 @@ public:
                        Effects* effects);
     // Removes offsets that are older than offsets.retention.minutes, and groups that have neither
     // members nor offsets.
-    void expire_offsets(Moment moment, Effects* effects, const AbsentMembersByGroup& absent = {});
+    void expire_offsets(Moment moment, Effects* effects, const AbsentMembers& absent = {});
     void expire_offsets(const std::string& group, Moment moment, Effects* effects,
-                        const AbsentMembersByGroup& absent);
+                        const AbsentMembers& absent);
     // Returns whether `expire_offsets` would remove something `then`.
-    bool has_expired(WallTime then, const AbsentMembersByGroup& absent) const;
+    bool has_expired(WallTime then, const AbsentMembers& absent) const;
     // Returns the topics of the group's offsets to which no member subscribes.
     std::set<std::string> unread_topics(const std::string& group) const;
     // For a group with a record of a later Kafka, which may be a recent commit or a member.
@@ -247,12 +251,12 @@ private:
                     CommittedOffset offset, ProducerId producer, Moment moment);
     static wire::ListGroupsResponse::ListedGroup listing(const std::string& id, const Group& group);
     // Returns when the offset's retention time starts.
-    static std::int64_t retained_since(const Group& group, const CommittedOffset& offset,
-                                       const AbsentMembers& absent = {});
+    static std::int64_t retained_since(const Group& group, const CommittedOffset& offset);
     bool may_expire(const std::string& id, const Group& group) const;
     std::vector<std::pair<std::string, PartitionIndex>> expired_offsets(
-        const Group& group, WallTime now, const AbsentMembers& absent) const;
-    bool is_unused(const Group& group, const AbsentMembers& absent) const;
+        const std::string& id, WallTime now, const AbsentMembers& absent) const;
+    void restart_retention(const std::string& id, Group* group, Moment moment, Effects* effects);
+    bool is_unused(const Group& group) const;
     bool is_empty(const Group& group) const;
     // Returns whether the group has members whose subscriptions are known.
     bool is_reading(const Group& group) const;

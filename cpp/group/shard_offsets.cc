@@ -3,6 +3,7 @@
 #include <optional>
 #include <string>
 
+#include "base/mistake.h"
 #include "base/probe.h"
 #include "group/group_record.h"
 #include "group/shard.h"
@@ -38,12 +39,6 @@ bool would_change(const Group& group, const std::string& topic, const Partition&
     return stored && (stored->offset != partition.committed_offset ||
                       stored->leader_epoch != partition.committed_leader_epoch ||
                       stored->metadata != partition.committed_metadata.value_or(""));
-}
-
-const AbsentMembers& absent_from(const std::string& group, const AbsentMembersByGroup& by_group) {
-    static const auto* const none = new AbsentMembers();  // Brokers may outlive main.
-    const auto found = by_group.find(group);
-    return found == by_group.end() ? *none : found->second;
 }
 
 }  // namespace
@@ -336,35 +331,47 @@ void Shard::topic_deleted(const std::string& group_id, const std::string& topic,
 
 // KIP-211: in a classic group without members, the retention time starts when the last member
 // leaves; otherwise with the commit.
-std::int64_t Shard::retained_since(const Group& group, const CommittedOffset& offset,
-                                   const AbsentMembers& absent) {
+std::int64_t Shard::retained_since(const Group& group, const CommittedOffset& offset) {
     const ClassicGroup& classic = group.classic;
     const bool was_left = group.is_classic() && classic.protocol_type() && classic.is_empty() &&
-                          classic.state_timestamp() >= 0 && !absent.are_connected;
-    return was_left ? std::max(classic.state_timestamp(), absent.last_connected.milliseconds)
-                    : offset.commit_timestamp;
+                          classic.state_timestamp() >= 0;
+    return was_left ? classic.state_timestamp() : offset.commit_timestamp;
 }
 
-void Shard::expire_offsets(Moment moment, Effects* effects, const AbsentMembersByGroup& absent) {
+void Shard::expire_offsets(Moment moment, Effects* effects, const AbsentMembers& absent) {
     for (const std::string& id : ids()) expire_offsets(id, moment, effects, absent);
 }
 
 void Shard::expire_offsets(const std::string& id, Moment moment, Effects* effects,
-                           const AbsentMembersByGroup& absent) {
+                           const AbsentMembers& absent) {
     Group* group = find(id);
     if (!group || !may_expire(id, *group)) return;
-    const AbsentMembers& members = absent_from(id, absent);
-    for (const auto& [topic, index] : expired_offsets(*group, moment.wall, members))
+    for (const auto& [topic, index] : expired_offsets(id, moment.wall, absent))
         remove_offset(id, group, topic, index, effects);
-    if (is_unused(*group, members)) remove_group(id, effects);
+    if (absent.contains(id)) {
+        restart_retention(id, group, moment, effects);
+    } else if (is_unused(*group)) {
+        remove_group(id, effects);
+    }
 }
 
-bool Shard::has_expired(WallTime then, const AbsentMembersByGroup& absent) const {
+// A classic group counts as empty only from the time when its absent members were last alive.
+void Shard::restart_retention(const std::string& id, Group* group, Moment moment,
+                              Effects* effects) {
+    if (!group->is_classic() || !group->has_record || !group->classic.is_empty() ||
+        group->classic.deadline() != Instant::never())
+        return;
+    wire::GroupMetadataValue value = group->classic.metadata();
+    value.current_state_timestamp = moment.wall.milliseconds;
+    effects->records.push_back(group_metadata_record(id, value));
+    group->classic = ClassicGroup(id, settings_, value, moment);
+}
+
+bool Shard::has_expired(WallTime then, const AbsentMembers& absent) const {
     return std::ranges::any_of(groups_, [&](const auto& entry) {
         const auto& [id, group] = entry;
-        const AbsentMembers& members = absent_from(id, absent);
-        return may_expire(id, *group) &&
-               (is_unused(*group, members) || !expired_offsets(*group, then, members).empty());
+        return may_expire(id, *group) && ((is_unused(*group) && !absent.contains(id)) ||
+                                          !expired_offsets(id, then, absent).empty());
     });
 }
 
@@ -391,7 +398,10 @@ bool Shard::may_expire(const std::string& id, const Group& group) const {
 
 // KIP-211: offsets of topics to which the members subscribe do not expire.
 std::vector<std::pair<std::string, PartitionIndex>> Shard::expired_offsets(
-    const Group& group, WallTime now, const AbsentMembers& absent) const {
+    const std::string& id, WallTime now, const AbsentMembers& absent) const {
+    const Group& group = *must_exist(find(id));
+    const auto unread = absent.find(id);
+    const bool has_absent = unread != absent.end();
     const std::int64_t retention = settings_->offsets_retention.to_milliseconds();
     const ClassicGroup& classic = group.classic;
     const bool simple = !group.is_classic() || !classic.protocol_type().has_value();
@@ -400,9 +410,10 @@ std::vector<std::pair<std::string, PartitionIndex>> Shard::expired_offsets(
     std::vector<std::pair<std::string, PartitionIndex>> expired;
     for (const auto& [topic, partitions] : group.offsets.topics()) {
         if (reads && subscribes(group, topic)) continue;
-        if (absent.are_connected && !absent.unread_topics.contains(topic)) continue;
+        if (has_absent && !unread->second.contains(topic)) continue;
         for (const auto& [index, offset] : partitions) {
-            const std::int64_t since = retained_since(group, offset, absent);
+            const std::int64_t since =
+                has_absent ? offset.commit_timestamp : retained_since(group, offset);
             const bool due = offset.expire_timestamp >= 0
                                  ? now.milliseconds >= offset.expire_timestamp
                                  : now.milliseconds - since >= retention;
@@ -413,9 +424,9 @@ std::vector<std::pair<std::string, PartitionIndex>> Shard::expired_offsets(
 }
 
 // A member that was given a member id is about to join, so its group is in use.
-bool Shard::is_unused(const Group& group, const AbsentMembers& absent) const {
+bool Shard::is_unused(const Group& group) const {
     return group.offsets.empty() && group.pending.empty() && is_empty(group) &&
-           group.classic.deadline() == Instant::never() && !absent.are_connected;
+           group.classic.deadline() == Instant::never();
 }
 
 }  // namespace pabal::group

@@ -174,6 +174,7 @@ def idle_member(cluster, protocol="classic"):
 def test_the_retention_of_a_classic_group_begins_when_its_expired_member_closes(cluster):
     with closing(idle_member(cluster)):
         cluster.clock.advance(days=30)
+    cluster.broker(0).restart()
     cluster.clock.advance(days=6)
     assert stored(cluster) == {"orders": 1}
     cluster.clock.advance(days=2)
@@ -239,6 +240,8 @@ def test_offsets_stay_while_a_service_runs_and_expire_a_week_after_it(seed):
                 service.__exit__()
                 assert service.seen == sorted(set(service.seen))
                 idle_days[name] = 0
+                if not running:
+                    cluster.broker(0).restart()
             else:
                 cluster.create_topic(name, config=FOREVER, exist_ok=True)
                 service = Service(cluster, draw.choice(list(CLIENTS)), topic=name, group=name)

@@ -16,11 +16,9 @@ bool is_same(const ExpiredMembers::Connection& left, const ExpiredMembers::Conne
 
 }  // namespace
 
-ExpiredMembers::ExpiredMembers(io::Clock* clock, const group::Shard* groups,
-                               Duration offsets_retention)
+ExpiredMembers::ExpiredMembers(io::Clock* clock, const group::Shard* groups)
     : clock_(clock),
       groups_(groups),
-      offsets_retention_(offsets_retention),
       hold_(clock, [this] { return !unheard_groups_.empty() && clock_->now() < awaited_until_; }) {}
 
 void ExpiredMembers::loaded() {
@@ -76,32 +74,21 @@ void ExpiredMembers::note_timeouts() {
     }
 }
 
-void ExpiredMembers::review() {
-    const WallTime now = clock_->wall_now();
-    const auto is_forgotten = [&](const Client& client) {
-        return client.connection.expired() &&
-               (!client.last_absent || now.milliseconds - client.last_absent->milliseconds >=
-                                           offsets_retention_.to_milliseconds());
-    };
-    for (auto& [group, clients] : clients_) {
-        for (Client& client : clients)
-            if (is_absent(group, client)) client.last_absent = now;
-        std::erase_if(clients, is_forgotten);
-    }
+void ExpiredMembers::forget_disconnected() {
+    for (auto& [group, clients] : clients_)
+        std::erase_if(clients, [](const Client& client) { return client.connection.expired(); });
     std::erase_if(clients_, [](const auto& entry) { return entry.second.empty(); });
 }
 
-group::AbsentMembersByGroup ExpiredMembers::absent() const {
-    group::AbsentMembersByGroup by_group;
+group::AbsentMembers ExpiredMembers::absent() const {
+    group::AbsentMembers by_group;
     for (const auto& [group, clients] : clients_) {
-        group::AbsentMembers& members = by_group[group];
         for (const Client& client : clients) {
-            if (client.last_absent)
-                members.last_connected = std::max(members.last_connected, *client.last_absent);
-            if (!is_absent(group, client)) continue;
-            if (!members.are_connected) members.unread_topics = client.unread_topics;
-            members.are_connected = true;
-            std::erase_if(members.unread_topics, [&client](const std::string& topic) {
+            if (!client.is_spared || client.connection.expired() ||
+                groups_->has_member(group, client.member))
+                continue;
+            auto& unread_by_all = by_group.try_emplace(group, client.unread_topics).first->second;
+            std::erase_if(unread_by_all, [&client](const std::string& topic) {
                 return !client.unread_topics.contains(topic);
             });
         }
@@ -120,11 +107,6 @@ io::Task<void> ExpiredMembers::delay_notice(Instant deadline, io::Gate** delayed
     co_await gate.opened(deadline);
     *delayed = nullptr;
     clock_->cancel(at_end);
-}
-
-bool ExpiredMembers::is_absent(const std::string& group, const Client& client) const {
-    return client.is_spared && !client.connection.expired() &&
-           !groups_->has_member(group, client.member);
 }
 
 bool ExpiredMembers::has_clock_jumped(const Client& client) const {

@@ -6,7 +6,6 @@
 
 #include <map>
 #include <memory>
-#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -26,7 +25,7 @@ public:
     using Connection = std::weak_ptr<const void>;
 
     // `clock` and `groups` outlive this object.
-    ExpiredMembers(io::Clock* clock, const group::Shard* groups, Duration offsets_retention);
+    ExpiredMembers(io::Clock* clock, const group::Shard* groups);
 
     // To be called when the groups are loaded. An advance then waits briefly for their members to
     // find this coordinator, which cannot yet tell live ones from dead ones.
@@ -36,9 +35,8 @@ public:
     void left(const std::string& group, const Connection& connection);
     // To be called before the groups handle the timeouts that are due.
     void note_timeouts();
-    // To be called before offsets expire. Notes who is still connected, and forgets old clients.
-    void review();
-    group::AbsentMembersByGroup absent() const;
+    void forget_disconnected();
+    group::AbsentMembers absent() const;
 
     // Returns at the end of the advance, or at `deadline`. A member that learned of its expiry at
     // once would join again for each session that the advance spans. Meanwhile, `*delayed` is a
@@ -53,15 +51,12 @@ private:
         Instant heard_at_policy;
         bool is_spared = true;                // False after a timeout in real time.
         std::set<std::string> unread_topics;  // By its group, when it was last a member.
-        std::optional<WallTime> last_absent;  // When it was last connected without being a member.
     };
 
-    bool is_absent(const std::string& group, const Client& client) const;
     bool has_clock_jumped(const Client& client) const;
 
     io::Clock* clock_;
     const group::Shard* groups_;
-    Duration offsets_retention_;
     std::map<std::string, std::vector<Client>> clients_;  // By group.
     std::set<std::string> unheard_groups_;                // They had members when they were loaded.
     Instant awaited_until_;

@@ -127,7 +127,7 @@ struct GroupCoordinator::Active final : CoordinatedPartition {
         : CoordinatedPartition(index, std::move(log)),
           owner(coordinator),
           machine(&owner->settings_, Prng(owner->random_.next())),
-          expired_members(&owner->ports_->clock, &machine, owner->settings_.offsets_retention) {}
+          expired_members(&owner->ports_->clock, &machine) {}
 
     void adopt(ReplayedState* state) override {
         if (!evicted_offsets.empty() || adopted_during_read) {
@@ -163,7 +163,7 @@ struct GroupCoordinator::Active final : CoordinatedPartition {
         maintain([&](auto* effects) { machine.elapsed(owner->moment(), effects); });
     }
     void expire() override {
-        expired_members.review();
+        expired_members.forget_disconnected();
         maintain([&](auto* effects) {
             machine.expire_offsets(owner->moment(), effects, expired_members.absent());
         });
@@ -181,9 +181,8 @@ struct GroupCoordinator::Active final : CoordinatedPartition {
         const Duration retention = owner->settings_.offsets_retention;
         return [then, retention, absent = expired_members.absent()](const std::string& id,
                                                                     const Bytes& summary) {
-            const auto members = absent.find(id);
-            if (members != absent.end() && members->second.are_connected) return false;
-            return group::Summary::decode(summary).may_expire(then, retention);
+            return !absent.contains(id) &&
+                   group::Summary::decode(summary).may_expire(then, retention);
         };
     }
     std::size_t id_count() const override { return machine.group_count(); }
