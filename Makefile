@@ -262,7 +262,8 @@ check-procedures: $(VENV)/.test $(VENV)/.installed
 
 # A real broker of each release that `like_kafka` imitates, beside the table and the imitations.
 check-releases: $(VENV)/.test $(VENV)/.installed
-	PABAL_RELEASES=1 $(PYTEST_WITH_EXHAUSTIVE) -n 0 tests/conformance/older_releases_test.py
+	PABAL_RELEASES=1 $(PYTEST_WITH_EXHAUSTIVE) -n 0 tests/conformance/older_releases_test.py \
+	    tests/conformance/release_rules_test.py
 
 # Logins with a real KDC, between pabal, Kafka, its Java client and librdkafka.
 check-kerberos: $(VENV)/.test $(VENV)/.installed
