@@ -23,6 +23,7 @@ from pabal.streams.class_losses import hasty
 from pabal.streams.expressions.functions import record
 from pabal.streams.functions.key_order import KeyOrder
 from pabal.streams.live.clients import Clients
+from pabal.streams.sources import TWO_KEYS
 from pabal.streams.steps import Step
 
 __all__ = ["ordered_across_key_schemas"]
@@ -33,15 +34,9 @@ _NOT_ORDERED = (
     "the keys of {} have several schemas or spellings, so a table with everywhere=True may keep an "
     "outdated row; read it without that option"
 )
-_TWO_SPELLINGS = 'the keys of {} have two spellings, such as 1 and {{"id":1}}, '
-_TWO_KEYS = _TWO_SPELLINGS + (
-    "which the program takes for different keys; pass key= with the key's columns to compare their "
-    "values, and give a table time=record.timestamp. If a result comes from a stream too, then run "
-    "`pabal streams reset`"
-)
-_OUTDATED_ROW = _TWO_SPELLINGS + (
-    "which are in different partitions, so its table may keep an outdated row; give the table "
-    "time=record.timestamp"
+_OUTDATED_ROW = (
+    'the keys of {} have two spellings, such as 1 and {{"id":1}}, which are in different '
+    "partitions, so its table may keep an outdated row; give the table time=record.timestamp"
 )
 
 _log = logging.getLogger("pabal.streams")
@@ -79,7 +74,7 @@ def _comparing_bytes(source: Step, clients: Clients) -> Step:
     sample: list[Record] = []
     with hasty(clients) as readers:
         sample = _sample(readers, source.options["topic"])
-    return _watching(source, sample, _TWO_KEYS)
+    return _watching(source, sample, TWO_KEYS)
 
 
 def _watching(source: Step, sample: Sequence[Record], template: str) -> Step:
