@@ -169,14 +169,13 @@ def test_a_disk_that_is_not_mounted_gets_a_warning(server, tmp_path):
     server.properties["log.dirs"] += f",{tmp_path / 'second'}"
     start(server)
     with pabal.Cluster.connect(server.address) as cluster:
-        cluster.create_topic("orders", partitions=4)
-        cluster.wait_until(lambda: len([*tmp_path.glob("second/orders-*")]) == 2)
+        cluster.create_topic("orders", partitions=32)  # Each gets a random disk.
     server.stop()
     assert warnings_in(dry_run(server.properties)) == []
     (tmp_path / "second").rename(tmp_path / "away")
     (warning,) = warnings_in(dry_run(server.properties))
     assert "is absent" in warning
-    assert "replicas=2" in warning
+    assert f"replicas={len([*tmp_path.glob('away/orders-*')])}" in warning
 
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "localhost", "0.0.0.0"])
