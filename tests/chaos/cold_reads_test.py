@@ -115,11 +115,14 @@ def test_a_hole_in_the_cached_records_delays_no_other_client(tmp_path, disk, lea
     with ThreadPoolExecutor() as pool:
         try:
             new = pool.submit(read, leader, "new")
-            eventually(disk.is_holding)
+            eventually(lambda: disk.is_holding() or new.done())
+            has_met_hole = disk.is_holding()
             assert_live_topic_works(leader)
         finally:
             disk.heal()
         assert new.result() == values
+    if not has_met_hole:
+        pytest.skip("NO HOLE WAS TRIED: the kernel has kept these pages, or read them ahead")
 
 
 def test_a_broker_serves_records_under_a_filter_of_system_calls(tmp_path, monkeypatch):
