@@ -195,7 +195,8 @@ check-threads: export TSAN_OPTIONS = halt_on_error=1 detect_deadlocks=0 \
     suppressions=$(CURDIR)/tests/thread_sanitizer.txt $(SYMBOLIZER)
 check-threads: check-threads-asan check-threads-tsan
 
-check-threads-%: build/threads-%/package
+# The package reads its version from the installed one.
+check-threads-%: build/threads-%/package $(PRODUCT)
 	PYTHONPATH=$< LD_PRELOAD=$(SANITIZER_LIBRARIES)/libclang_rt.$*-$(shell uname -m).so \
 	    $(BIN)/python tests/cluster/random_calls.py --minutes $(MINUTES) $(if $(PABAL_SEED),--seed $(PABAL_SEED))
 
