@@ -6,6 +6,7 @@ import random
 import re
 import threading
 import time
+from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from datetime import datetime, timezone
@@ -139,13 +140,21 @@ class History(ExitStack):
         return state
 
     def coordinators_records(self) -> Iterator[tuple[int, bytes, bool]]:
-        """When members, offsets and transactions came and went, to five minutes."""
+        """When members, offsets and transactions came and went, to five minutes.
+
+        Each check renews the record of a group whose silent member is still connected, so only a
+        group's first two records count: when it became stable, and when empty.
+        """
         names = {"__consumer_offsets", "__transaction_state"}
+        counts: Counter[bytes] = Counter()
         for topic in map(self.cluster.topic, names & {*self.admin.list_topics(internal=True)}):
             for row in topic.read(key_deserializer="bytes", value_deserializer="bytes"):
                 if b"till" in row.key:
                     age = row.timestamp - self.began
-                    yield int(age // (5 * MINUTE)), row.key, row.value is None
+                    is_group = row.key.startswith(b"\0\2") and row.value is not None
+                    counts[row.key] += is_group
+                    if not is_group or counts[row.key] <= 2:
+                        yield int(age // (5 * MINUTE)), row.key, row.value is None
 
     def events(self) -> list[str]:
         """In their order. With several brokers, it is chance which of them deletes first."""

@@ -153,9 +153,8 @@ def test_a_throttle_is_listed_only_while_it_is_set(admin, name):
     assert name not in admin.describe_configs("broker", 0)
 
 
-@pytest.mark.parametrize(
-    "name", ["acceptable.recovery.lag", "num.warmup.replicas", "task.offset.interval.ms"]
-)
-def test_the_settings_of_warm_up_tasks_are_known_as_unsupported(admin, name):
-    with pytest.raises(InvalidConfigError, match="exists in Kafka"):
-        admin.alter_configs("group", "g", {f"streams.{name}": 2})
+def test_warm_up_tasks_are_refused_and_their_tuning_is_accepted(admin):
+    with pytest.raises(InvalidConfigError, match="can only be 0"):
+        admin.alter_configs("group", "g", {"streams.num.warmup.replicas": 2})
+    tuning = {"streams.acceptable.recovery.lag": 2, "streams.task.offset.interval.ms": 2}
+    admin.alter_configs("group", "g", tuning | {"streams.num.warmup.replicas": 0})
