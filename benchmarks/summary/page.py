@@ -137,9 +137,11 @@ def _warmth(results: Sequence[Result]) -> str:
 
 def _shortfalls(results: Sequence[Result]) -> Iterator[str]:
     for result in results:
+        # One row of the objects is measured by the clock, and not in processor time.
+        labels = {"cost": "time"} if result.is_of_objects else LABELS | PERCENTILES
         parts = [
             f"{result.verdict(figure)} in {label} ({_short(median(ratios))})"
-            for figure, label in (LABELS | PERCENTILES).items()
+            for figure, label in labels.items()
             if (ratios := result.ratios(figure)) and result.verdict(figure) != "ahead"
         ]
         if parts:
