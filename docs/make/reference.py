@@ -212,7 +212,9 @@ def _broker_settings() -> Iterator[str]:
         yield f"## {title}"
         yield _table(("Setting", "Default", "Description"), cells)
     yield "## Ignored settings"
-    yield "A server warns of these settings. Clients cannot give them a value with that consequence."
+    yield (
+        "A server warns of these settings. Clients cannot give them a value with that consequence."
+    )
     known = re.findall(r"^known (\w+) (\S+).*(?:\n  (?:unless \S+: )?(.*))?", table, re.MULTILINE)
     by_consequence: dict[str, list[str]] = {}
     for _, name, consequence in known:
