@@ -149,3 +149,19 @@ def test_parts_of_lists_and_structures(cluster, caplog):
     ):
         rows = cluster.streams(topic.name).stream(topic.name).filter(make(col)).head(len(ROWS))
         assert len(rows) == topic.count(make(col)) == len(frame.filter(make(pl.col)))
+
+
+def test_a_comparison_of_16_bit_floats_warns(cluster, caplog):
+    frame = pl.DataFrame({"n": [0, 1], "half": pl.Series([0.1, 0.7]).cast(pl.Float16)})
+    (topic := cluster.create_topic(next(NAMES))).write(frame)
+    assert topic.count("n == 1") == 1
+    assert "Polars" not in caplog.text
+
+    assert topic.count("half == 0.0999755859375") == 1
+    assert f"compares the 16-bit floats in column 'half' of {topic.name}" in caplog.text
+
+    for value, has_warning in (col("half"), True), (col("half").round(3), False):
+        caplog.clear()
+        rows = cluster.streams(topic.name).stream(topic.name).filter(value == 0.1).head()
+        assert ("16-bit floats" in caplog.text) == has_warning
+        assert has_warning or [row["n"] for row in rows] == [0]

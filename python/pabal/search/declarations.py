@@ -6,6 +6,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from pabal import _core
+from pabal._base.notices import log_once
 from pabal.records import Record
 from pabal.rows.column_types import NULL, TEXT, Field, Type, structure_of
 from pabal.rows.json_values import from_json, to_json
@@ -37,6 +38,7 @@ class Declarations:
         self._watched = _names(terms, "watch", "if_field")
         self._outer_fields = _outer_fields(terms)
         self._unquoted = _unquoted_fields(terms)
+        self._topic = topic
         self._subject = f"{topic}-value"
         is_needed = self._read or self._watched
         self._decoder = decoder if isinstance(decoder, Decoder) and is_needed else None
@@ -76,6 +78,13 @@ class Declarations:
         return plan.type, plan.json_of_fields(self._outer_fields), id_bytes
 
     def _pruned(self, whole: Type) -> Type:
+        for name, kind in whole.columns.items():
+            if kind.storage == "halffloat" and name in self._read:
+                log_once(
+                    f"the filter compares the 16-bit floats in column {name!r} of {self._topic} "
+                    "with more bits, so it may choose other rows than Polars; write a value as "
+                    "the rows show it, such as 0.7001953125 for 0.7"
+                )
         fields = (
             Field(name, self._pruned(kind), choices=tuple(map(to_json, kind.categories or ())))
             for name, kind in whole.columns.items()

@@ -97,15 +97,19 @@ def frame_warnings(
                 "with is_in([...]), or compute their ranks with when()",
             )
     for step, real, function in _compared_columns(steps, "real"):
-        is_doubtful = real.is_widened and function in _COMPARISONS
-        kind = types_of(real.topic).get(real.name) if is_doubtful else None
-        if kind and kind.form == "float32":
-            warnings.setdefault(
-                (real.topic, real.name),
-                f"{step.label} compares the 32-bit floats in column {real.name!r} of {real.topic} "
-                "with 64 bits, in which 0.7 is 0.69999999, so it may choose other rows than "
-                "Polars; round the compared value, as with round(6)",
-            )
+        kind = types_of(real.topic).get(real.name) if function in _COMPARISONS else None
+        if kind and kind.storage == "halffloat":
+            bits, wider, digits = 16, "more bits, in which 0.7 is 0.7002", 3
+        elif kind and kind.form == "float32" and real.is_widened:
+            bits, wider, digits = 32, "64 bits, in which 0.7 is 0.69999999", 6
+        else:
+            continue
+        warnings.setdefault(
+            (real.topic, real.name),
+            f"{step.label} compares the {bits}-bit floats in column {real.name!r} of {real.topic} "
+            f"with {wider}, so it may choose other rows than Polars; round the compared value, as "
+            f"with round({digits})",
+        )
     return list(warnings.values())
 
 
