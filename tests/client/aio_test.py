@@ -195,3 +195,10 @@ def test_flush_waits_for_callbacks(cluster: pabal.Cluster) -> None:
                 assert len(called) == count
 
     asyncio.run(main())
+
+
+async def test_an_iterator_of_headers_survives_the_wait_for_a_topic(cluster: pabal.Cluster) -> None:
+    topic = fresh()
+    async with aio.Producer(cluster.bootstrap_servers) as producer:
+        await producer.send_and_wait(topic, "tea", headers=zip(["from"], [b"web"], strict=True))
+    assert [row.headers for row in cluster.topic(topic).read()] == [[("from", b"web")]]
