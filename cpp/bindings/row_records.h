@@ -57,7 +57,7 @@ public:
 
     // From now on, each record gets the iterator's next key, or this time.
     void replace_keys(pybind11::iterator keys) { keys_ = std::move(keys); }
-    void replace_time(std::int64_t time) { fixed_time_ = time; }
+    void replace_time(std::int64_t time) { fixed_time_ = lowest_time_ = highest_time_ = time; }
 
     // Returns how many records were taken in all runs.
     std::size_t count() const { return count_; }

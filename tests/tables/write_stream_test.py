@@ -132,3 +132,23 @@ def test_any_error_of_the_generator_says_how_many_rows_were_sent(topic, error):
     with pytest.raises(type(error), match="after 2 rows had been sent"):
         topic.write(rows())
     assert (error.args, len(topic)) == (arguments, 2)
+
+
+@pytest.mark.filterwarnings("error")
+def test_one_time_for_all_rows_is_not_taken_for_an_expired_one(topic):
+    assert topic.write(({"n": n} for n in range(3)), timestamp=datetime.now(timezone.utc)) == 3
+
+
+def test_a_small_topic_is_checked_whole_before_it_is_copied(cluster, topic):
+    source = cluster.create_topic("source", 1, replace=True)
+    source.write([{"id": 1}, {"id": 2}, {"name": "tea"}])
+    with pytest.raises(ValueError, match="id"):
+        topic.write(source, key="id")
+    assert len(topic) == 0
+
+
+def test_a_copy_of_a_small_topic_without_keys_keeps_its_order(cluster, topic):
+    source = cluster.create_topic("source", 1, replace=True)
+    source.write([{"id": n} for n in range(3000)])
+    topic.write(source)
+    assert topic.read().values == source.read().values

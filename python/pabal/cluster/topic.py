@@ -376,11 +376,12 @@ class Topic(TopicHandle):
         registry = self._site.registry
         recipe = Recipe(self._name, key, time_field, key_serializer, value_serializer, registry)
         of_file = {one: options.pop(one) for one in FileOptions.__annotations__ if one in options}
-        if isinstance(data, Topic):
+        settings = writing.lingering(self._login(options), data)
+        if is_copy := isinstance(data, Topic):
             scan = data._scan(None, {})
             needs_rows = key or time_field or key_serializer or value_serializer
             data = scan.rows() if needs_rows else scan.records()
-        chunks = writing.chunks_of(data, recipe, of_file)
+        chunks = writing.chunks_of(data, recipe, of_file, reads_ahead=is_copy)
         if keys is not None:
             chunks = writing.with_keys(chunks, keys, recipe)
         if key is not None or keys is not None:
@@ -389,7 +390,6 @@ class Topic(TopicHandle):
             chunks = writing.with_time(chunks, timestamp)
         chunks = write_checks.watching_times(chunks, recipe, self.config)
         chunks = write_checks.watching_formats(chunks, recipe)
-        settings = writing.lingering(self._login(options), data)
         count, self._written = writing.send(settings, self._name, chunks, partition, headers)
         return count
 

@@ -40,8 +40,13 @@ from pabal.tables.chunks import (
 _INDEX = re.compile(r"(?<=\(at index )\d+|(?<=the records from index )\d+")
 
 
-def chunks_of(data: Any, recipe: Recipe, file_options: Mapping[str, Any]) -> Iterable[Chunk]:
-    """Return the records for a file, a frame, several values or one row."""
+def chunks_of(
+    data: Any, recipe: Recipe, file_options: Mapping[str, Any], *, reads_ahead: bool = False
+) -> Iterable[Chunk]:
+    """Return the records for a file, a frame, several values or one row.
+
+    With ``reads_ahead``, an iterator is no stream: each chunk of its rows is checked whole.
+    """
     if isinstance(data, io.IOBase):
         raise TypeError(
             "write() takes the path of a file, not an open file; for a record of each line, "
@@ -64,7 +69,7 @@ def chunks_of(data: Any, recipe: Recipe, file_options: Mapping[str, Any]) -> Ite
     elif hasattr(data, "isna"):  # pandas stores None as NaN in a column of text.
         data = column_items(data, "data", keeps_nan=True)
     if not hasattr(type(data), "__len__"):
-        return chunks_of_stream(data, recipe)
+        return (chunks_of_values if reads_ahead else chunks_of_stream)(data, recipe)
     return list(chunks_of_values(data, recipe))  # A bad row then writes nothing.
 
 
