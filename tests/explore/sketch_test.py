@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pickle
 import random
 from collections import Counter
 from pathlib import Path
@@ -96,3 +97,13 @@ def test_an_exercise_never_raises() -> None:
     verdicts = [explore.check(one, lambda n: n > 2) for one in (..., 2, 3, "three")]
     assert [one.is_correct for one in verdicts] == [None, False, True, False]
     assert "TypeError: &#x27;&gt;" in verdicts[3]._repr_html_()
+
+
+def test_a_crowded_sketch_takes_any_keys_and_buffers() -> None:
+    class Customer:
+        pass
+
+    keys = [Customer()] * 101
+    picture = explore.sketch(keys, 3, key_serializer=lambda _: bytearray(b"ann"))
+    assert sorted(picture.counts) == [0, 0, 101]
+    assert pickle.loads(pickle.dumps(picture)) == picture

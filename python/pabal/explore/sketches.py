@@ -7,6 +7,7 @@ from dataclasses import replace
 from itertools import cycle, repeat
 from random import Random
 
+from pabal import _core
 from pabal._base.arguments import TopicName, text, whole
 from pabal._base.guesses import checking_keywords
 from pabal._base.plurals import counted
@@ -91,7 +92,9 @@ def sketch(
     if not is_crowded(picture.counts):
         return picture
     drawn = sorted(shown, key=lambda index: -len(logs[index]))
-    originals = {} if data is given else dict(zip(data, given, strict=True))
+    # A serializer's bytes say less than the text or the number that it was given.
+    pairs = () if data is given else zip(data, given, strict=True)
+    originals = {_core.bytes_of(sent, "key"): key for sent, key in pairs if type(key) in (str, int)}
     bars = tuple(_bar(index, [data[at] for at in logs[index]], originals) for index in drawn)
     return with_fillings(picture, Filling(picture.counts, bars))
 
@@ -101,10 +104,10 @@ def partitioner_name(partitioner: PartitionerName | Partitioner) -> str:
     return getattr(partitioner, "__name__", str(partitioner))
 
 
-def _bar(partition: int, log: list[object], names: dict[object, object]) -> Bar:
-    """Counts the keys of a log. ``names`` has what a serializer was given for each."""
+def _bar(partition: int, log: list[object], names: dict[bytes | None, object]) -> Bar:
+    """Counts the keys of a log. ``names`` has what a serializer was given for some of them."""
     own = tally(log, None, "topic")
-    keys = [names.get(key, key) for key in own.keys]
+    keys = [names.get(sent, key) for key, sent in zip(own.keys, own.serialized, strict=True)]
     return bar_of(partition, list(zip(keys, own.serialized, own.counts, strict=True)))
 
 
