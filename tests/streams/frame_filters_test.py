@@ -165,3 +165,21 @@ def test_a_comparison_of_16_bit_floats_warns(cluster, caplog):
         rows = cluster.streams(topic.name).stream(topic.name).filter(value == 0.1).head()
         assert ("16-bit floats" in caplog.text) == has_warning
         assert has_warning or [row["n"] for row in rows] == [0]
+
+
+def test_a_product_beyond_32_bits_is_larger_than_any_bound(cluster):
+    frame = pl.DataFrame({"share": pl.Series([1e20, 2.0, 0.5], dtype=pl.Float32)})
+    (topic := cluster.create_topic(next(NAMES))).write(frame)
+    assert topic.count("share * share > 1") == len(frame.filter(pl.col("share") ** 2 > 1)) == 2
+
+
+@pytest.mark.parametrize(
+    "frame",
+    [FRAME.to_arrow().to_reader(), FRAME.with_columns(unused=pl.lit(1, pl.Int128))],
+    ids=["reader", "type that pyarrow lacks"],
+)
+def test_the_look_at_a_frames_types_refuses_nothing(frame):
+    program = Streams("logs")
+    program.stream("logs", Log).filter(col("level") > "error", col("wide") > 1).to("out")
+    wanted = FRAME.filter(pl.col("level").cast(str) > "error", pl.col("wide") > 1)
+    assert len(program.apply(logs=frame)["out"]) == len(wanted)

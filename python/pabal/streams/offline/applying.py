@@ -87,14 +87,20 @@ def apply(
 
 
 def _types_of(data: Any) -> Columns:
-    """Return the types of a frame's columns, as far as pyarrow is there to tell them."""
-    types: Columns = {}
-    if in_memory.library_of(data) in ("polars", "pandas", "pyarrow") and find_spec("pyarrow"):
-        from pabal.rows.arrow_types import column_type, pa  # noqa: PLC0415 - it needs pyarrow
+    """Return the types of a frame's columns, as far as pyarrow can tell them."""
+    kind = in_memory.library_of(data)
+    if kind not in ("polars", "pandas", "pyarrow") or not find_spec("pyarrow"):
+        return {}
+    from pabal.rows.arrow_types import column_type, pa  # noqa: PLC0415 - it needs pyarrow
 
-        for field in pa.table(arrow_table(data[:0])).schema:
-            with contextlib.suppress(TypeError):
-                types[field.name] = column_type(pa.nulls(0, field.type))
+    fields = list(getattr(data, "schema", ())) if kind == "pyarrow" else []
+    for name in () if kind == "pyarrow" else getattr(data, "columns", ()):
+        with contextlib.suppress(TypeError, ValueError, NotImplementedError):
+            fields += pa.table(arrow_table(data[[name]][:0])).schema
+    types: Columns = {}
+    for field in fields:
+        with contextlib.suppress(TypeError):
+            types[field.name] = column_type(pa.nulls(0, field.type))
     return types
 
 
