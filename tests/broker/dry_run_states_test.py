@@ -200,6 +200,8 @@ def test_a_disk_without_inodes_is_refused(tmp_path):
         volume = os.statvfs(tmp_path)
         limit = f"remount,nr_inodes={volume.f_files - volume.f_ffree}"
         subprocess.run(["mount", "-o", limit, tmp_path], check=True)
+        if not os.statvfs(tmp_path).f_files or os.statvfs(tmp_path).f_ffree:
+            pytest.skip("this kernel does not limit the inodes of a tmpfs")
         dry, failure = node.verdicts()
         assert (dry.returncode, "no space left" in dry.stderr) == (1, True), dry
         assert failure
