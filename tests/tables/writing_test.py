@@ -87,3 +87,16 @@ def test_a_write_only_writes(
         for _ in range(2):
             Topic(wide.name, cluster.bootstrap_servers).write(pl.select(n=pl.int_range(300)))
     assert len({tuple(row.headers) for row in wide}) == 1
+
+
+@pytest.mark.parametrize(("other", "is_padded"), [("2.25", False), ("12345.678", True)])
+def test_a_decimal_key_that_pandas_pads_causes_a_warning(
+    topic: Topic, caplog: pytest.LogCaptureFixture, other: str, is_padded: bool
+) -> None:
+    frame = pd.DataFrame({"code": [Decimal("1.10"), Decimal(other), None]})
+    topic.write(frame, key="code")
+    assert ("the key 1.10 in column 'code' is written as 1.100" in caplog.text) == is_padded
+    assert ("1.100" in topic.read().keys) == is_padded
+
+    topic.write(frame.dropna().astype(str), key="code")
+    assert "1.10" in topic.read().keys

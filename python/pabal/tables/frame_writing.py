@@ -28,7 +28,7 @@ def chunks_of_frame(frame: Any, recipe: Recipe) -> Iterator[Chunk]:
     """Yield a JSON object for each row. An empty frame has one chunk, with only its headers."""
     notes: dict[str, Any] = {}
     if library_of(type(frame)) == "pandas":
-        frame, notes = from_pandas(frame)
+        frame, notes = from_pandas(frame, recipe.key_fields)
     if recipe.value_serializer:
         rows = (
             row for batch in batches_of(frame) for row in python_values(batch.to_struct_array())
