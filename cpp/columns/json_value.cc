@@ -94,9 +94,9 @@ JsonValue calculate(char operation, JsonValue left, JsonValue right, Arena* aren
     const bool has_32_bits =
         type != nullptr && type->is_float32 && fits_float32(left) && fits_float32(right);
     if (type != nullptr && !has_32_bits) type = DeclaredType::float64();
-    // A number beyond 32 bits stays as it is, and so compares like the infinity of Polars.
+    // A number outside the range of 32 bits stays as it is, since infinity would be a failure.
     const auto rounded = [&](double value) {
-        return has_32_bits && std::isfinite(as_float32(value)) ? as_float32(value) : value;
+        return has_32_bits && std::isnormal(static_cast<float>(value)) ? as_float32(value) : value;
     };
     const auto is_whole = [](JsonValue one) { return one.content.find_first_of(".eENI") == ~0ul; };
     if (operation != '/' && !has_32_bits && is_whole(left) && is_whole(right)) {

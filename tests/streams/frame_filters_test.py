@@ -153,12 +153,15 @@ def test_parts_of_lists_and_structures(cluster, caplog):
 
 def test_a_comparison_of_16_bit_floats_warns(cluster, caplog):
     frame = pl.DataFrame({"n": [0, 1], "half": pl.Series([0.1, 0.7]).cast(pl.Float16)})
-    (topic := cluster.create_topic(next(NAMES))).write(frame)
+    (topic := cluster.create_topic(next(NAMES))).write(
+        frame.with_columns(all=pl.concat_list("half"))
+    )
     assert topic.count("n == 1") == 1
     assert "Polars" not in caplog.text
 
-    assert topic.count("half == 0.0999755859375") == 1
-    assert f"compares the 16-bit floats in column 'half' of {topic.name}" in caplog.text
+    for name, value in ("half", "half"), ("all", "all[0]"):
+        assert topic.count(f"{value} == 0.0999755859375") == 1
+        assert f"the 16-bit floats in column {name!r} of {topic.name}" in caplog.text
 
     for value, has_warning in (col("half"), True), (col("half").round(3), False):
         caplog.clear()
@@ -171,6 +174,13 @@ def test_a_product_beyond_32_bits_is_larger_than_any_bound(cluster):
     frame = pl.DataFrame({"share": pl.Series([1e20, 2.0, 0.5], dtype=pl.Float32)})
     (topic := cluster.create_topic(next(NAMES))).write(frame)
     assert topic.count("share * share > 1") == len(frame.filter(pl.col("share") ** 2 > 1)) == 2
+
+
+def test_a_product_below_32_bits_is_no_division_by_zero(cluster):
+    frame = pl.DataFrame({"share": pl.Series([1e-30, 2.0], dtype=pl.Float32)})
+    (topic := cluster.create_topic(next(NAMES))).write(frame)
+    wanted = frame.filter(1 / pl.col("share") ** 2 > 1)
+    assert topic.count("1 / (share * share) > 1") == len(wanted) == 1
 
 
 @pytest.mark.parametrize(

@@ -79,11 +79,12 @@ class Declarations:
 
     def _pruned(self, whole: Type) -> Type:
         for name, kind in whole.columns.items():
-            if kind.storage == "halffloat" and name in self._read:
+            scalar = kind.item if kind.kind == "list" else kind
+            if scalar.storage == "halffloat" and name in self._read:
                 log_once(
-                    f"the filter compares the 16-bit floats in column {name!r} of {self._topic} "
-                    "with more bits, so it may choose other rows than Polars; write a value as "
-                    "the rows show it, such as 0.7001953125 for 0.7"
+                    f"a filter reads the 16-bit floats in column {name!r} of {self._topic} with "
+                    "more bits, so a comparison may choose other rows than Polars; write a value "
+                    "as the rows show it, such as 0.7001953125 for 0.7"
                 )
         fields = (
             Field(name, self._pruned(kind), choices=tuple(map(to_json, kind.categories or ())))
