@@ -5,6 +5,7 @@ from __future__ import annotations
 import pickle
 import random
 from collections import Counter
+from datetime import date
 from pathlib import Path
 from typing import Any
 from xml.etree import ElementTree
@@ -107,3 +108,9 @@ def test_a_crowded_sketch_takes_any_keys_and_buffers() -> None:
     picture = explore.sketch(keys, 3, key_serializer=lambda _: bytearray(b"ann"))
     assert sorted(picture.counts) == [0, 0, 101]
     assert pickle.loads(pickle.dumps(picture)) == picture
+
+
+def test_a_crowded_sketch_names_dates_as_they_were_given() -> None:
+    days = [date(2026, 1, 31)] * 101
+    picture = explore.sketch(days, 2, key_serializer=lambda day: day.toordinal().to_bytes(4, "big"))
+    assert "2026-01-31" in picture.svg

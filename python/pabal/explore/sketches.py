@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
+from datetime import date
 from itertools import cycle, repeat
+from numbers import Number
 from random import Random
+from uuid import UUID
 
 from pabal import _core
 from pabal._base.arguments import TopicName, text, whole
@@ -92,9 +95,13 @@ def sketch(
     if not is_crowded(picture.counts):
         return picture
     drawn = sorted(shown, key=lambda index: -len(logs[index]))
-    # A serializer's bytes say less than the text or the number that it was given.
+    # A serializer's bytes say less than the simple value that it was given.
     pairs = () if data is given else zip(data, given, strict=True)
-    originals = {_core.bytes_of(sent, "key"): key for sent, key in pairs if type(key) in (str, int)}
+    originals = {
+        _core.bytes_of(sent, "key"): str(key)
+        for sent, key in pairs
+        if isinstance(key, str | Number | date | UUID)
+    }
     bars = tuple(_bar(index, [data[at] for at in logs[index]], originals) for index in drawn)
     return with_fillings(picture, Filling(picture.counts, bars))
 
@@ -104,7 +111,7 @@ def partitioner_name(partitioner: PartitionerName | Partitioner) -> str:
     return getattr(partitioner, "__name__", str(partitioner))
 
 
-def _bar(partition: int, log: list[object], names: dict[bytes | None, object]) -> Bar:
+def _bar(partition: int, log: list[object], names: dict[bytes | None, str]) -> Bar:
     """Counts the keys of a log. ``names`` has what a serializer was given for some of them."""
     own = tally(log, None, "topic")
     keys = [names.get(sent, key) for key, sent in zip(own.keys, own.serialized, strict=True)]
