@@ -27,15 +27,7 @@ import re
 import sys
 import threading
 from abc import abstractmethod
-from collections.abc import (
-    AsyncIterator,
-    Awaitable,
-    Callable,
-    Coroutine,
-    Iterable,
-    Iterator,
-    Mapping,
-)
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Mapping
 from datetime import datetime
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar, overload
@@ -262,8 +254,8 @@ class Producer(_Client[blocking_producer.Producer]):
         The coroutine itself waits only for the topic's metadata, or while the buffer is full. If it
         is cancelled meanwhile, the record is not sent.
         """
-        if headers is not None and isinstance(headers, Iterator):
-            headers = list(headers)  # A try that has to wait would use it up.
+        if headers is not None and not hasattr(headers, "__len__") and isinstance(headers, Iterable):
+            headers = list(headers)  # A try that has to wait would use up an iterator.
         sender = self._sender
         if sender.is_direct():
             try:
