@@ -254,7 +254,8 @@ class Producer(_Client[blocking_producer.Producer]):
         The coroutine itself waits only for the topic's metadata, or while the buffer is full. If it
         is cancelled meanwhile, the record is not sent.
         """
-        if headers is not None and not hasattr(headers, "__len__") and isinstance(headers, Iterable):
+        is_unsized = headers is not None and not hasattr(headers, "__len__")
+        if is_unsized and isinstance(headers, Iterable):
             headers = list(headers)  # A try that has to wait would use up an iterator.
         sender = self._sender
         if sender.is_direct():
