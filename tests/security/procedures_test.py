@@ -142,10 +142,12 @@ def test_the_cluster_is_whole_after_each_procedure(operator, procedures):
 def test_intact_nodes_name_the_node_that_has_founded_a_second_cluster(operator):
     intact, empty = operator.nodes["node1"], operator.nodes["node3"]
     lose_disk(empty)
-    empty.run("rm server.log; sh start.sh --standalone")
-    empty.run("until grep -qs role=leader server.log; do sleep 0.1; done")
     for name in ("node1", "node2"):
         operator.nodes[name].run("sh stop.sh")
+    # A node follows only a leader whose epoch is newer than its own, and each start begins one.
+    for start in ("sh start.sh --standalone", *["sh stop.sh; sh start.sh"] * 3):
+        empty.run(f"rm server.log; {start}")
+        empty.run("until grep -qs role=leader server.log; do sleep 0.1; done")
     intact.run(f"sh start.sh; {AWAIT_EXIT}")
     errors = intact.run("grep level=error server.log")
     assert re.search("node 3.*second cluster with the same id.*To give it up", errors)
