@@ -251,10 +251,17 @@ def stored_value(dice):
     return data
 
 
-def typed(value):
-    """Return what is equal only for values with the same types, order, digits and signs."""
+def typed(value, levels=100):
+    """Return what is equal only for values with the same types, order, digits and signs.
+
+    Python 3.15 parses JSON that is nested deeper than this function could recurse, so it compares
+    only the first levels. The core's parser gives up after fewer than these.
+    """
+    if not levels:
+        return type(value).__name__
     if isinstance(value, dict):
-        return type(value).__name__, [(typed(name), typed(item)) for name, item in value.items()]
+        items = [(typed(name), typed(item, levels - 1)) for name, item in value.items()]
+        return type(value).__name__, items
     if isinstance(value, list | tuple):
-        return type(value).__name__, list(map(typed, value))
+        return type(value).__name__, [typed(item, levels - 1) for item in value]
     return type(value).__name__, repr(value), getattr(value, "text", None)
