@@ -18,6 +18,7 @@ import pytest
 from pabal.command.background import BackgroundCluster, clusters
 from pabal.command.cli import main
 from pabal.registry_client import RegistryClient
+from support.clients_world import eventually
 from support.manual import read_page
 
 Run = Callable[..., str]
@@ -53,6 +54,7 @@ def test_a_cluster_is_started_stopped_and_deleted(run: Run, tmp_path: Path) -> N
 
     assert run("cluster up") == printed  # It was already running.
     os.kill(broker["pid"], signal.SIGKILL)
+    eventually(lambda: not BackgroundCluster.load("default").is_running)
     assert "down" in run("cluster status", 1)
     assert run("cluster up") == printed
     assert run(f"topic list -b {address[1]}") == "orders\n"
