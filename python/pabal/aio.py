@@ -27,7 +27,7 @@ import re
 import sys
 import threading
 from abc import abstractmethod
-from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Mapping, Sized
 from datetime import datetime
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar, overload
@@ -254,8 +254,7 @@ class Producer(_Client[blocking_producer.Producer]):
         The coroutine itself waits only for the topic's metadata, or while the buffer is full. If it
         is cancelled meanwhile, the record is not sent.
         """
-        is_unsized = headers is not None and not hasattr(headers, "__len__")
-        if is_unsized and isinstance(headers, Iterable):
+        if headers is not None and not isinstance(headers, Sized) and isinstance(headers, Iterable):
             headers = list(headers)  # A try that has to wait would use up an iterator.
         sender = self._sender
         if sender.is_direct():
