@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
+from pabal._base.private import make_private_folder
 from pabal.errors import PabalError
 
 __all__ = ["make_state_directory", "state_directory"]
@@ -33,10 +34,18 @@ def make_state_directory(name: str = "") -> Path:
     """Create the state directory, or a folder in it, and return it if it is writable."""
     path = state_directory() / name
     try:
-        path.mkdir(parents=True, exist_ok=True)
+        make_private_folder(path)
+        _close(state_directory())
     except OSError as error:
         message = f"cannot create {path} ({error.strerror}): {_REMEDY}"
         raise PabalError(message) from None
     if not os.access(path, os.W_OK):
         raise PabalError(f"cannot write to {path}: {_REMEDY}")
     return path
+
+
+def _close(folder: Path) -> None:
+    """Close pabal's own folder if everyone can read it. One that only a group shares stays so."""
+    status = folder.stat()
+    if status.st_uid == os.getuid() and status.st_mode & 0o005:
+        folder.chmod(0o700)

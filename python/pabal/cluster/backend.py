@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from pabal import _requests
 from pabal._base import watchdog
+from pabal._base.private import write_private
 from pabal._base.real_time import monotonic, since_1970
 from pabal.balancing.plan import Plan
-from pabal.cluster.certificates import write_private
 from pabal.cluster.client_settings import Library, java_properties_text
 
 if TYPE_CHECKING:

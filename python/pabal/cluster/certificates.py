@@ -1,15 +1,15 @@
-"""A certificate authority in a directory, and files that only their owner can read."""
+"""A certificate authority in a directory."""
 
 from __future__ import annotations
 
 import os
-import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
 from pabal import _core
+from pabal._base.private import write_private
 
-__all__ = ["LOOPBACK", "NEVER", "CertificateAuthority", "write_private"]
+__all__ = ["LOOPBACK", "NEVER", "CertificateAuthority"]
 
 LOOPBACK = ("127.0.0.1", "localhost")
 # Seconds since 1970. Certificates are valid from 2000 to 9999, however a test sets its clocks.
@@ -53,11 +53,3 @@ class CertificateAuthority:
             self._key_file.read_text(encoding="latin-1"),
         )
         return write_private(path, key + certificate)
-
-
-def write_private(path: Path, content: str) -> Path:
-    """Replace a file in one step, so that a broker never reads half of it; return its path."""
-    descriptor, partial = tempfile.mkstemp(dir=path.parent)
-    with open(descriptor, "w", encoding="ascii") as file:
-        file.write(content)
-    return Path(partial).replace(path)

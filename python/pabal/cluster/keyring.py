@@ -16,9 +16,10 @@ from dataclasses import replace
 from pathlib import Path
 
 from pabal import _core
+from pabal._base.private import write_private
 from pabal._base.real_time import time_until
 from pabal.cluster.broker import Broker
-from pabal.cluster.certificates import LOOPBACK, NEVER, CertificateAuthority, write_private
+from pabal.cluster.certificates import LOOPBACK, NEVER, CertificateAuthority
 from pabal.cluster.client_settings import Login, settings_for
 from pabal.cluster.security import MECHANISMS, OWN_USER, Security
 

@@ -1,0 +1,29 @@
+"""Folders and files that only their user can read."""
+
+from __future__ import annotations
+
+import tempfile
+from pathlib import Path
+
+from pabal._base.durability import sync_folder
+
+__all__ = ["make_private_folder", "write_private"]
+
+
+def make_private_folder(path: Path) -> None:
+    """Create a folder and its missing parents durably, closed to other users.
+
+    A folder that exists keeps its mode, so that its owner can share it.
+    """
+    if not path.is_dir():
+        make_private_folder(path.parent)
+        path.mkdir(mode=0o700, exist_ok=True)
+        sync_folder(path.parent)
+
+
+def write_private(path: Path, content: str) -> Path:
+    """Replace a file in one step by one that only this user can read, and return its path."""
+    descriptor, partial = tempfile.mkstemp(dir=path.parent)
+    with open(descriptor, "w", encoding="utf-8") as file:
+        file.write(content)
+    return Path(partial).replace(path)

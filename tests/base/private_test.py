@@ -1,0 +1,43 @@
+"""What pabal stores is private to its user."""
+
+import os
+import stat
+
+import pytest
+
+from pabal._base.private import make_private_folder, write_private
+from pabal._base.state import make_state_directory
+
+
+@pytest.fixture(autouse=True)
+def usual_umask():
+    earlier = os.umask(0o022)
+    yield
+    os.umask(earlier)
+
+
+def mode(path):
+    return stat.S_IMODE(path.stat().st_mode)
+
+
+def test_only_the_new_folders_are_private(tmp_path):
+    shared = tmp_path / "shared"
+    shared.mkdir()
+    make_private_folder(shared)
+    make_private_folder(shared / "a" / "b")
+    assert [mode(shared / name) for name in ("", "a", "a/b")] == [0o755, 0o700, 0o700]
+
+
+def test_a_secret_replaces_a_readable_file_by_a_private_one(tmp_path):
+    (tmp_path / "key").write_text("old")
+    path = write_private(tmp_path / "key", "new")
+    assert (path.read_text(), mode(path)) == ("new", 0o600)
+
+
+@pytest.mark.parametrize(("before", "after"), [(0o755, 0o700), (0o770, 0o770)])
+def test_the_state_directory_is_closed_to_strangers(tmp_path, monkeypatch, before, after):
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    (tmp_path / "pabal").mkdir()
+    (tmp_path / "pabal").chmod(before)
+    make_state_directory("streams")
+    assert mode(tmp_path / "pabal") == after
