@@ -165,6 +165,11 @@ def _servers(servers: object) -> list[tuple[str, str]]:
         listed = [server for server in servers if isinstance(server, str)]
     else:
         listed = []
+    if any("@" in server for server in listed):  # The message must not repeat the password.
+        raise ValueError(
+            "bootstrap_servers has a login before an @: give only host:port there, and the login "
+            "as username and password, or as PABAL_USERNAME and PABAL_PASSWORD"
+        )
     if not listed or isinstance(servers, list | tuple) and len(listed) < len(servers):
         raise TypeError(
             f'bootstrap_servers must be "host:port,host:port" or a list, or a Cluster, '

@@ -19,7 +19,7 @@ from pabal._base.properties import property_text, read_properties
 from pabal._base.read_only import refusal
 from pabal._client.client_config import SECURITY, bootstrap_protocol, checked_value
 
-__all__ = ["ClientSecurity", "broker_settings", "uses_kerberos", "with_defaults"]
+__all__ = ["ClientSecurity", "broker_settings", "logs_in", "uses_kerberos", "with_defaults"]
 
 _Settings = dict[str, Any]
 
@@ -132,6 +132,18 @@ def broker_settings(servers: object, given: Mapping[str, object]) -> dict[str, s
     if settings.keys() & _CALLBACKS:
         raise ValueError(f"brokers cannot call a token callback: give them {_TOKEN_ENDPOINT}")
     return _for_the_core(settings)
+
+
+def logs_in(servers: object, given: Mapping[str, object]) -> bool:
+    """Return whether a client with these settings logs in, by SASL or with a certificate.
+
+    Examples
+    --------
+    >>> logs_in("SSL://seoul:9093", {}), logs_in("seoul:9093", {"username": "ann", "password": "x"})
+    (False, True)
+    """
+    settings = _in_effect(_collected(servers, given))
+    return not settings.keys().isdisjoint(("sasl_mechanism", *_KEY, *_CHAIN))
 
 
 def uses_kerberos(servers: object, given: Mapping[str, object]) -> bool:
