@@ -57,7 +57,7 @@ SYMBOLIZER = external_symbolizer_path=$(shell command -v addr2line)
 .PHONY: demo build test test-all quick lint format wheel wheels docs databases browser sanitize \
     sanitize-build check-all check-compilers check-wheels check-aarch64 check-databases check-seeds \
     check-faults check-exhaustive check-macos check-shop check-reports check-bare bench bench-short \
-    bench-summary check-buckets lab sdist dist image check-image micromamba clean test-released \
+    bench-summary check-buckets lab sdist dist image check-image micromamba clean \
     image-libraries check-engines check-passage check-kubernetes check-newest promtool \
     check-oldest check-pytest check-races check-threads kerberos check-kerberos test-long check-units \
     check-releases check-places runsc check-procedures
@@ -87,11 +87,6 @@ test-long: databases browser kerberos promtool runsc $(VENV)/.test build/.sample
 # The tests of `make sanitize`, without its simulations, on the core that g++ compiled for users.
 check-units: build/.tests
 	$(CTEST) build/release -L short -LE exhaustive
-
-# The tests and examples of the last release, or of RELEASE=COMMIT, that were edited since.
-test-released: BIN := $(CURDIR)/$(BIN)
-test-released: databases browser $(VENV)/.test build/.samples
-	$(BIN)/python .ci/released.py $(if $(RELEASE),--release $(RELEASE)) -- $(PYTEST) $(PYTEST_FLAGS)
 
 quick: $(VENV)/.test $(VENV)/.installed
 	$(BIN)/python .ci/quick.py $(if $(SINCE),--since $(SINCE)) -- $(PYTEST)
@@ -145,7 +140,7 @@ sanitize-build: build/.system-clang
 
 check-all: demo lint wheel test-all sanitize check-seeds check-wheels check-databases check-aarch64 \
     check-exhaustive check-macos check-compilers check-faults check-shop check-reports check-bare \
-    check-buckets check-image check-engines check-passage check-kubernetes check-newest test-released \
+    check-buckets check-image check-engines check-passage check-kubernetes check-newest \
     check-oldest check-pytest check-races check-threads check-kerberos check-releases check-places \
     check-procedures
 

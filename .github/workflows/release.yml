@@ -72,5 +72,5 @@ jobs:
           if gh release view "$GITHUB_REF_NAME" >/dev/null 2>&1; then
             gh release upload "$GITHUB_REF_NAME" dist/pabal-* --clobber
           else
-            gh release create "$GITHUB_REF_NAME" dist/pabal-* --verify-tag --notes "See docs/upgrading.md."
+            gh release create "$GITHUB_REF_NAME" dist/pabal-* --verify-tag --notes "See CHANGELOG.md."
           fi

@@ -45,9 +45,6 @@ install(FILES ${generated}/config.py ${generated}/errors.py ${generated}/record_
     DESTINATION pabal COMPONENT python)
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/notebooks DESTINATION pabal COMPONENT python
     FILES_MATCHING PATTERN "*.ipynb" REGEX "/(\\.ipynb_checkpoints|__pycache__)$" EXCLUDE)
-install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY
-    COMMAND [[${Python3_EXECUTABLE}]] [[${CMAKE_SOURCE_DIR}/cmake/earlier_paths.py]]
-        \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}\")" COMPONENT python)
 
 # `make wheels` adds the extensions for other versions of Python, which share the compiled core.
 # Each entry is a tag such as cp314, the folder of the headers, and the suffix.

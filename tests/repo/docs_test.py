@@ -16,14 +16,13 @@ from typing import get_origin
 import pytest
 
 import pabal
-from support.package import EARLIER_PATHS
 
 ROOT = Path(__file__).parents[2]
 README = (ROOT / "README.md").read_text(encoding="utf-8")
 MODULES = ["pabal"] + [
     module.name
     for module in pkgutil.walk_packages(pabal.__path__, "pabal.")
-    if module.name not in ("pabal._core", "pabal.__main__", *EARLIER_PATHS)
+    if module.name not in ("pabal._core", "pabal.__main__")
 ]
 
 

@@ -21,7 +21,6 @@ CPP_FOLDERS = {path.name for path in (ROOT / "cpp").iterdir() if path.is_dir()}
         ("cpp/links/links.cc", set(), "tests/links"),
         ("python/pabal/_requests/topics.py", set(), "tests/admin"),
         ("python/pabal/command/kafka/producer_perf_test.py", set(), "tests/command"),
-        ("python/earlier_paths.txt", set(), "tests/repo/earlier_paths_test.py"),
         ("python/pabal/connect/storage.py", set(), "tests/connect"),
         ("python/pabal/_base/record_codec.py", set(), "tests/admin"),
         ("python/pabal/search/reader.py", set(), "tests/tables"),

@@ -2,16 +2,91 @@
 
 from __future__ import annotations
 
+import ast
 import importlib
 import inspect
+import pkgutil
 import re
+import sys
+from contextlib import suppress
 from functools import cache
+from types import ModuleType
 from typing import Any
 
 from pabal import settings
-from surface.arguments import visible_names
-from surface.offered import MODULES, RETURNED
 
+# The modules that the documentation names. Their __all__ is public.
+MODULES = (
+    "pabal",
+    "pabal.admin",
+    "pabal.aio",
+    "pabal.balancing",
+    "pabal.cluster",
+    "pabal.cluster.timeline",
+    "pabal.config",
+    "pabal.connect",
+    "pabal.console",
+    "pabal.data_files",
+    "pabal.errors",
+    "pabal.explore",
+    "pabal.faults",
+    "pabal.http",
+    "pabal.links",
+    "pabal.pytest_plugin",
+    "pabal.queues",
+    "pabal.records",
+    "pabal.registry",
+    "pabal.registry_client",
+    "pabal.reset",
+    "pabal.schemas",
+    "pabal.search",
+    "pabal.serializers",
+    "pabal.settings",
+    "pabal.simulation",
+    "pabal.streams",
+    "pabal.tables",
+    "pabal.descriptions",
+    "pabal.streams.settings",
+    "pabal.backups",
+    "pabal.tracing",
+)
+# Classes whose objects come from pabal's own calls: their constructors are internal.
+RETURNED = (
+    "pabal.Broker",
+    "pabal.Clock",
+    "pabal.Fault",
+    "pabal.Group",
+    "pabal.Job",
+    "pabal.Link",
+    "pabal.PartitionState",
+    "pabal.Rack",
+    "pabal.Record",
+    "pabal.RecordMetadata",
+    "pabal.balancing.Plan",
+    "pabal.cluster.ConnectedCluster",
+    "pabal.cluster.RemoteBroker",
+    "pabal.cluster.timeline.Timeline",
+    "pabal.explore.Advice",
+    "pabal.faults.Requests",
+    "pabal.search.Found",
+    "pabal.simulation.HistoryEvent",
+    "pabal.simulation.Progress",
+    "pabal.streams.Context",
+    "pabal.streams.Drops",
+    "pabal.streams.Expr",
+    "pabal.streams.Flow",
+    "pabal.streams.Grouped",
+    "pabal.streams.Running",
+    "pabal.streams.Stream",
+    "pabal.streams.Table",
+    "pabal.streams.TableView",
+    "pabal.streams.TestClock",
+    "pabal.streams.Windowed",
+    "pabal.tables.Row",
+    "pabal.tables.RowHeaders",
+    "pabal.tables.Rows",
+    "pabal.tables.TopicConfig",
+)
 # Users get their objects, but no public module exports the classes.
 UNEXPORTED = ("pabal.cluster.asyncio_clients", "pabal.fixtures.applications")
 
@@ -45,3 +120,24 @@ def keywords() -> dict[Any, dict[str, str]]:
             options = (vars(settings) | visible_names(entry))[kind].__annotations__
             found[entry] |= {name: str(annotation) for name, annotation in options.items()}
     return found
+
+
+def visible_names(function: Any) -> dict[str, Any]:
+    """The names that the annotations of a function or class can use."""
+    owners = reversed(function.__mro__) if inspect.isclass(function) else [inspect.unwrap(function)]
+    modules = (sys.modules.get(getattr(owner, "__module__", "")) for owner in owners)
+    return {name: value for one in modules if one for name, value in _names_in(one).items()}
+
+
+@cache
+def _names_in(module: ModuleType) -> dict[str, Any]:
+    """Includes what it imports from pabal for type checkers, so that a function may move."""
+    names = {}
+    is_ours = module.__name__.startswith("pabal.") and str(module.__file__).endswith(".py")
+    for node in ast.walk(ast.parse(inspect.getsource(module) if is_ours else "")):
+        if isinstance(node, ast.ImportFrom) and re.match(r"pabal\.(?!settings)", node.module or ""):
+            for one in node.names:
+                with suppress(AttributeError):  # Only a stub has it.
+                    value = pkgutil.resolve_name(f"{node.module}:{one.name}")
+                    names[one.asname or one.name] = value
+    return names | vars(module)
