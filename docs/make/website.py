@@ -25,6 +25,7 @@ HOME, CONTENTS = "README.md", "contents.md"
 # The files whose pages are not at their path below docs/.
 _MOVED = {
     ROOT / "README.md": HOME,
+    ROOT / "CHANGELOG.md": "changelog.md",
     DOCS / "README.md": CONTENTS,
     **{path: f"notebooks/{path.stem}.md" for path in NOTEBOOKS},
 }
@@ -32,7 +33,7 @@ _MOVED = {
 # other pages.
 _NOT_SEARCHED = (
     *("ARCHITECTURE.md", "CONTRIBUTING.md", "INVARIANTS.md", "STYLE.md"),
-    *("decisions/", "internals/", "upgrading-older.md"),
+    *("decisions/", "internals/", "changelog.md"),
     *("reference/api.md", "api/pabal.settings.md", "api/pabal.streams.settings.md"),
 )
 _LINK = re.compile(r"\[([^\[\]]+)\]\((?!\w+:)([^)#\s]+)(#[^)]*)?\)")
@@ -40,7 +41,7 @@ _LINK = re.compile(r"\[([^\[\]]+)\]\((?!\w+:)([^)#\s]+)(#[^)]*)?\)")
 
 def pages() -> dict[str, str]:
     """Return the Markdown of every page, by its path in the site."""
-    files = (ROOT / "README.md", *DOCS.rglob("*.md"), *NOTEBOOKS)
+    files = (ROOT / "README.md", ROOT / "CHANGELOG.md", *DOCS.rglob("*.md"), *NOTEBOOKS)
     texts = {_page_of(path): _with_site_links(_markdown(path), path) for path in files}
     for name, text in _api_pages():
         texts[f"api/{name.replace(' ', '-')}.md"] = f"# {name}\n\n{text}"

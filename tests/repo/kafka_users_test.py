@@ -34,7 +34,7 @@ def outdated(what: str) -> None:
     pytest.skip(f"docs/reference/kafka-users.md IS OUTDATED: {what}; run `make docs` to update it")
 
 
-@pytest.mark.pabal(config={"pabal.client.metrics.enable": True})
+@pytest.mark.pabal_cluster(config={"pabal.client.metrics.enable": True})
 def test_features_on_the_page_are_advertised(pabal_cluster: pabal.Cluster) -> None:
     port = int(pabal_cluster.broker(0).address.rpartition(":")[2])
     with Wire(port) as wire:

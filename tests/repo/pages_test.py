@@ -116,11 +116,20 @@ def test_every_setting_has_a_row() -> None:
     assert names.union(ConnectorOptions.__annotations__) <= set(re.findall(r"`(\w+)`", text))
 
 
-def test_every_promised_metric_has_a_row_and_its_labels() -> None:
-    promised = (ROOT / "tests" / "surface" / "promised.txt").read_text(encoding="utf-8")
-    metrics = re.findall(r"^metric (?!pabal_connect_detail)(\w+)\{(.*)\}", promised, re.MULTILINE)
-    words = {word for name, labels in metrics for word in (name, *labels.split(",")) if word}
-    assert set() < words <= set(re.findall(r"`(\w+)`", read_page("reference/metrics")))
+def test_every_metric_has_a_row_and_its_labels(tmp_path: Path) -> None:
+    with pabal.Cluster(security=pabal.Security(tls=False)) as cluster, cluster.worker() as worker:
+        cluster.create_topic("words").write(["tea"])
+        worker.create("copy", {"class": "lines", "path": str(tmp_path / "a"), "topics": ["words"]})
+        worker.wait_until_caught_up()
+        program = cluster.streams("text")
+        program.stream("words", str).to("copies")
+        with program.start() as running:
+            running.wait_until_caught_up()
+            text = cluster.broker(0).metrics() + worker.metrics() + running.metrics()
+    names = re.findall(r"^# TYPE (?!pabal_connect_detail)(\w+)", text, re.MULTILINE)
+    labels = set(re.findall(r'[{,](\w+)="', text)) - {"le"}
+    assert names
+    assert {*names, *labels} <= set(re.findall(r"`(\w+)`", read_page("reference/metrics")))
 
 
 def test_the_index_lists_every_page() -> None:

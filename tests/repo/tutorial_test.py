@@ -11,8 +11,9 @@ from pathlib import Path
 import pytest
 
 from pabal.command.background import BackgroundCluster, clusters
+from support.manual import read_page
 
-PAGE = (Path(__file__).parents[2] / "docs/guides/tutorial.md").read_text(encoding="utf-8")
+PAGE = read_page("guides/tutorial")
 BLOCKS = re.findall(r"```(python|console)\n(.*?)```", PAGE, re.DOTALL)
 NAMES = re.findall(r"`(\w+\.py)`", PAGE)
 

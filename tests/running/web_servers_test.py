@@ -14,8 +14,9 @@ import pytest
 
 import pabal
 from support.clients_world import eventually
+from support.manual import read_page
 
-GUIDE = (Path(__file__).parents[2] / "docs/guides/web-servers.md").read_text()
+GUIDE = read_page("guides/web-servers")
 
 
 @contextmanager

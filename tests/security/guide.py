@@ -12,9 +12,10 @@ from pathlib import Path
 import pytest
 
 from security.hosts import PATIENCE, Host, may_make_hosts, network
+from support.manual import read_page
 
 DOCS = Path(__file__).parents[2] / "docs"
-PAGE = (DOCS / "guides/three-servers.md").read_text(encoding="utf-8")
+PAGE = read_page("guides/three-servers")
 SECTIONS = dict(re.findall(r"^## (.*)\n((?:(?!## ).*\n)*)", PAGE, re.MULTILINE))
 DISK_MIB = 48
 

@@ -16,6 +16,7 @@ import pabal
 from pabal import simulation
 from pabal._base.programs import native_program
 from pabal.errors import InvalidConfigError
+from support.manual import read_page
 
 ROOT = Path(__file__).parents[2]
 
@@ -207,7 +208,7 @@ def test_results_as_text_and_tables() -> None:
 
 
 def test_examples_about_simulations_run(tmp_path: Path) -> None:
-    text = (ROOT / "docs/guides/simulation.md").read_text(encoding="utf-8")
+    text = read_page("guides/simulation")
     examples = re.findall(r"```python\n(.*?)```", text, re.DOTALL)
     assert len(examples) >= 2
     for example in examples:
