@@ -57,7 +57,7 @@ def of_frame(count: int) -> tuple[float, float, float]:
 
 def of_topic(function: Callable[[pabal.Topic], object], address: str) -> float:
     """Returns the peak memory in MB."""
-    function(pabal.Topic("orders", address))
+    function(pabal.Cluster.connect(address).topic("orders"))
     return memory("VmHWM") / 1e6
 
 
@@ -79,7 +79,7 @@ def run(options: Options) -> None:
     with closing(Pabal()) as server:
         with pabal.Admin(address := f"127.0.0.1:{server.port}") as admin:
             admin.create_topic("orders", 12, config={"retention.ms": -1})
-        pabal.Topic("orders", address).write(orders(count), key="id", timestamp="at")
+        pabal.Cluster.connect(address).topic("orders").write(orders(count), key="id", time="at")
         for function in (explore.advise, explore.examine):
             peak = apart(of_topic, function, address)
             report.add(f"a topic: peak MB of {function.__name__}", "pabal", peak, "< 500")

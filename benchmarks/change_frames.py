@@ -101,7 +101,9 @@ def read_with_confluent(address: str, count: int) -> pl.DataFrame:
 def measure(step: str, address: str, count: int) -> None:
     """Prints the processor seconds of a step's second run."""
     steps: dict[str, Callable[[], object]] = {
-        "unwrap": partial(pabal.Topic("changes", address).to_polars, unwrap=True, metadata=False),
+        "unwrap": partial(
+            pabal.Cluster.connect(address).topic("changes").to_polars, unwrap=True, metadata=False
+        ),
         "confluent": partial(read_with_confluent, address, count),
     }
     steps[step]()
@@ -125,7 +127,11 @@ def run(options: Options) -> None:
             admin.create_topic("changes", 1)
             for key, value in changes(count):
                 producer.send("changes", value, key=key)
-        first = pabal.Topic("changes", address).to_polars(unwrap=True, metadata=False, limit=100)
+        first = (
+            pabal.Cluster.connect(address)
+            .topic("changes")
+            .to_polars(unwrap=True, metadata=False, limit=100)
+        )
         assert first.rows() == read_with_confluent(address, len(first)).rows()
         for _ in range(options.runs):
             own, other = seconds("unwrap"), seconds("confluent")

@@ -52,7 +52,7 @@ def run(options: Options) -> None:
             with closing(Pabal()) as server:
                 with pabal.Admin(address := f"127.0.0.1:{server.port}") as admin:
                     admin.create_topic("orders", PARTITIONS)
-                topic = pabal.Topic("orders", address)
+                topic = pabal.Cluster.connect(address).topic("orders")
                 topic.write(orders(10), key="customer")  # Loads the libraries.
                 own, other = seconds(topic, path)
             report.add(f"{name}, rows per processor s", "pabal", count / own)

@@ -34,7 +34,11 @@ def first_look(name: str, address: str, registry: str | None = None) -> object:
     """The first query of a new handle, which knows no columns yet."""
     import duckdb
 
-    return duckdb.from_arrow(pabal.Topic(name, address, registry=registry)).limit(5).fetchall()
+    return (
+        duckdb.from_arrow(pabal.Cluster.connect(address, registry=registry).topic(name))
+        .limit(5)
+        .fetchall()
+    )
 
 
 def write_avro(address: str, registry: str, count: int) -> None:
@@ -84,8 +88,10 @@ def selections(topic: pabal.Topic, count: int) -> dict[str, Callable[[], object]
 
 def measure(report: Report, address: str, registry: str, count: int) -> None:
     """Adds one run to the report."""
-    topic, unique, mixed = (pabal.Topic(name, address) for name in ("orders", "unique", "mixed"))
-    avro = pabal.Topic("avro", address, registry=registry)
+    topic, unique, mixed = (
+        pabal.Cluster.connect(address).topic(name) for name in ("orders", "unique", "mixed")
+    )
+    avro = pabal.Cluster.connect(address, registry=registry).topic("avro")
     avro.to_polars(limit=1)  # These two load the libraries.
     first_look("orders", address)
     everything = min(cost(topic.to_polars) for _ in range(2))
@@ -116,9 +122,9 @@ def run(options: Options) -> None:
             for name in ("orders", "unique", "mixed", "avro"):
                 admin.create_topic(name, PARTITIONS)
         for frame in orders(count).iter_slices(FRAME_ROWS):
-            pabal.Topic("orders", address).write(frame, key="customer")
-        pabal.Topic("unique", address).write(orders(count), key="id")
-        write_mixed_keys(pabal.Topic("mixed", address), count)
+            pabal.Cluster.connect(address).topic("orders").write(frame, key="customer")
+        pabal.Cluster.connect(address).topic("unique").write(orders(count), key="id")
+        write_mixed_keys(pabal.Cluster.connect(address).topic("mixed"), count)
         write_avro(address, registry.url, count)
         for _ in range(options.runs):
             measure(report, address, registry.url, count)

@@ -22,7 +22,7 @@ SEARCH = """
 import os, sys, time, pabal
 from benchmarks.servers import peak_megabytes
 began = time.monotonic()
-found = pabal.search.search(sys.argv[1], "orders", sys.argv[2], limit=None)
+found = pabal.Cluster.connect(sys.argv[1]).topic("orders").search(sys.argv[2], limit=None)
 assert found.report.is_complete and found.report.read_count == int(sys.argv[3]), found.report
 print(time.monotonic() - began, time.process_time(), peak_megabytes(os.getpid()))
 """

@@ -144,7 +144,9 @@ class Job:
 
     def _wait_until_committed(self) -> None:
         admin, deadline = self._bench.admin, time.monotonic() + PATIENCE_SECONDS
-        count = sum(len(pabal.Topic(topic, self._bench.servers)) for topic in self._inputs)
+        count = sum(
+            len(pabal.Cluster.connect(self._bench.servers).topic(topic)) for topic in self._inputs
+        )
         while sum(admin.list_group_offsets(self._task.id).values()) < count:
             is_working = self.application.is_alive() and time.monotonic() < deadline
             assert is_working, f"{self.application.system} has not processed its input"

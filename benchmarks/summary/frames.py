@@ -46,7 +46,7 @@ def _broker(stage: Stage, count: int) -> str:
     address = f"127.0.0.1:{stage.enter_context(closing(Pabal())).port}"
     with pabal.Admin(address) as admin:
         admin.create_topic("orders", tables.PARTITIONS)
-    pabal.Topic("orders", address).write(_orders(count), key="customer")
+    pabal.Cluster.connect(address).topic("orders").write(_orders(count), key="customer")
     return address
 
 
@@ -86,7 +86,7 @@ class _Reader:
 
 def _read(client: str, address: str, count: int, latest: bool) -> polars.DataFrame:
     if client == PABAL:
-        return pabal.Topic("orders", address).to_polars(latest=latest)
+        return pabal.Cluster.connect(address).topic("orders").to_polars(latest=latest)
     frame = tables.read_with_confluent(address, count)
     return frame.unique("key", keep="last") if latest else frame
 

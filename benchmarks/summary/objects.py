@@ -77,12 +77,12 @@ Read = Callable[[str, str], list[Any]]
 
 def write_list(address: str, topic: str, rows: list[Any]) -> None:
     """`Topic.write` of a list."""
-    pabal.Topic(topic, address).write(rows, key="guest")
+    pabal.Cluster.connect(address).topic(topic).write(rows, key="guest")
 
 
 def write_iterator(address: str, topic: str, rows: list[Any]) -> None:
     """`Topic.write` of an iterator."""
-    pabal.Topic(topic, address).write(iter(rows), key="guest")
+    pabal.Cluster.connect(address).topic(topic).write(iter(rows), key="guest")
 
 
 def send_dicts(address: str, topic: str, rows: list[Any]) -> None:
@@ -101,12 +101,12 @@ def send_messages(address: str, topic: str, messages: list[Any]) -> None:
 
 def read_values(address: str, topic: str) -> list[Any]:
     """`Topic.read`."""
-    return pabal.Topic(topic, address).read().values
+    return pabal.Cluster.connect(address).topic(topic).read().values
 
 
 def loop_over_topic(address: str, topic: str) -> list[Any]:
     """A loop over the topic."""
-    return [row.value for row in pabal.Topic(topic, address)]
+    return [row.value for row in pabal.Cluster.connect(address).topic(topic)]
 
 
 def _consume(address: str, topic: str, deserializer: Any) -> list[Any]:
@@ -154,7 +154,7 @@ def _measured(count: int) -> Iterator[Run]:
 
 def _writer(address: str, write: Write, objects: list[Any]) -> Callable[[], Run]:
     def measure() -> Run:
-        topic = pabal.Topic(_new_topic(address), address)
+        topic = pabal.Cluster.connect(address).topic(_new_topic(address))
         with _measured(len(objects)) as run:
             write(address, topic.name, objects)
         assert sum(end for _, end in topic.offsets()) == len(objects)
@@ -233,7 +233,7 @@ def small_read(stage: Stage, count: int) -> Sides:
     """The cost is the median of some calls by the clock, in microseconds."""
     count = min(count, 50)
     address = stage.shared(_broker)
-    topic = pabal.Topic(_new_topic(address), address)
+    topic = pabal.Cluster.connect(address).topic(_new_topic(address))
     topic.write(DICTS.objects(3), key="guest")
 
     def read() -> float:

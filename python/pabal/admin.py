@@ -183,7 +183,6 @@ class Admin:
         exist_ok: bool = False,
         replace: bool = False,
         dry_run: bool = False,
-        validate_only: bool = False,
         timeout: Duration | None = None,
     ) -> None:
         """Create a topic, and wait until every partition has a leader.
@@ -207,7 +206,7 @@ class Admin:
             difference is a `RuntimeWarning`.
         replace : bool
             Delete a topic that exists, with all its records.
-        dry_run, validate_only : bool
+        dry_run : bool
             Only check whether the topic can be created.
 
         Raises
@@ -237,7 +236,7 @@ class Admin:
             replicas=_replicas(replicas),
             exist_ok=flag(exist_ok, "exist_ok"),
             replace=flag(replace, "replace"),
-            validate_only=_is_trial(dry_run, validate_only),
+            validate_only=flag(dry_run, "dry_run"),
         )
 
     def delete_topic(self, name: TopicName, *, timeout: Duration | None = None) -> None:
@@ -416,7 +415,6 @@ class Admin:
         append: Mapping[str, object] | None = None,
         subtract: Mapping[str, object] | None = None,
         dry_run: bool = False,
-        validate_only: bool = False,
         timeout: Duration | None = None,
     ) -> None:
         """Change some settings, and leave the others as they are (KIP-339).
@@ -431,7 +429,7 @@ class Admin:
             For a topic: how long its records are kept, such as ``"7d"``.
         append, subtract : mapping, optional
             Items to add to settings that are lists, and to remove from them.
-        dry_run, validate_only : bool
+        dry_run : bool
             Only check whether the settings can be changed.
 
         Raises
@@ -471,7 +469,7 @@ class Admin:
             self._within(timeout),
             *_resource(resource, name),
             altered,
-            validate_only=_is_trial(dry_run, validate_only),
+            validate_only=flag(dry_run, "dry_run"),
         )
 
     def list_offsets(
@@ -1033,7 +1031,6 @@ class Admin:
         *,
         downgrade: Literal["safe", "unsafe"] | None = None,
         dry_run: bool = False,
-        validate_only: bool = False,
         timeout: Duration | None = None,
     ) -> None:
         """Change the levels of features (KIP-584).
@@ -1044,7 +1041,7 @@ class Admin:
             The new level of each feature; 0 disables it.
         downgrade : {"safe", "unsafe"}, optional
             Allows lower levels. An unsafe downgrade may lose metadata.
-        dry_run, validate_only : bool
+        dry_run : bool
             Only check whether the change is possible.
 
         Raises
@@ -1066,7 +1063,7 @@ class Admin:
                 for name, level in mapping_of(levels, "levels by feature").items()
             },
             downgrade=downgrade,
-            validate_only=_is_trial(dry_run, validate_only),
+            validate_only=flag(dry_run, "dry_run"),
         )
 
     def list_transactions(
@@ -1249,7 +1246,6 @@ class Admin:
         limits: Mapping[str, float | None],
         *,
         dry_run: bool = False,
-        validate_only: bool = False,
         timeout: Duration | None = None,
     ) -> None:
         """Change some limits of an entity, and leave the others as they are (KIP-546).
@@ -1263,7 +1259,7 @@ class Admin:
             ``producer_byte_rate``, ``consumer_byte_rate``, ``request_percentage`` and
             ``controller_mutation_rate``, or for an address ``connection_creation_rate``. Rates are
             per second and broker. None removes a limit.
-        dry_run, validate_only : bool
+        dry_run : bool
             Only check whether the limits can be changed.
 
         Raises
@@ -1275,7 +1271,7 @@ class Admin:
         --------
         >>> admin.alter_quotas({"user": "alice"}, {"producer_byte_rate": 1_000_000})
         """
-        is_trial = _is_trial(dry_run, validate_only)
+        is_trial = flag(dry_run, "dry_run")
         _requests.security.alter_quotas(self._within(timeout), entity, limits, is_trial)
 
     def describe_quotas(
@@ -1469,10 +1465,6 @@ class Admin:
 def client_of(admin: Admin) -> Client:
     """Return the client behind ``admin``, for those parts of pabal that need further requests."""
     return admin._client
-
-
-def _is_trial(dry_run: bool, validate_only: bool) -> bool:
-    return flag(dry_run, "dry_run") | flag(validate_only, "validate_only")
 
 
 def _resource(resource: str, name: TopicName | GroupName | BrokerId) -> tuple[str, str]:

@@ -588,13 +588,10 @@ class Consumer(_Client[blocking_consumer.Consumer]):
         most = max_records if limit is None else either(limit=limit, max_records=max_records)
         return await self._take(poller.poll(poller.take_records, timeout, most, caller))
 
-    async def poll_arrow(
-        self, timeout: Duration = 0.0, max_records: int = ARROW_RECORDS, *, limit: int | None = None
-    ) -> ArrowBatch:
+    async def poll_arrow(self, timeout: Duration = 0.0, limit: int = ARROW_RECORDS) -> ArrowBatch:
         """Return the next records as an Arrow record batch."""
         poller, caller = self._poller, TaskWorker.current()
-        most = either(ARROW_RECORDS, limit=limit, max_records=max_records)
-        return await self._take(poller.poll(poller.take_arrow, timeout, most, caller))
+        return await self._take(poller.poll(poller.take_arrow, timeout, limit, caller))
 
     async def read(
         self, ranges: Ranges | None = None, *, limit: int | None = None, timeout: Duration = 30.0
@@ -1030,7 +1027,7 @@ def __dir__() -> list[str]:
 
 def start(
     program: Streams,
-    servers: Address | None = None,
+    bootstrap_servers: Address | None = None,
     **settings: Unpack[StreamsSettings],
 ) -> AsyncRunning:
     """`pabal.Streams.start` for asyncio. Await the result, or use it in ``async with``.
@@ -1052,4 +1049,4 @@ def start(
     """
     from pabal.streams.live.awaited import AsyncRunning
 
-    return AsyncRunning(functools.partial(program.start, servers, **settings))
+    return AsyncRunning(functools.partial(program.start, bootstrap_servers, **settings))

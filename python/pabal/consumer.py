@@ -289,9 +289,7 @@ class Consumer(Connected):
         finally:
             poller.lock.release()
 
-    def poll_arrow(
-        self, timeout: Duration = 0.0, max_records: int = ARROW_RECORDS, *, limit: int | None = None
-    ) -> ArrowBatch:
+    def poll_arrow(self, timeout: Duration = 0.0, limit: int = ARROW_RECORDS) -> ArrowBatch:
         """Return the next records as an Arrow record batch, without a Python object for each.
 
         Pass it to ``pyarrow.record_batch``, ``polars.DataFrame``, ``duckdb`` or another reader of
@@ -302,8 +300,8 @@ class Consumer(Connected):
         ----------
         timeout : str, timedelta or float
             How long to wait for the first record, in seconds.
-        limit, max_records : int
-            The maximum number of records. Pass only one of them.
+        limit : int
+            The maximum number of records.
 
         Examples
         --------
@@ -315,8 +313,7 @@ class Consumer(Connected):
         (2, ['topic', 'partition', 'offset', 'timestamp', 'key', 'value', 'headers'])
         """
         poller, caller = self._poller, ThreadWorker.current()
-        most = either(ARROW_RECORDS, limit=limit, max_records=max_records)
-        return self._take(poller.poll(poller.take_arrow, timeout, most, caller))
+        return self._take(poller.poll(poller.take_arrow, timeout, limit, caller))
 
     def read(
         self, ranges: Ranges | None = None, *, limit: int | None = None, timeout: Duration = 30.0

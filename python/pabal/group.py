@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import html
-import logging
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
@@ -14,18 +13,15 @@ from pabal._base.arguments import (
     GroupName,
     TopicName,
     flag,
-    is_address,
     items,
     text,
     whole,
 )
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
-from pabal._base.local_clusters import Address
 from pabal._base.notices import warn, warn_without_raising
 from pabal._base.plurals import counted
 from pabal._requests import Client
-from pabal._requests.remote_cluster import RemoteCluster
 from pabal.descriptions import (
     GroupDescription,
     GroupMember,
@@ -41,9 +37,8 @@ from pabal.waits.groups import Commits, Named, final_commits, topic_names, until
 from pabal.waits.loop import NotYet, Wait, local_cluster
 
 if TYPE_CHECKING:
-    from typing_extensions import Unpack
 
-    from pabal.settings import AdminSettings
+    pass
 
 __all__ = ["Group", "GroupMember", "GroupPartition", "SharePartition"]
 
@@ -58,16 +53,8 @@ _UNKNOWN = "\N{EN DASH}"
 class Group(GroupHandle):
     """A consumer group. Each property asks the group's coordinator when it is read.
 
-    It may also be a share group, whose start offsets take the place of committed offsets.
-
-    Parameters
-    ----------
-    group_id : str
-        The ``group.id`` of its members. The group need not exist yet.
-    bootstrap_servers : str, list of str or Cluster
-        ``host:port`` of some brokers of pabal or Apache Kafka.
-    **settings
-        The settings of `pabal.Admin`, such as those for TLS and SASL.
+    Get one from ``cluster.group(id)``. The group need not exist yet. It may also be a share group,
+    whose start offsets take the place of committed offsets.
 
     Examples
     --------
@@ -79,21 +66,11 @@ class Group(GroupHandle):
     ('Empty', 0)
     """
 
-    def __init__(
-        self,
-        group_id: GroupName,
-        bootstrap_servers: Address = "localhost:9092",
-        **settings: Unpack[AdminSettings],
-    ) -> None:
-        self._id = text(group_id, "group_id")
-        has_address = bootstrap_servers != "localhost:9092" and (
-            is_address(bootstrap_servers) or not isinstance(bootstrap_servers, str)
-        )
-        if is_address(self._id) and not has_address:  # No error, since an id may have a colon.
-            logging.getLogger("pabal").warning(
-                "the group id %s looks like an address: pass that as bootstrap_servers", self._id
-            )
-        self._admin: Callable[[], Client] = RemoteCluster(bootstrap_servers, settings).admin
+    _id: str
+    _admin: Callable[[], Client]
+
+    def __init__(self, *_: object, **__: object) -> None:
+        raise TypeError("get a group from a cluster: pabal.Cluster.connect(address).group(id)")
 
     @property
     def id(self) -> str:

@@ -315,7 +315,7 @@ def pytest_configure(config: pytest.Config) -> None:
     from pabal._base.crashes import keep_standard_error
     from pabal.fixtures.fault_search import FaultSearch
     from pabal.fixtures.forgotten_awaits import ForgottenAwaits
-    from pabal.fixtures.options import EARLIER_MARKERS, MARKERS
+    from pabal.fixtures.options import MARKERS
     from pabal.fixtures.sharing import SharedClusters
     from pabal.fixtures.unfinished_sends import UnfinishedSends
 
@@ -326,8 +326,6 @@ def pytest_configure(config: pytest.Config) -> None:
             config.args_source = config.ArgsSource.ARGS
     for name, (arguments, purpose) in MARKERS.items():
         config.addinivalue_line("markers", f"{name}({'=, '.join(arguments)}=): {purpose}")
-    for earlier, name in EARLIER_MARKERS.items():
-        config.addinivalue_line("markers", f"{earlier}: the earlier name of {name}")
     pytest_load_initial_conftests(config, [])  # Pytest skips it if a conftest.py loads the plugin.
     early = cast("EarlyCluster | None", config.pluginmanager.get_plugin(_EARLY))
     config.pluginmanager.register(SharedClusters(config, early), _SHARING)
@@ -339,10 +337,9 @@ def pytest_configure(config: pytest.Config) -> None:
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     """Repeat a test for each release of Kafka that its marker lists."""
-    from pabal.fixtures.options import markers_of
     from pabal.fixtures.releases import parametrize_releases
 
-    parametrize_releases(metafunc, markers_of(metafunc.definition, "pabal_cluster"))
+    parametrize_releases(metafunc, [*metafunc.definition.iter_markers("pabal_cluster")])
 
 
 @pytest.hookimpl(hookwrapper=True)
@@ -636,9 +633,8 @@ def pabal_cluster_factory(request: pytest.FixtureRequest) -> Iterator[ClusterFac
     ) -> Cluster:
         from pabal._base.like_kafka import within
         from pabal.cluster.cluster import Cluster, parts_of
-        from pabal.fixtures.options import markers_of
 
-        is_marked = markers_of(request.node, "pabal_secure_cluster")
+        is_marked = request.node.get_closest_marker("pabal_secure_cluster")
         if security is None and is_marked and "pabal_secure_cluster" not in request.fixturenames:
             security = _security(request)
         if port is None:

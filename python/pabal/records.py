@@ -13,15 +13,7 @@ from pabal._core import ArrowBatch, Record, bytes_of
 from pabal.descriptions import OffsetAndMetadata, TopicPartition
 from pabal.display import html_table, readable
 
-__all__ = [
-    "ArrowBatch",
-    "OffsetAndMetadata",
-    "Record",
-    "TopicPartition",
-    "batch_table",
-    "json_of_bytes",
-    "json_of_record",
-]
+__all__ = ["ArrowBatch", "OffsetAndMetadata", "Record", "TopicPartition"]
 
 _ROWS_SHOWN = 10
 _TEXT_SHOWN = 60

@@ -10,10 +10,10 @@ from typing import Literal
 from pabal import _requests
 from pabal._base.arguments import INT64, LOG_END, LOG_START, InvalidTextError, whole
 from pabal._base.duration import Duration, seconds
-from pabal._base.positions import Bound, Position, bound, offsets_at, parse_time, position_in
+from pabal._base.positions import Bound, Position, bound, offsets_at, position_in
 from pabal._requests import Client
 
-__all__ = ["Shift", "new_offsets", "parse_place", "parse_time"]
+__all__ = ["Shift"]
 
 
 @dataclass(frozen=True)

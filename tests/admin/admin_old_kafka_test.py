@@ -36,7 +36,7 @@ def topic(old_kafka: OldKafka, admin: pabal.Admin) -> str:
 
 def test_topics_and_their_settings(admin: pabal.Admin) -> None:
     name = fresh()
-    admin.create_topic(name, validate_only=True)
+    admin.create_topic(name, dry_run=True)
     admin.create_topic(name)
     admin.create_partitions(name, 5)
     assert len(admin.describe_topic(name).partitions) == 5

@@ -48,7 +48,7 @@ def filled(servers: str, admin: pabal.Admin, count: int = 10) -> str:
 
 def test_topics_are_created_described_and_deleted(admin: pabal.Admin) -> None:
     topic = fresh()
-    admin.create_topic(topic, validate_only=True)
+    admin.create_topic(topic, dry_run=True)
     assert topic not in admin.list_topics()
     admin.create_topic(topic, partitions=2, config={"retention.ms": 60_000})
     with pytest.raises(errors.TopicAlreadyExistsError):
@@ -102,7 +102,7 @@ def test_settings_are_changed_one_by_one(admin: pabal.Admin) -> None:
     assert settings["retention.ms"].source == "default"
     admin.alter_configs("topic", topic, subtract={"cleanup.policy": ["delete"]})
     eventually(lambda: cleanup() == "compact", "the value was not removed")
-    admin.alter_configs("topic", topic, {"segment.bytes": 2_097_152}, validate_only=True)
+    admin.alter_configs("topic", topic, {"segment.bytes": 2_097_152}, dry_run=True)
     entry = admin.describe_configs("topic", topic)["segment.bytes"]
     assert entry.value == "1048576"
     assert entry.synonyms[0] == ("segment.bytes", "1048576", "topic")
@@ -292,10 +292,10 @@ def test_cluster_quorum_and_features_are_described(servers: str, admin: pabal.Ad
     least, most = features.supported["metadata.version"]
     assert least <= features.finalized["metadata.version"] <= most
     level = features.finalized["metadata.version"]
-    admin.update_features({"metadata.version": level}, validate_only=True)
-    admin.update_features({"metadata.version": level}, downgrade="safe", validate_only=True)
+    admin.update_features({"metadata.version": level}, dry_run=True)
+    admin.update_features({"metadata.version": level}, downgrade="safe", dry_run=True)
     with pytest.raises(errors.KafkaError):
-        admin.update_features({"no.such.feature": 1}, validate_only=True)
+        admin.update_features({"no.such.feature": 1}, dry_run=True)
     with pytest.raises(ValueError, match="the level of .* must be between 0 and 32767"):
         admin.update_features({"metadata.version": -1})
 

@@ -62,7 +62,7 @@ def test_a_group_that_the_user_may_not_describe_is_named():
         for name in ("kitchen", "secret"):
             cluster.group(name).reset(orders, to="earliest")
         cluster.allow("alice", "consume", topic="orders", group="kitchen")
-        seen = pabal.Topic("orders", **cluster.client_settings("alice"))
+        seen = pabal.Cluster.connect(**cluster.client_settings("alice")).topic("orders")
         assert list(seen.groups()) == ["kitchen"]
         with pytest.raises(pabal.errors.ClusterAuthorizationFailedError):
             seen.size_bytes()
@@ -108,4 +108,6 @@ def test_a_group_of_another_cluster_is_not_copied(cluster):
         other.group("old").reset(other.create_topic(name), to="earliest")
         with pytest.raises(ValueError, match="group old is in another cluster"):
             cluster.group(fresh()).reset(to=other.group("old"))
-        assert pabal.Group("new", other.bootstrap_servers).reset(to=other.group("old"))
+        assert (
+            pabal.Cluster.connect(other.bootstrap_servers).group("new").reset(to=other.group("old"))
+        )

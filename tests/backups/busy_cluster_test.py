@@ -82,7 +82,7 @@ def back_up_under_load(source, folder, rounds, disturb=lambda number: None):
         admin.create_topic("inputs")
         admin.create_topic("ledger", 4)
         admin.create_topic("stock", config=COMPACTED)
-    pabal.Topic("inputs", servers).write([b""] * INPUTS)
+    pabal.Cluster.connect(servers).topic("inputs").write([b""] * INPUTS)
     clerks, least = [Clerk(name, source) for name in ("ann", "bob", "cy")], []
     with ThreadPoolExecutor(4) as pool:
         working = [pool.submit(clerk.work, stop) for clerk in clerks]

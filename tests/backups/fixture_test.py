@@ -16,7 +16,7 @@ MARKED = """
 import pytest
 
 @pytest.mark.parametrize("round", [1, 2])
-@pytest.mark.pabal(restore={"path": "shop", "topics": ["cups"]})
+@pytest.mark.pabal_cluster(restore={"path": "shop", "topics": ["cups"]})
 def test_rows(pabal_cluster, round):
     assert "orders" not in pabal_cluster.topics()
     assert pabal_cluster.topic("cups").read().values == [{"count": 2}]

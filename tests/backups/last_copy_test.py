@@ -25,7 +25,7 @@ def twins(tmp_path):
         with pabal.Admin(servers[0].address) as admin:
             admin.create_topic("orders")
             admin.create_acls([ACL])
-        pabal.Topic("orders", servers[0].address).write([b"tea"])
+        pabal.Cluster.connect(servers[0].address).topic("orders").write([b"tea"])
         yield [server.address for server in servers]
 
 

@@ -127,7 +127,9 @@ def test_a_kafka_with_a_quota_is_backed_up_and_counted(kafka, empty, folder):
     with kafka.broker(settings) as broker, pabal.Admin(broker.bootstrap_servers) as admin:
         servers = broker.bootstrap_servers
         admin.create_topic("films")
-        pabal.Topic("films", servers).write([os.urandom(20_000) for _ in range(200)])
+        pabal.Cluster.connect(servers).topic("films").write(
+            [os.urandom(20_000) for _ in range(200)]
+        )
         admin.alter_group_offsets("critics", {("films", 0): 0})
         wanted = records(broker, "films")
         admin.alter_quotas({"client-id": None}, {"consumer_byte_rate": 6e5})

@@ -82,7 +82,7 @@ def test_tests_find_the_shared_cluster_with_its_racks_and_brokers(pytester):
         """
         import pytest
 
-        @pytest.mark.pabal(brokers=3, racks=["a", "b", "c"])
+        @pytest.mark.pabal_cluster(brokers=3, racks=["a", "b", "c"])
         @pytest.mark.parametrize("turn", range(4))
         def test_it(pabal_cluster, pabal_topic, turn):
             assert {one.id: one.rack for one in pabal_cluster.brokers} == dict(enumerate("abc"))

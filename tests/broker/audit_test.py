@@ -63,7 +63,7 @@ def test_each_change_leaves_one_line(tmp_path, roles):
         admin.delete_group_offsets("billing", [("orders", 0)])
         assert_one_line("deleted offsets", group="billing", topic="orders")
 
-        admin.alter_configs("topic", "orders", {"retention.ms": 5}, validate_only=True)
+        admin.alter_configs("topic", "orders", {"retention.ms": 5}, dry_run=True)
         admin.alter_configs("topic", "orders", {"retention.ms": 1})
         assert_one_line("changed a setting", topic="orders", value="1", previous="(default)")
         eventually(lambda: "deleted records by retention" in servers[-1].process.log_tail())

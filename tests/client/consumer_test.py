@@ -300,7 +300,7 @@ def test_arrow_batches_have_the_same_records(servers: str) -> None:
     with consumer(servers, topic) as reader:
         deadline = time.monotonic() + 20
         while len(rows) < 1000 and time.monotonic() < deadline:
-            batch = reader.poll_arrow(timeout=1, max_records=300)
+            batch = reader.poll_arrow(timeout=1, limit=300)
             whole = pyarrow.record_batch(batch)
             whole.validate(full=True)
             assert whole.num_rows == len(batch) <= 300

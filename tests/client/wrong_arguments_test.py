@@ -94,7 +94,7 @@ ON_ADMIN: list[tuple[Callable[[Any], object], type[Exception], str]] = [
     (lambda a: a.create_topic(3), TypeError, "name must be a str"),
     (lambda a: a.create_topic("t", replicas=3), TypeError, "replicas must be a list"),
     (lambda a: a.create_topic("t", replicas=[[0.5]]), TypeError, "a broker.s id must be"),
-    (lambda a: a.create_topic("t", validate_only="no"), TypeError, "validate_only must be True or"),
+    (lambda a: a.create_topic("t", dry_run="no"), TypeError, "dry_run must be True or"),
     (lambda a: a.list_offsets(3), TypeError, "partitions must be a list"),
     (lambda a: a.list_offsets("odd", "yesterday"), ValueError, "not 'yesterday'"),
     (lambda a: a.describe_configs("topic", None), TypeError, "name, as a broker.s id"),

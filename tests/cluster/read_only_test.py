@@ -262,7 +262,7 @@ def test_the_restriction_goes_wherever_the_object_does(cluster, tmp_path):
         for change in (
             lambda: pabal.Producer(production),
             lambda: pabal.Producer(**production.client_settings()),
-            lambda: pabal.Topic("kept", production).delete(),
+            lambda: pabal.Cluster.connect(production).topic("kept").delete(),
             lambda: pabal.Cluster.connect(production).delete_topic("kept"),
             lambda: pabal.Cluster.connect(production, read_only=False),
             lambda: pabal.restore(tmp_path, production),

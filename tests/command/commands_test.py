@@ -13,7 +13,7 @@ import pytest
 import pabal
 from pabal.command.cli import main
 from support.kafka import KafkaBroker
-from support.manual import blocks, save
+from support.manual import blocks, read_page, save
 
 Run = Callable[..., str]
 
@@ -187,8 +187,8 @@ def test_unknown_names_are_errors(run: Run, pabal_topic: pabal.Topic) -> None:
         ("topic create a --replication-factor 70000", "pabal topic create"),
         ("topic alter a -p 99999999999", "pabal topic alter"),
         ("group --frob", "pabal group [-h]"),
-        ("consume a --count 0", "pabal consume"),
-        ("consume a --count -1", "pabal consume"),
+        ("consume a --limit 0", "pabal consume"),
+        ("consume a --limit -1", "pabal consume"),
         ("consume a --partition 99999999999", "pabal consume"),
         ("perf produce a --record-size 99999999999", "pabal perf produce"),
         ("perf produce a --throughput 1e-300", "pabal perf produce"),
@@ -274,7 +274,7 @@ def test_the_commands_work_with_apache_kafka(
 def test_the_examples_of_the_command_line_page(
     run: Run, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    page = (Path(__file__).parents[2] / "docs/guides/cli.md").read_text(encoding="utf-8")
+    page = read_page("guides/cli")
     sessions = "".join(re.findall(r"```console\n(.*?)```", page, re.DOTALL))
     monkeypatch.chdir(tmp_path)
     save("sales.csv", *blocks(page, "csv"))

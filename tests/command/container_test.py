@@ -334,7 +334,7 @@ def test_the_brokers_of_the_compose_file_survive_the_loss_of_one(start):
         producer.send("orders", "tea").result()
         brokers[0].stop()
         producer.send("orders", "mate").result()
-    orders = pabal.Topic("orders", servers)
+    orders = pabal.Cluster.connect(servers).topic("orders")
     assert (orders.replication_factor, orders.wait_for(2).values) == (3, ["tea", "mate"])
     assert "ignoring" not in brokers[0].log
 

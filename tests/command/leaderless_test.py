@@ -44,4 +44,4 @@ def test_a_program_gets_no_partial_lag(servers: str, capsys: pytest.CaptureFixtu
     assert main(["group", "describe", "kitchen", "--json", "-b", servers]) == 1
     assert '"partitions"' not in capsys.readouterr().out
     with pytest.raises(pabal.errors.LeaderNotAvailableError, match="orders-1 has no leader"):
-        _ = pabal.Group("kitchen", servers).lag
+        _ = pabal.Cluster.connect(servers).group("kitchen").lag

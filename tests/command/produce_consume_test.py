@@ -46,12 +46,12 @@ def test_lines_are_records(run: Run, pabal_topic: pabal.Topic, tmp_path: Path) -
     (tmp_path / "more").write_bytes(b"ann:milk\r\nbob:a:b")
     assert json.loads(run(f"produce {name} {tmp_path}/more -K : --json"))["records"] == 2
     assert run(f"consume {name}").splitlines() == ["tea", "coffee", "milk", "a:b"]
-    assert run(f"consume {name} --from 3").splitlines() == ["a:b"]
-    assert run(f"consume {name} --from -2 -n 1").splitlines() == ["milk"]
-    assert run(f"consume {name} --from latest") == ""
-    shown = run(f"consume {name} --from 2 --format {{offset}}\\t{{key}}={{value}}")
+    assert run(f"consume {name} --since 3").splitlines() == ["a:b"]
+    assert run(f"consume {name} --since -2 -n 1").splitlines() == ["milk"]
+    assert run(f"consume {name} --since latest") == ""
+    shown = run(f"consume {name} --since 2 --format {{offset}}\\t{{key}}={{value}}")
     assert shown.splitlines() == ["2\tann=milk", "3\tbob=a:b"]
-    assert run(f"consume {name} --from 2001-01-01T00:00:00Z -n 1") == "tea\n"
+    assert run(f"consume {name} --since 2001-01-01T00:00:00Z -n 1") == "tea\n"
 
 
 def test_arguments_may_follow_options(run: Run, pabal_topic: pabal.Topic, tmp_path: Path) -> None:
@@ -114,8 +114,8 @@ def test_errors_are_one_line(run: Run, pabal_topic: pabal.Topic) -> None:
         assert "{value}" in run(f"consume {name} --format {wrong}", status=1)
     run(f"produce {name}", b"tea\n")
     assert run(f"consume {name} --format json") == run(f"consume {name} --json")
-    assert run(f"consume {name} --from -1 --format \\x→\\t{{value}}") == "\\x→\ttea\n"
-    assert "invalid position" in run(f"consume {name} --from soon", status=1)
+    assert run(f"consume {name} --since -1 --format \\x→\\t{{value}}") == "\\x→\ttea\n"
+    assert "invalid position" in run(f"consume {name} --since soon", status=1)
     assert "has no partition 7" in run(f"consume {name} --partition 7", status=1)
     assert "did you mean linger_ms?" in run(f"produce {name} -X lingerms=5", status=1)
     assert "NAME=VALUE" in run(f"consume {name} -X linger", status=1)
@@ -202,7 +202,7 @@ def test_a_refused_line_is_named(
     with redirect_stderr(io.StringIO()) as errors:
         run(f"kafka-console-producer --topic {name}", given + b"fourth\n")
     assert errors.getvalue().startswith("ERROR: line 3 was not sent: ")
-    assert run(f"consume {name} --from 2") == "first\nsecond\nfourth\n"
+    assert run(f"consume {name} --since 2") == "first\nsecond\nfourth\n"
 
 
 def test_the_addresses_may_be_a_setting(

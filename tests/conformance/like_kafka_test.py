@@ -19,7 +19,7 @@ from support.kafka import KafkaReference
 from support.wire import Plain, Wire
 from support.wire_requests import create, settled
 
-pytestmark = pytest.mark.pabal(like_kafka=True)
+pytestmark = pytest.mark.pabal_cluster(like_kafka=True)
 
 API_VERSIONS = bytes.fromhex("0012 0000 00000000 0000")
 

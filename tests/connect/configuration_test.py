@@ -16,7 +16,8 @@ import pytest
 
 from connect.samples import Collect, Numbers, Values, records_of
 from pabal import Cluster, Security, connect
-from pabal.connect import ConfigError, ConnectorFailed, Worker, configured, secret
+from pabal.connect import ConfigError, ConnectorFailed, Worker, secret
+from pabal.connect.config.definition import configured
 from pabal.connect.config import catalog, fields
 from pabal.connect.config.files import read_files
 from pabal.connect.config.secrets import Secrets

@@ -15,7 +15,8 @@ import pabal
 from connect.databases import PASSWORD, Mariadb, Postgres
 from connect.reading import ODD_NAME, Reader, Sent
 from ecosystem import kafka_connect
-from pabal.connect import ConfigError, configured
+from pabal.connect import ConfigError
+from pabal.connect.config.definition import configured
 from pabal.connect.config.kafka_config import KafkaConnectConfig
 from pabal.connect.sources.debezium.options import Options
 

@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from connect.reading import Reader
-from pabal.connect import ConfigError, LinesSource, configured
+from pabal.connect import ConfigError, LinesSource
+from pabal.connect.config.definition import configured
 
 
 @pytest.fixture

@@ -105,7 +105,7 @@ def test_a_join_and_a_sum_equal_sql(cluster, worker, postgres, tmp_path, setting
         worker.create("db", source, **formats)
         worker.wait_until_caught_up()
 
-        program = Streams("totals", servers=cluster, on_error="stop")
+        program = Streams("totals", bootstrap_servers=cluster, on_error="stop")
         orders = program.table("db.public.orders", registry=registry)
         customers = program.table("db.public.customers", registry=registry)
         joined = orders.join(customers, left_on="customer_id", right_on="id")
@@ -162,7 +162,7 @@ def test_groups_with_nulls_reach_a_table_and_a_lake(cluster, worker, tmp_path):
         database.execute("create table t (id integer primary key, country text, state text)")
         worker.create("db", SqliteSource(tmp_path / "shop.db", tables=["t"]))
         worker.wait_until_caught_up()
-        program = Streams("places", servers=cluster)
+        program = Streams("places", bootstrap_servers=cluster)
         table = program.table("db.t")
         for topic, key in groups.items():
             table.group_by(*key).agg(n=col("id").len()).to(topic)
@@ -193,7 +193,7 @@ def test_a_sink_follows_a_key_of_bytes_and_refuses_a_key_that_was_changed(
         database.execute("insert into files values (1, x'00ff'), (2, x'41')")
         worker.create("db", SqliteSource(tmp_path / "shop.db", tables=["files"]))
         worker.wait_until_caught_up()
-        program = Streams("files", servers=cluster)
+        program = Streams("files", bootstrap_servers=cluster)
         files = program.table("db.files")
         files.group_by("digest").agg(n=col("id").count()).to("digests")
         files.select(id=col("id") * col("id")).to("squares")

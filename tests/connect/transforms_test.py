@@ -12,7 +12,8 @@ import pytest
 from connect.databases import Postgres
 from connect.samples import Collect, Values, send, values_of
 from pabal import Cluster
-from pabal.connect import ConfigError, ConnectRecord, Rejected, Worker, configured
+from pabal.connect import ConfigError, ConnectRecord, Rejected, Worker
+from pabal.connect.config.definition import configured
 from pabal.connect.config.kafka_transforms import from_table
 from pabal.internal_topics.clients import Clients
 from pabal.rows.changes import Change

@@ -272,7 +272,7 @@ def test_rows_are_named(make: Make, worker: Worker, monkeypatch: pytest.MonkeyPa
         'extra: {"id":9}',
         'missing: {"id":2}',
     ]
-    assert str(worker.verify(max_rows=1)).endswith("and 4 more")
+    assert str(worker.verify(limit=1)).endswith("and 4 more")
 
 
 def test_a_copy_may_spell_keys_and_infinity_otherwise(make: Make, worker: Worker) -> None:

@@ -181,7 +181,7 @@ def test_a_topic_is_advised_like_its_rows(
     pabal_cluster: pabal.Cluster, monkeypatch: pytest.MonkeyPatch, bound: str
 ) -> None:
     topic = pabal_cluster.create_topic(f"orders{bound}", partitions=7, config={"retention.ms": -1})
-    topic.write(ORDERS, key="shop", timestamp="at", partitioner="librdkafka")
+    topic.write(ORDERS, key="shop", time="at", partitioner="librdkafka")
     assert waits(topic) == waits(ORDERS, partitioner="librdkafka")
     advice = explore.advise(topic, work="1ms")
     assert (advice.key, advice.partitions, advice.code) == ("key", 7, "")

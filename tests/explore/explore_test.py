@@ -13,7 +13,6 @@ import numpy
 import pytest
 
 from pabal import explore
-from pabal.display import WARNING_COLOR
 from pabal.serializers import json_serializer
 from support.kafka import KafkaReference
 
@@ -204,9 +203,9 @@ def test_results_are_shown_as_text_tables_html_and_plots(keys: list[object]) -> 
         Console(file=output, width=100).print(result)
         assert "┃" in output.getvalue()
         assert repr(result) == str(result)
-        figure = Figure(figsize=(4, 3))
-        assert result.plot(figure.subplots()).get_title()
-        figure.draw_without_rendering()
+    figure = Figure(figsize=(4, 3))
+    assert explore.compare(keys, 3).plot(figure.subplots()).get_title()
+    figure.draw_without_rendering()
 
 
 def test_one_of_a_thing_is_singular() -> None:
@@ -215,13 +214,3 @@ def test_one_of_a_thing_is_singular() -> None:
     assert "1 record in 1 batch," in str(explore.batch_fill(1, records=1))
 
 
-def test_only_hot_partitions_are_red() -> None:
-    from matplotlib.colors import same_color
-    from matplotlib.figure import Figure
-
-    def red_bars(keys: list[str]) -> int:
-        bars = explore.spread(keys, 6).plot(Figure().subplots()).patches
-        return sum(same_color(bar.get_facecolor(), WARNING_COLOR) for bar in bars)
-
-    even = [str(number) for number in range(600)]
-    assert (red_bars(even), red_bars(even + ["AA"] * 200)) == (0, 1)

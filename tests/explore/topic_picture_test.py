@@ -74,5 +74,7 @@ def test_a_secured_topic_is_drawn_from_its_address() -> None:
     with pabal.Cluster(security=pabal.Security()) as cluster:
         cluster.create_topic("pictured").write(["tea"], keys=["ann"])
         settings = cluster.client_settings()
-        topic = pabal.Topic("pictured", settings.pop("bootstrap_servers"), **settings)
+        topic = pabal.Cluster.connect(settings.pop("bootstrap_servers"), **settings).topic(
+            "pictured"
+        )
         assert topic.plot().lanes[0].keys == {0: "ann"}

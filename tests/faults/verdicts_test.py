@@ -129,7 +129,7 @@ def test_a_skipped_round_is_named(search: Search) -> None:
 
 def test_a_leader_that_cannot_crash_is_named(search: Search) -> None:
     source = """
-        @pytest.mark.pabal(brokers=3)
+        @pytest.mark.pabal_cluster(brokers=3)
         @pytest.mark.pabal_faults(rounds=1)
         def test_it(pabal_cluster, pabal_topic_factory):
             pabal_topic_factory("orders", replication_factor=1)

@@ -30,7 +30,7 @@ def check_growth(servers: str, seed: int) -> None:
     before, after = sorted(chance.sample(range(2, 9), 2))
     with pabal.Admin(servers) as admin:
         admin.create_topic("examined", before)
-        topic = pabal.Topic("examined", servers)
+        topic = pabal.Cluster.connect(servers).topic("examined")
         produce(servers, KEYS + chance.choices(KEYS, k=200))
         ends = {index: end for index, (_, end) in enumerate(topic.offsets())}
         commits = {

@@ -9,6 +9,7 @@ import pabal
 from pabal.command.cli import main
 from pabal.registry import Registry
 from pabal.schemas import AvroSerializer, JsonSchemaSerializer, ProtobufSerializer
+from pabal.search.topic_search import search
 from search.searched_topic import Shelf, numbers
 
 PRICE = {"type": "bytes", "logicalType": "decimal", "precision": 6, "scale": 2}
@@ -88,12 +89,12 @@ def test_a_topic_is_searched_with_the_right_to_read_it(caplog):
         assert "search in orders: Skipped 1 record without valid JSON." in caplog.text
         login = cluster.client_settings("ann")
         with pytest.raises(pabal.errors.TopicAuthorizationFailedError):
-            pabal.search.search(topic="orders", **login)
+            search(topic="orders", **login)
         cluster.allow("ann", "describe", topic="orders")
         with pytest.raises(pabal.errors.TopicAuthorizationFailedError, match="READ"):
-            pabal.search.search(topic="orders", **login)
+            search(topic="orders", **login)
         cluster.allow("ann", "read", topic="orders")
-        assert len(pabal.search.search(topic="orders", **login)) == 2
+        assert len(search(topic="orders", **login)) == 2
         with cluster.admin() as admin:
             assert not admin.list_groups()
 

@@ -80,7 +80,7 @@ def test_a_refused_login_is_not_retried(login: Login) -> None:
 
 def test_quotas_are_changed_one_by_one(admin: pabal.Admin) -> None:
     entity = {"user": "Zoë,\n", "client-id": None}
-    admin.alter_quotas(entity, {"request_percentage": 5}, validate_only=True)
+    admin.alter_quotas(entity, {"request_percentage": 5}, dry_run=True)
     admin.alter_quotas(entity, {"producer_byte_rate": 1e6, "consumer_byte_rate": 7})
     admin.alter_quotas(entity, {"consumer_byte_rate": None})
     expected = [Quota(entity, {"producer_byte_rate": 1e6})]

@@ -64,7 +64,7 @@ def test_every_broker_has_applied_a_change_when_it_returns(isolation: Any) -> No
         assert_refused(cluster.client_settings("alice"))
 
 
-@pytest.mark.pabal_security(mutual_tls=True)
+@pytest.mark.pabal_secure_cluster(mutual_tls=True)
 def test_no_listener_is_open_to_strangers(pabal_secure_cluster: Cluster) -> None:
     broker = pabal_secure_cluster.broker(0)
     trusting = {"security_protocol": "SSL", "enable_ssl_certificate_verification": False}
@@ -87,7 +87,7 @@ def test_a_revoked_user_loses_open_connections(pabal_secure_cluster: Cluster) ->
         assert admin.list_topics() == []
 
 
-@pytest.mark.pabal_security(mutual_tls=True, users=["Zoë M/2", "root"], super_users=["root"])
+@pytest.mark.pabal_secure_cluster(mutual_tls=True, users=["Zoë M/2", "root"], super_users=["root"])
 def test_users_with_certificates_expire_and_are_revoked(pabal_secure_cluster: Cluster) -> None:
     cluster, user = pabal_secure_cluster, "Zoë M/2"
     cluster.allow(user, "produce", topic="orders")
@@ -107,7 +107,7 @@ def test_users_with_certificates_expire_and_are_revoked(pabal_secure_cluster: Cl
         cluster.revoke_user("root")
 
 
-@pytest.mark.pabal_security(mechanism=None)
+@pytest.mark.pabal_secure_cluster(mechanism=None)
 def test_clients_without_a_login_are_anonymous(pabal_secure_cluster: Cluster) -> None:
     cluster = pabal_secure_cluster
     cluster.create_topic("orders")
@@ -135,7 +135,7 @@ def test_quotas_are_set_and_removed(pabal_secure_cluster: Cluster) -> None:
     assert quota.limits == {"producer_byte_rate": 1000}
 
 
-@pytest.mark.pabal(brokers=3)
+@pytest.mark.pabal_cluster(brokers=3)
 def test_failures_and_new_brokers_work_as_without_security(pabal_secure_cluster: Cluster) -> None:
     cluster = pabal_secure_cluster
     orders = cluster.create_topic("orders")
@@ -173,10 +173,10 @@ def test_a_change_avoids_a_broker_that_is_cut_off(
     cluster.wait_until(lambda: topics_at(connected.address, cluster.client_settings("carol")) == [])
 
 
-@pytest.mark.pabal(
+@pytest.mark.pabal_cluster(
     config={**RARE_HOUSEKEEPING, "delegation.token.expiry.check.interval.ms": 2**31 - 1}
 )
-@pytest.mark.pabal_security(mutual_tls=True, acls=False)
+@pytest.mark.pabal_secure_cluster(mutual_tls=True, acls=False)
 def test_certificates_outlast_years(pabal_secure_cluster: Cluster) -> None:
     pabal_secure_cluster.clock.advance(days=2 * 365)
     added = pabal_secure_cluster.add_broker()

@@ -135,11 +135,11 @@ def test_results_declare_the_types_that_json_hides_and_the_key_of_a_table():
 
 
 def test_a_source_without_a_class_needs_a_record(cluster):
-    with pytest.raises(TypeError, match="pass a class after the topic, or servers="):
+    with pytest.raises(TypeError, match="pass a class after the topic, or bootstrap_servers="):
         Streams("site").table("pages")
     cluster.create_topic("pages")
     with pytest.raises(ValueError, match="because it has no values"):
-        Streams("site", servers=cluster).table("pages")
+        Streams("site", bootstrap_servers=cluster).table("pages")
 
 
 def test_a_source_without_a_class_reports_a_new_column(cluster, caplog):
@@ -149,7 +149,7 @@ def test_a_source_without_a_class_reports_a_new_column(cluster, caplog):
             producer.send("pages", json.dumps(row), key=KEY, headers=headers)
 
     send({"id": 1}, {"id": "int32"})
-    site = Streams("site", servers=cluster)
+    site = Streams("site", bootstrap_servers=cluster)
     pages = site.table("pages")
     send({"id": 1, "body": "new"}, {"id": "int32", "body": "text"})
     with caplog.at_level(logging.WARNING, "pabal"):

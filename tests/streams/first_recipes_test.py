@@ -59,7 +59,7 @@ def cluster() -> Iterator[pabal.Cluster]:
 
 @pytest.mark.parametrize("name", [*OF_STREAMS, *OF_TABLES])
 def test_a_recipe_equals_polars(cluster: pabal.Cluster, name: str) -> None:
-    recipe, app = (OF_STREAMS | OF_TABLES)[name], pabal.Streams(name, servers=cluster)
+    recipe, app = (OF_STREAMS | OF_TABLES)[name], pabal.Streams(name, bootstrap_servers=cluster)
     sales = app.table("sales") if name in OF_TABLES else app.stream("sales")
     recipe(sales, app.table("shops"), streams.col).to(name)
     app.run(until="end")

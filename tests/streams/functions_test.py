@@ -396,8 +396,8 @@ def test_avro_is_read_and_written() -> None:
     order, bill = avro("O", item="string", amount="long"), avro("I", item="string", total="double")
     failures: list[Any] = []
     shop = Streams("shop", on_error=failures.append)
-    rows = shop.stream("in", Order, deserializer=AvroDeserializer(order))
-    rows.map(invoice).to("out", serializer=AvroSerializer(bill, schema_id=1))
+    rows = shop.stream("in", Order, value_deserializer=AvroDeserializer(order))
+    rows.map(invoice).to("out", value_serializer=AvroSerializer(bill, schema_id=1))
     test = TestDriver(shop)
     test.send("in", b"\xff", AvroSerializer(order)({"item": "tea", "amount": 3}))
     read = AvroDeserializer(schemas={1: bill})
@@ -411,8 +411,8 @@ def test_protobuf_is_read_and_written() -> None:
         number: int
 
     shop = Streams("shop")
-    rows = shop.stream("in", Choice, deserializer=ProtobufDeserializer(EnumValue))
-    rows.with_columns(col("number") + 1).to("out", serializer=ProtobufSerializer(EnumValue))
+    rows = shop.stream("in", Choice, value_deserializer=ProtobufDeserializer(EnumValue))
+    rows.with_columns(col("number") + 1).to("out", value_serializer=ProtobufSerializer(EnumValue))
     test = TestDriver(shop)
     test.send("in", EnumValue(name="tea", number=1).SerializeToString())
     assert written(test) == [EnumValue(name="tea", number=2).SerializeToString()]
@@ -424,7 +424,7 @@ def test_protobuf_is_read_and_written() -> None:
 )
 def test_a_serializer_gets_dicts_or_objects(serializer: Any, data: bytes) -> None:
     shop = Streams("shop")
-    shop.stream("in", Order).to("out", serializer=serializer)
+    shop.stream("in", Order).to("out", value_serializer=serializer)
     test = TestDriver(shop)
     test.send("in", *orders(1))
     assert written(test) == [data]

@@ -145,7 +145,7 @@ def test_a_session_whose_start_is_gone_is_deleted():
     assert test.read("counts") == [1, 1, 3, 4, 5]
 
 
-@pytest.mark.parametrize("options", [{}, {"serializer": str.encode}])
+@pytest.mark.parametrize("options", [{}, {"value_serializer": str.encode}])
 def test_each_row_chooses_its_topic(options):
     program = Streams("colors", dead_letters="dead")
     colors = program.stream("all", str)

@@ -25,7 +25,7 @@ class Reminder:
     def on_record(self, order: Order, context: Context) -> None:
         self.items += order.amount
         context.cancel()
-        context.call_at(context.time + timedelta(hours=1))
+        context.call_at(context.timestamp + timedelta(hours=1))
 
     def on_time(self, context: Context) -> Iterator[Invoice]:
         yield Invoice(context.key, self.items)
@@ -119,7 +119,7 @@ class Ticker:
     def on_record(self, order: Order, context: Context) -> None:
         for delay in (60, 60, 90):
             context.call_later(delay)
-        context.cancel(context.time + timedelta(seconds=90))
+        context.cancel(context.timestamp + timedelta(seconds=90))
 
     def on_time(self, context: Context) -> list[int]:
         self.ticks += 1
@@ -135,7 +135,7 @@ def test_a_timer_may_set_the_next_one_and_the_end_still_comes() -> None:
     run.finish()
     assert run.read("out") == [4]
     (failure,) = run.failures
-    assert failure.message == "a timer that on_time sets must be later than context.time"
+    assert failure.message == "a timer that on_time sets must be later than context.timestamp"
 
 
 def test_the_end_fires_each_key_once_despite_crashes() -> None:

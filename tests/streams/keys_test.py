@@ -177,7 +177,7 @@ def test_keys_in_avro_are_read_through_the_registry(cluster, how):
     with cluster.producer() as producer:
         for number in range(9000, 9007):
             producer.send("orders", json.dumps({"customer": number}))
-    options = {"registry": url, "deserializer": AvroDeserializer(registry=url)}
+    options = {"registry": url, "value_deserializer": AvroDeserializer(registry=url)}
     shop = joined(**{name: given for name, given in options.items() if name == how})
     if how == "neither":
         with pytest.raises(ValueError, match="in Avro, so give registry="):

@@ -137,7 +137,7 @@ def test_head_reads_a_cluster_and_leaves_no_trace(pabal_cluster_factory: Any) ->
     cluster: pabal.Cluster = pabal_cluster_factory()
     cluster.create_topic("numbers", partitions=2)
     cluster.create_topic("names", partitions=2)
-    shop = Streams("shop", dead_letters="dead", servers=cluster.bootstrap_servers)
+    shop = Streams("shop", dead_letters="dead", bootstrap_servers=cluster.bootstrap_servers)
     numbers = shop.stream("numbers", int)
     assert numbers.head() == []
     with cluster.producer() as producer:
@@ -147,7 +147,7 @@ def test_head_reads_a_cluster_and_leaves_no_trace(pabal_cluster_factory: Any) ->
             producer.send("numbers", b"%d" % n, key=b"%d" % (n % 2))
 
     assert len(numbers.head()) == 5
-    assert numbers.filter(col("value") > 298).head(servers=cluster) == [299]
+    assert numbers.filter(col("value") > 298).head(bootstrap_servers=cluster) == [299]
     sums = numbers.group_by(record.key).agg(n=col("value").count()).head()
     assert sorted(map(str, sums)) == ["{'key': '0', 'n': 150}", "{'key': '1', 'n': 150}"]
     named = numbers.join(shop.table("names", str)).head(1)

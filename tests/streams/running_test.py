@@ -12,8 +12,7 @@ from operator import itemgetter
 import pytest
 
 import pabal
-from pabal.streams import Running, StreamsError, col, queries
-from pabal.streams.live.clients import Clients
+from pabal.streams import StreamsError, col, queries
 from streams.live import MINUTE, START, Topics, eventually, http, metric
 from streams.live_programs import Customer, Entry, balances, entries, new_ledger, windowed
 
@@ -237,13 +236,3 @@ def test_a_function_that_never_returns_is_reported_with_its_line(
         released.set()
     shop.run(topics.servers, until="end")
     assert topics.values("copies") == entries(0, 1)
-
-
-def test_an_instance_can_be_told_to_stop_at_the_end(topics: Topics) -> None:
-    shop = pabal.Streams("shop")
-    shop.stream("entries", Entry).to("copies")
-    topics.send("entries", entries(0, 3, accounts=1))
-    with Running(Clients(topics.servers, {}), shop.plan(), stops_at_end=True) as running:
-        running.wait()
-    with pabal.Consumer("copies", bootstrap_servers=topics.servers) as consumer:
-        assert len(list(consumer.read())) == 3

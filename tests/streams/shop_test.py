@@ -138,7 +138,7 @@ def replayed(seed: int | None) -> dict[str, list[tuple[object, ...]]]:
     test = TestDriver(shop, partitions=3, seed=seed, crashes=seed is not None, now="2026-01-03")
     people = rows(lambda at: Order(customer=pick()))
     customers = [{**row, "name": row["from"]} for row in people]
-    test.send_many("customers", customers, key="customer", at="sent", process=False)
+    test.send_many("customers", customers, key="customer", time="sent", process=False)
     for topic, make in {
         "movements": lambda at: Movement(pick(), draw.randrange(9)),
         "orders": lambda at: Order(pick(), draw.randrange(9), draw.randrange(999), pick(), pick()),
@@ -146,7 +146,7 @@ def replayed(seed: int | None) -> dict[str, list[tuple[object, ...]]]:
         "clicks": lambda at: Click(at, pick(), pick(), pick(), draw.randrange(3)),
         "payments": lambda at: Payment(pick(), draw.randrange(999)),
     }.items():
-        test.send_many(topic, rows(make), key="from", at="sent", process=False)
+        test.send_many(topic, rows(make), key="from", time="sent", process=False)
     test.finish()
     topics = "revenue orders-by-country attributed-clicks payments-once visits invoices mails"
     return {

@@ -152,10 +152,10 @@ def test_a_table_without_history_ignores_timestamps(shop: Streams) -> None:
 
 
 def test_other_formats_go_through_serializers(shop: Streams) -> None:
-    items = shop.table("items", Item, deserializer=json_deserializer)
-    numbers = shop.stream("in", int, deserializer=long_deserializer, time="value")
+    items = shop.table("items", Item, value_deserializer=json_deserializer)
+    numbers = shop.stream("in", int, value_deserializer=long_deserializer, time="value")
     numbers.join(items).select(value=col("value") * col("price")).typed(int).to(
-        "out", serializer=long_serializer
+        "out", value_serializer=long_serializer
     )
     test = TestDriver(shop)
     test.send("items", b'{"price": 3}', key="k", at=7)
@@ -197,7 +197,7 @@ def test_a_frame_is_sent_with_its_keys_and_times(shop: Streams) -> None:
     shop.stream("in", Item).to("out")
     test = TestDriver(shop)
     frame = polars.DataFrame({"name": ["tea"], "price": [2], "sold": [TEN]})
-    test.send_many("in", frame, key=["name", "price"], at="sold")
+    test.send_many("in", frame, key=["name", "price"], time="sold")
     (written,) = test.read_records("out")
     assert (written.key, written.timestamp) == ('["tea",2]', TEN)
 

@@ -307,7 +307,7 @@ def test_a_frame_may_lack_columns_that_have_defaults():
 
 def test_a_deserializer_returns_any_of_the_classes():
     shop = Streams("shop")
-    seen = seen_by(shop.stream("events", Click | Purchase, deserializer=json.loads))
+    seen = seen_by(shop.stream("events", Click | Purchase, value_deserializer=json.loads))
     shop.apply(events=[b'{"type":"click","user":"ann"}'])
     assert seen == EVENTS[:1]
 

@@ -231,13 +231,12 @@ def test_an_object_among_patterns_matches_only_itself(cluster: pabal.Cluster) ->
     "call",
     [
         "pabal.Cluster(address)",
-        "pabal.Topic(address, 'orders')",
-        "pabal.Topic(cluster, 'orders')",
-        "pabal.Group(cluster, 'kitchen')",
+        "pabal.Topic('orders', address)",
+        "pabal.Group('kitchen', address)",
         "pabal.Streams(address)",
         "pabal.Streams(cluster)",
         "pabal.Queue(cluster, address, group='cooks')",
-        "pabal.search.search(cluster, address)",
+        "pabal.search.Search(cluster, address)",
         "cluster.topic(address)",
         "cluster.consumer('orders', address)",
     ],
@@ -251,10 +250,8 @@ def test_an_address_in_place_of_a_name_is_refused(cluster: pabal.Cluster, call: 
 def test_a_group_may_be_named_like_an_address(
     cluster: pabal.Cluster, caplog: pytest.LogCaptureFixture
 ) -> None:
-    pabal.Group("billing:2", cluster)  # Neither call connects.
+    assert cluster.group("billing:2").id == "billing:2"
     assert not caplog.messages
-    pabal.Group(cluster.bootstrap_servers)
-    assert "looks like an address" in caplog.text
 
 
 def test_an_object_is_found_where_results_have_its_name() -> None:

@@ -97,7 +97,6 @@ def test_whatever_takes_an_address_takes_a_cluster(cluster: pabal.Cluster) -> No
         "Queue": lambda queue: queue.poll(0),
         "Search": list,
         "Streams": lambda program: program.stream("aged", int).head(1),
-        "Topic": len,
     }
 
     async def done(result: Any) -> None:
@@ -112,14 +111,16 @@ def test_whatever_takes_an_address_takes_a_cluster(cluster: pabal.Cluster) -> No
         }
         if entry.__name__ == "Queue":
             client = entry(cluster, "aged", **given)
-        elif entry is pabal.Group:
-            client = entry("kitchen", cluster)
         else:
             client = entry(bootstrap_servers=cluster, **given)
         await done(uses.get(entry.__name__, repr)(client))
         await done(getattr(client, "close", int)())
 
-    takers = {one: known for one, known in entry_points().items() if "bootstrap_servers" in known}
+    takers = {
+        one: known
+        for one, known in entry_points().items()
+        if "bootstrap_servers" in known and inspect.isclass(one)
+    }
     assert {one.__name__ for one in takers} >= {*uses, "Worker", "Registry", "Console"}
     for entry, parameters in takers.items():
         asyncio.run(connect(entry, parameters))

@@ -45,7 +45,7 @@ def test_inference_agrees_with_polars(topic: Topic) -> None:
 
 
 def test_a_frame_has_the_records_of_read(wide: Topic) -> None:
-    wide.write([{"k": n % 9, "at": n * 7 % 20 * 1000} for n in range(80)], key="k", timestamp="at")
+    wide.write([{"k": n % 9, "at": n * 7 % 20 * 1000} for n in range(80)], key="k", time="at")
     wide.write([None], keys=[3])
     since, until = (datetime.fromtimestamp(one, timezone.utc) for one in (5, 15))
     options: Any
@@ -209,7 +209,8 @@ def test_avro_and_protobuf_are_read_by_the_registry(
     frame = pl.DataFrame({"day": [date(2026, 1, 31)], "raw": [b"\xff"]})
     topic.write(frame, value_serializer=AvroSerializer(schema, registry=url))
     assert_frame_equal(topic.to_polars(metadata=False), frame)
-    assert Topic(topic.name, cluster, registry=url).tail().values == frame.to_dicts()
+    connected = Cluster.connect(cluster, registry=url)
+    assert connected.topic(topic.name).tail().values == frame.to_dicts()
     with pytest.warns(RuntimeWarning, match="registry="):
         assert topic.to_polars(registry=None)["value"].dtype == pl.Binary
     part = {"name_part": "a", "is_extension": True}

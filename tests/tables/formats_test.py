@@ -214,7 +214,7 @@ def test_latest_compares_keys_across_their_schemas(topic: Topic, avro: Avro) -> 
 
 def test_a_copy_without_the_registry_warns(cluster: Cluster, sales: Topic, wide: Topic) -> None:
     with pytest.warns(RuntimeWarning, match="schemas of another registry"):
-        Topic(wide.name, cluster.bootstrap_servers).write(sales.head())
+        Cluster.connect(cluster.bootstrap_servers).topic(wide.name).write(sales.head())
 
 
 @pytest.mark.filterwarnings("error")

@@ -14,7 +14,10 @@ def test_a_topic_and_a_group_from_an_address(servers: str) -> None:
         admin.create_topic("table", 2, exist_ok=True)
         admin.create_topic("table", 2, exist_ok=True)
         admin.create_topic("table", 3, config={"cleanup.policy": "compact"}, replace=True)
-    topic, group = Topic("table", servers), pabal.Group("table", servers)
+    topic, group = (
+        pabal.Cluster.connect(servers).topic("table"),
+        pabal.Cluster.connect(servers).group("table"),
+    )
     topic.write([{"id": n} for n in range(9)], key="id")
     group.reset("table", to="earliest")
     assert len(topic) == len(topic.tail(20)) == group.lag == 9
@@ -29,15 +32,23 @@ def test_handles_use_their_login() -> None:
     with Cluster(security=pabal.Security(users=["alice"])) as secured:
         secured.create_topic("orders").write(["tea"])
         secured.allow("alice", "read", topic="orders")
-        topic = Topic("orders", **secured.client_settings("alice"))
-        assert topic.tail().values == Topic("orders", secured).tail().values == ["tea"]
+        topic = pabal.Cluster.connect(**secured.client_settings("alice")).topic("orders")
+        assert (
+            topic.tail().values
+            == pabal.Cluster.connect(secured).topic("orders").tail().values
+            == ["tea"]
+        )
         with pytest.raises(errors.KafkaError, match=r"(?i)authoriz|may not"):
             topic.write(["coffee"])
 
 
 def test_a_missing_topic_is_not_created(cluster: Cluster, topic: Topic) -> None:
     topic.delete()
-    for use in (topic.read, lambda: topic.write([1]), lambda: Topic(topic.name, cluster)):
+    for use in (
+        topic.read,
+        lambda: topic.write([1]),
+        lambda: pabal.Cluster.connect(cluster).topic(topic.name),
+    ):
         with pytest.raises(errors.UnknownTopicOrPartitionError):
             use()
 
@@ -137,7 +148,7 @@ def test_a_partition_reads_its_own_records(wide: Topic) -> None:
 
 
 def test_rows_can_share_a_timestamp(topic: Topic) -> None:
-    topic.write([{"cups": 1}, "tea"], timestamp=datetime.fromtimestamp(1000, timezone.utc))
+    topic.write([{"cups": 1}, "tea"], time=datetime.fromtimestamp(1000, timezone.utc))
     assert [row.timestamp for row in topic] == [1_000_000] * 2
 
 

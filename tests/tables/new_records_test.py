@@ -21,7 +21,7 @@ def test_each_record_comes_once(wide: Topic, where: Any) -> None:
         if step == 4:
             wide.add_partitions(5)
         rows = [{"n": 20 * step + n, "at": 10**12 + draw.randrange(9)} for n in range(20)]
-        wide.write(rows, key="n", timestamp="at", partitioner="java")
+        wide.write(rows, key="n", time="at", partitioner="java")
         for bookmark, numbers in zip(bookmarks, seen, strict=True):
             expected = len(numbers) + wide.count(where, limit=limit, **bookmark)
             if draw.random() < 0.6:

@@ -31,7 +31,7 @@ def test_the_rows_are_those_of_a_dict(wide: Topic, spellings: list[str]) -> None
             key: chance.choice([None, f"{key} at {second}"]) for key in chance.sample(range(20), 8)
         }
         keys = [chance.choice(spellings) % key for key in rows]
-        wide.write([*rows.values()], keys=keys, timestamp=datetime(2020, 1, 1, 0, 0, second))
+        wide.write([*rows.values()], keys=keys, time=datetime(2020, 1, 1, 0, 0, second))
         model |= rows
     assert sorted(wide.read(latest=True).values) == sorted(filter(None, model.values()))
 

@@ -102,7 +102,7 @@ def test_a_query_equals_the_frame_after_any_writes(
         lambda topic: topic.write([None], keys=[1]),
     ]
     for write in writes[:1] + chance.choices(writes, k=5):
-        handles = wide, Topic(wide.name, cluster.bootstrap_servers)
+        handles = wide, Cluster.connect(cluster.bootstrap_servers).topic(wide.name)
         write(chance.choice(handles))
         queried = chance.choice(handles).scan_polars().collect()
         assert_frame_equal(queried, wide.to_polars(), check_column_order=False)

@@ -49,7 +49,7 @@ def test_choices_agree_with_a_list(wide: Topic) -> None:
     written = [
         {"n": n, "k": draw.randrange(20), "at": draw.randrange(50) * 1000} for n in range(400)
     ]
-    wide.write(written, key="k", timestamp="at")
+    wide.write(written, key="k", time="at")
     rows = wide.read()
     assert sorted(rows.values, key=lambda row: row["n"]) == written
     for _ in range(12):
@@ -70,7 +70,7 @@ def test_choices_agree_with_a_list(wide: Topic) -> None:
 
 
 def test_head_and_tail_are_the_ends_of_read_also_with_equal_timestamps(wide: Topic) -> None:
-    wide.write([{"n": n, "at": n // 150} for n in range(300)], key="n", timestamp="at")
+    wide.write([{"n": n, "at": n // 150} for n in range(300)], key="n", time="at")
     rows = wide.read()
     for count in (1, 70, 400):
         assert (wide.head(count), wide.tail(count)) == (rows[:count], rows[-count:])
@@ -118,7 +118,7 @@ def test_a_compacted_topic_under_the_clock_of_its_cluster() -> None:
 def test_times_that_would_mislead_are_warnings(cluster: Cluster) -> None:
     topic = cluster.create_topic("flights")
     with pytest.warns(RuntimeWarning, match="older than the retention"):
-        topic.write({"at": "2013-01-01T05:00:00Z"}, timestamp="at")
+        topic.write({"at": "2013-01-01T05:00:00Z"}, time="at")
     with pytest.warns(RuntimeWarning, match="taken for an offset"):
         topic.read(since=1_357_000_000_000)
 
@@ -152,7 +152,7 @@ def test_bad_input_writes_nothing(topic: Topic, data: object, options: Any, mess
 
 
 def test_a_copy_keeps_keys_times_and_headers(topic: Topic, wide: Topic) -> None:
-    topic.write([{"at": 5}], keys=["k"], timestamp="at", headers={"trace": "x"})
+    topic.write([{"at": 5}], keys=["k"], time="at", headers={"trace": "x"})
     wide.write(topic)
     wide.write(topic.read())
     copies = [(row.key, row.value, row.timestamp, row.headers) for row in wide]
@@ -217,7 +217,7 @@ def test_keys_of_another_partitioner_are_a_warning(cluster: Cluster, wide: Topic
     with pytest.warns(RuntimeWarning, match='pass partitioner="librdkafka"'):
         wide.partition_for("ann")
     with pytest.warns(RuntimeWarning, match='pass partitioner="librdkafka"'):
-        Topic(wide.name, cluster).write({"guest": "ann"}, key="guest")
+        pabal.Cluster.connect(cluster).topic(wide.name).write({"guest": "ann"}, key="guest")
 
 
 def test_nan_does_not_become_null_in_silence(topic: Topic) -> None:

@@ -170,7 +170,7 @@ def test_all_sources_give_the_same_keys_and_times(
     frame = pl.DataFrame({"n": [7, None], "s": ["", None], "at": [datetime(2026, 1, 31, 9)] * 2})
     for data in (frame, convert(frame)):
         for key in ("n", "s", "at", ["n", "s"]):
-            topic.write(data, key=key, timestamp="at")
+            topic.write(data, key=key, time="at")
     records = [(row.key, row.timestamp) for row in topic]
     assert records[:8] == records[8:]
     assert [key for key, _ in records[:4]] == ["7", None, "", None]
@@ -196,7 +196,7 @@ def test_objects_of_pandas_are_not_forced_into_one_type(topic: Topic, cells: lis
 
 def test_a_missing_time_names_its_column(topic: Topic) -> None:
     with pytest.raises(ValueError, match="column at: "):
-        topic.write(pl.DataFrame({"at": [datetime(2026, 1, 31), None]}), timestamp="at")
+        topic.write(pl.DataFrame({"at": [datetime(2026, 1, 31), None]}), time="at")
 
 
 def test_a_missing_text_in_a_series_is_a_tombstone(topic: Topic) -> None:

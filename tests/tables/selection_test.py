@@ -139,7 +139,7 @@ def test_latest_and_limits_agree_with_a_model(wide: Topic, tmp_path: Path) -> No
             {"k": draw.randrange(90), "at": 10**12 + 4 * draw.randrange(999) + partition}
             for _ in range(150)
         ]
-        wide.write(rows, key="k", timestamp="at", partition=partition)
+        wide.write(rows, key="k", time="at", partition=partition)
         last |= {(row["k"], partition): row["at"] for row in rows}
     wide.write([None] * 9, keys=range(9), partition=1)
     newest = {k: at for (k, _), at in sorted(last.items(), key=lambda item: item[1]) if k >= 9}
@@ -157,7 +157,7 @@ def test_latest_and_limits_agree_with_a_model(wide: Topic, tmp_path: Path) -> No
 
 def test_latest_says_when_timestamps_cannot_decide(wide: Topic) -> None:
     for partition in (2, 0):
-        wide.write([partition], keys=["ann"], timestamp=TIMES[0], partition=partition)
+        wide.write([partition], keys=["ann"], time=TIMES[0], partition=partition)
     with pytest.warns(RuntimeWarning, match="for 1 key, .* same timestamp"):
         assert wide.read(latest=True).values == [2]
 

@@ -76,7 +76,7 @@ def test_a_sum_of_duckdb_is_a_number(topic: Topic) -> None:
 
 def test_timestamps_in_seconds_are_noticed(topic: Topic) -> None:
     with pytest.warns(RuntimeWarning, match="field at seems to count seconds"):
-        assert topic.write([{"at": 1_700_000_000}], timestamp="at") == 1
+        assert topic.write([{"at": 1_700_000_000}], time="at") == 1
 
 
 def test_a_write_only_writes(
@@ -85,7 +85,7 @@ def test_a_write_only_writes(
     with monkeypatch.context() as patch:
         patch.delattr("pabal.search.reader.Consumer")
         for _ in range(2):
-            Topic(wide.name, cluster.bootstrap_servers).write(pl.select(n=pl.int_range(300)))
+            Cluster.connect(cluster).topic(wide.name).write(pl.select(n=pl.int_range(300)))
     assert len({tuple(row.headers) for row in wide}) == 1
 
 

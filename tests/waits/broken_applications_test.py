@@ -30,7 +30,7 @@ def test_each_assertion_has_a_mistake() -> None:
     assert [assertion for _, _, assertion in MISTAKES] == ASSERTIONS
 
 
-@pytest.mark.pabal(fresh=True)
+@pytest.mark.pabal_cluster(fresh=True)
 @pytest.mark.parametrize(("right", "wrong", "noticing"), [("", "", None), *MISTAKES])
 def test_an_assertion_notices(
     pabal_cluster: Cluster,

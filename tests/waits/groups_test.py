@@ -18,7 +18,7 @@ import pabal
 from pabal import Cluster, Topic
 from pabal.cluster.cluster import parts_of
 
-pytestmark = [pytest.mark.pabal(fresh=True), pytest.mark.pabal_topic(partitions=3)]
+pytestmark = [pytest.mark.pabal_cluster(fresh=True), pytest.mark.pabal_topic(partitions=3)]
 
 # Each consumer starts at "latest", and yields the number of records of each poll.
 Polls = Callable[[str, str, str], Iterator[int]]
@@ -98,7 +98,7 @@ def check_listening(polls: Polls, cluster: Cluster, topic: Topic, held: str) -> 
             topic.write(["tea"], partition=partition)
         cluster.wait_until(lambda: sum(counts) == 3)
         cluster.clear_requests()  # As for a consumer that an earlier test has started.
-        pabal.Group(group.id, cluster.bootstrap_servers).wait_until_listening(topic)
+        pabal.Cluster.connect(cluster.bootstrap_servers).group(group.id).wait_until_listening(topic)
     assert not parts_of(cluster).fault_table.file.faults()
 
 

@@ -128,8 +128,9 @@ def test_a_wait_has_the_login_of_its_topic(pabal_secure_cluster: Cluster) -> Non
     orders.write(["tea"])
     assert orders.wait_for().values == ["tea"]
     pabal_secure_cluster.allow("alice", "describe", topic="orders")
+    of_alice = Cluster.connect(**pabal_secure_cluster.client_settings("alice"))
     with pytest.raises(TopicAuthorizationFailedError):
-        Topic("orders", **pabal_secure_cluster.client_settings("alice")).wait_for(timeout=HOUR)
+        of_alice.topic("orders").wait_for(timeout=HOUR)
 
 
 def test_a_wait_outlasts_a_restart(pabal_cluster: Cluster, pabal_topic: Topic) -> None:

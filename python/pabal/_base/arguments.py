@@ -178,8 +178,8 @@ def either(default: V | None = None, /, **spellings: V | None) -> V | None:
 
     Examples
     --------
-    >>> either(value_serializer=None, serializer="json")
-    'json'
+    >>> either(since=None, auto_offset_reset="none")
+    'none'
     >>> either(10, limit=3, max_records=10)
     3
     """
@@ -433,10 +433,10 @@ def flag(value: object, name: str) -> bool:
 
     Examples
     --------
-    >>> flag("no", "validate_only")
+    >>> flag("no", "dry_run")
     Traceback (most recent call last):
       ...
-    TypeError: validate_only must be True or False, not str: 'no'
+    TypeError: dry_run must be True or False, not str: 'no'
     """
     if not isinstance(value, bool):
         raise TypeError(f"{name} must be True or False, not {_described(value)}")

@@ -109,9 +109,9 @@ def property_text(name: str, value: object) -> str:
 
 
 def _check_folders(name: str, items: list[str]) -> None:
-    """Refuse a path with a comma, unless it is evidently several paths, such as ``/a,/b``."""
+    """Refuse a path with a comma."""
     for item in items:
-        if not all(part.startswith(("/", ".")) for part in list_items(item)[1:]):
+        if "," in item:
             raise ValueError(f"{name} cannot list {item!r}: a comma separates its folders")
 
 

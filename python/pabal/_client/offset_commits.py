@@ -20,9 +20,8 @@ from pabal._client.steps import LONGEST_WAIT, Steps, answer
 from pabal._client.work_sends import Marks, WorkSends
 from pabal.descriptions import OffsetAndMetadata
 
-__all__ = ["OffsetCommits", "Position", "positions_of"]
+__all__ = ["OffsetCommits", "positions_of"]
 
-Position = ReadPosition  # Its name in `pabal.offset_commits`.
 
 # Seconds between two checks of the sends. Their producers do not wake the consumer.
 _SENDS_PAUSE = 0.002

@@ -33,7 +33,7 @@ def create(
 ) -> str:
     """Like `topics.create`, but an existing topic may be kept, or be deleted first."""
     if replace and (exist_ok or validate_only):
-        raise TypeError("replace=True cannot be combined with exist_ok or validate_only")
+        raise TypeError("replace=True cannot be combined with exist_ok or dry_run")
     new = partial(
         topics.create,
         client,

@@ -151,7 +151,7 @@ def alter_quotas(
         "entity": [{"entityType": kind, "entityName": name} for kind, name in _entity(entity)],
         "ops": [_quota_change(*one) for one in mapping_of(limits, "limits by name").items()],
     }
-    only = flag(validate_only, "validate_only")
+    only = flag(validate_only, "dry_run")
     send(client, _ALTER_QUOTAS, {"entries": [entry], "validateOnly": only})
 
 

@@ -4,8 +4,6 @@ Users hold a `Cluster`, which starts brokers, or a `ConnectedCluster`; both are 
 Each keeps its state in a `Backend`: a `LocalBackend` or a `RemoteBackend`.
 """
 
-from typing import TYPE_CHECKING
-
 from pabal.cluster.base_cluster import BaseCluster
 from pabal.cluster.broker import Broker
 from pabal.cluster.clock import Clock
@@ -30,13 +28,3 @@ __all__ = [
     "Security",
     "Topic",
 ]
-
-if not TYPE_CHECKING:  # Type checkers would accept every name.
-
-    def __getattr__(name: str) -> object:
-        """Import a module when it is first used, so that earlier paths are attributes too."""
-        import importlib.util
-
-        if name.isidentifier() and importlib.util.find_spec(f"{__name__}.{name}"):
-            return importlib.import_module(f"{__name__}.{name}")
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -76,7 +76,7 @@ class Broker(BrokerHandle):
         is_secured: bool = False,
         listeners: Listeners | None = None,
         after_kill: Callable[[int], None] = lambda _: None,
-        disk_faults: _DiskFaults | None = None,
+        disk_faults: _DiskFaults,
         after_loss: Callable[[Broker], None] = lambda _: None,
         after_begin: Callable[[], None] = lambda: None,
     ) -> None:
@@ -363,7 +363,7 @@ class Broker(BrokerHandle):
         ...     orders.read().values
         ['tea']
         """
-        self._cluster_disks().lose_disk(self, monotonic() + seconds(timeout, "timeout"))
+        self._disk_faults.lose_disk(self, monotonic() + seconds(timeout, "timeout"))
 
     def damage(
         self, topic: TopicName, partition: int = 0, offset: int = 0, *, timeout: Duration = 30.0
@@ -391,12 +391,7 @@ class Broker(BrokerHandle):
         ['tea']
         """
         record = topic_name(topic), whole(partition, "partition"), whole(offset, "offset")
-        self._cluster_disks().damage(self, *record, monotonic() + seconds(timeout, "timeout"))
-
-    def _cluster_disks(self) -> _DiskFaults:
-        if self._disk_faults is None:
-            raise RuntimeError(f"broker {self._id} has no cluster: get it from Cluster.broker")
-        return self._disk_faults
+        self._disk_faults.damage(self, *record, monotonic() + seconds(timeout, "timeout"))
 
     def log_tail(self, lines: int = 20) -> list[str]:
         """The last lines of the broker's own log, oldest first.

@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     from pabal.balancing.scope import Factors, Topics
     from pabal.cluster.client_settings import Library
 
-__all__ = ["LocalBackend", "Parts"]
+__all__ = ["LocalBackend"]
 
 _START_SECONDS = 30.0
 
@@ -464,6 +464,3 @@ class LocalBackend(Backend):
 
 def _close_at_exit(backend: LocalBackend, error: BaseException | None) -> None:
     backend.close(is_interrupted=isinstance(error, KeyboardInterrupt))
-
-
-Parts = LocalBackend  # Its earlier name.

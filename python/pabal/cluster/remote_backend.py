@@ -30,7 +30,7 @@ from pabal.producer import Producer
 if TYPE_CHECKING:
     from pabal.registry_client import RegistryClient
 
-__all__ = ["Connection", "RemoteBackend"]
+__all__ = ["RemoteBackend"]
 
 
 class RemoteBackend(Backend):
@@ -201,6 +201,3 @@ class RemoteBackend(Backend):
 def _in_effect(arguments: Mapping[str, Any]) -> dict[str, str]:
     """The security settings of a client, with those of its file and the environment."""
     return broker_settings(arguments["bootstrap_servers"], arguments)
-
-
-Connection = RemoteBackend  # Its earlier name.

@@ -16,18 +16,15 @@ from pabal._base.arguments import (
     LOG_START,
     GroupName,
     TopicHandle,
-    TopicName,
-    either,
     flag,
     items,
     named,
     text,
-    topic_name,
     whole,
 )
 from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import guiding
-from pabal._base.local_clusters import OWN_CLIENT_ID, Address
+from pabal._base.local_clusters import OWN_CLIENT_ID
 from pabal._base.notices import warn
 from pabal._base.read_only import check_may_change
 from pabal._base.real_time import since_1970
@@ -53,11 +50,10 @@ if TYPE_CHECKING:
     from pabal.live.live_picture import LivePicture
     from pabal.partitioning.picture import Picture
     from pabal.producer import Headers
-    from pabal.registry_client import RegistryClient
     from pabal.rows import changes
     from pabal.search import Found
     from pabal.serializers import Format, Serializer
-    from pabal.settings import AdminSettings, Partitioner, PartitionerName
+    from pabal.settings import Partitioner, PartitionerName
     from pabal.tables import FrameOptions, ReadOptions, Row, Rows, TopicConfig, WaitOptions
     from pabal.tables.arrivals import Arrivals
     from pabal.tables.chunks import Key
@@ -74,53 +70,29 @@ __all__ = ["PartitionState", "Topic"]
 class Topic(TopicHandle):
     """An existing topic of pabal or Apache Kafka, which can be used like a table.
 
-    Get one from ``cluster.topic(name)``, or call the constructor with the address of a broker.
-    Reading does not use a consumer group or commit offsets unless you pass ``group``.
-
-    Parameters
-    ----------
-    name : str
-        The topic's name.
-    bootstrap_servers : str, list of str or Cluster
-        ``host:port`` of some brokers of the cluster.
-    registry : str or RegistryClient, optional
-        The schema registry, to read Avro, Protobuf and JSON Schema.
-    **settings
-        The settings of `pabal.Admin`, such as those for TLS and SASL.
-
-    Raises
-    ------
-    pabal.errors.UnknownTopicOrPartitionError
-        If there is no such topic.
+    Get one from ``cluster.topic(name)``; `pabal.Cluster.connect` gives a cluster that runs
+    elsewhere. Reading does not use a consumer group or commit offsets unless you pass ``group``.
 
     Examples
     --------
     >>> orders = cluster.create_topic("orders", partitions=2)
     >>> orders.write([{"guest": "ann", "cups": 2}], key="guest")
     1
-    >>> same = Topic("orders", cluster.bootstrap_servers)
+    >>> same = cluster.topic("orders")
     >>> same.partitions, len(same), same.tail().values
     (2, 1, [{'guest': 'ann', 'cups': 2}])
     """
 
+    _name: str
+    _id: str
+    _site: Backend
     _written: changes.Headers = ()  # Of the last write; an empty frame leaves no other trace.
     _owner: object = None
     _streams: TopicStreams | None = None
     _check: PartitionerCheck | None = None
 
-    def __init__(
-        self,
-        name: TopicName,
-        bootstrap_servers: Address = "localhost:9092",
-        *,
-        registry: str | RegistryClient | None = None,
-        **settings: Unpack[AdminSettings],
-    ) -> None:
-        from pabal.cluster.remote_backend import RemoteBackend  # Slow to import.
-
-        self._name = topic_name(name)
-        self._site: Backend = RemoteBackend(None, bootstrap_servers, settings, registry)
-        self._id = _requests.topics.describe(self._admin(), self._name).id
+    def __init__(self, *_: object, **__: object) -> None:
+        raise TypeError("get a topic from a cluster: pabal.Cluster.connect(address).topic(name)")
 
     def _admin(self) -> Client:
         return self._site.admin()
@@ -307,8 +279,7 @@ class Topic(TopicHandle):
         *,
         key: Key = None,
         keys: Iterable[object] | None = None,
-        time: str | None = None,
-        timestamp: str | date | None = None,
+        time: str | date | None = None,
         partition: int | None = None,
         headers: Headers | None = None,
         key_serializer: Serializer | Format | None = None,
@@ -328,10 +299,9 @@ class Topic(TopicHandle):
             The field or fields with the key, or a function of a row. The value keeps these fields.
         keys : iterable, optional
             Instead of ``key``, one key for each row. For a pandas series, the keys are its labels.
-        time : str, optional
-            The field with the record's time; by default now. A time without a zone is local.
-        timestamp : datetime or str, optional
-            One time for all records, instead of ``time``. A string is the name of a field.
+        time : str or datetime, optional
+            The field with the record's time, or one time for all records; by default now. A time
+            without a zone is local.
         partition : int, optional
             The partition of all records.
         headers : mapping or pairs, optional
@@ -362,7 +332,6 @@ class Topic(TopicHandle):
         from pabal.tables.chunks import Recipe
 
         check_may_change(self._login(options), f"writing to {self._name}")
-        timestamp = either(time=time, timestamp=timestamp)
         # A producer would create a deleted topic again.
         described = _requests.topics.describe(self._admin().within(30.0), self._name)
         if options.get("partitioner") == "round_robin":
@@ -372,7 +341,7 @@ class Topic(TopicHandle):
         has_keys = key is not None or keys is not None or isinstance(data, Topic | Rows)
         if has_keys and partition is None and "partitioner" not in options:
             self._check_partitioner(described.partitions)
-        time_field = None if isinstance(timestamp, date) else timestamp
+        time_field = None if isinstance(time, date) else time
         registry = self._site.registry
         recipe = Recipe(self._name, key, time_field, key_serializer, value_serializer, registry)
         of_file = {one: options.pop(one) for one in FileOptions.__annotations__ if one in options}
@@ -386,8 +355,8 @@ class Topic(TopicHandle):
             chunks = writing.with_keys(chunks, keys, recipe)
         if key is not None or keys is not None:
             chunks = writing.naming_key(chunks, recipe)
-        if isinstance(timestamp, date):
-            chunks = writing.with_time(chunks, timestamp)
+        if isinstance(time, date):
+            chunks = writing.with_time(chunks, time)
         chunks = write_checks.watching_times(chunks, recipe, self.config)
         chunks = write_checks.watching_formats(chunks, recipe)
         count, self._written = writing.send(settings, self._name, chunks, partition, headers)
@@ -429,8 +398,8 @@ class Topic(TopicHandle):
         scan.commit()
         return rows
 
-    def head(self, n: int = 5, where: Filter = None, **options: Unpack[ReadOptions]) -> Rows:
-        """The first ``n`` records of `read`.
+    def head(self, limit: int = 5, where: Filter = None, **options: Unpack[ReadOptions]) -> Rows:
+        """The first ``limit`` records of `read`.
 
         With ``group=``, it **commits** the offsets of that group.
 
@@ -441,11 +410,11 @@ class Topic(TopicHandle):
         >>> cluster.topic("orders").head(2).values
         ['tea', 'coffee']
         """
-        options.setdefault("limit", whole(n, "n"))
+        options["limit"] = whole(limit, "limit")
         return self.read(where, **options)
 
-    def tail(self, n: int = 5, where: Filter = None, **options: Unpack[ReadOptions]) -> Rows:
-        """The last ``n`` records, the newest at the end. It reads the partitions backwards.
+    def tail(self, limit: int = 5, where: Filter = None, **options: Unpack[ReadOptions]) -> Rows:
+        """The last ``limit`` records, the newest at the end. It reads the partitions backwards.
 
         Records with the same timestamp, such as those of one `write`, are sorted by partition.
         It takes no ``group=``, and commits nothing.
@@ -459,7 +428,7 @@ class Topic(TopicHandle):
         """
         from pabal.tables import Rows
 
-        options.setdefault("limit", whole(n, "n"))
+        options["limit"] = whole(limit, "limit")
         return Rows(self._scan(where, options).listed_rows(backwards=True))[::-1]
 
     def count(self, where: Filter = None, **options: Unpack[ReadOptions]) -> int:
@@ -841,7 +810,7 @@ class Topic(TopicHandle):
         >>> [record.value for record in cluster.topic("orders").search("amount > 100")]
         [b'{"amount": 120}']
         """
-        from pabal.search import search
+        from pabal.search.topic_search import search
         from pabal.tables.options import is_of_polars
         from pabal.tables.searching import search_by_function, search_by_polars
 

@@ -66,19 +66,11 @@ def add_producer_options(parser: CommandParser) -> None:
 
 def add_consumer_options(parser: CommandParser) -> None:
     """Add the options that select the records to read, and the settings of the consumer."""
-    start = parser.add_mutually_exclusive_group()
-    start.add_argument(
+    parser.add_argument(
         "--since",
         metavar="POSITION",
         help="earliest (the default), latest, an offset, -N for the last N records of each "
         "partition, a time like 2026-11-21T10:00:00Z, or a duration before now like 1h",
-    )
-    start.add_argument(
-        "--from",
-        dest="start",
-        metavar="POSITION",
-        help="like --since, but after the first record of a time, records with earlier "
-        "timestamps are read too",
     )
     parser.add_argument(
         "-g", "--group", metavar="GROUP", help="read in a consumer group, from where it stopped"
@@ -189,12 +181,12 @@ def open_consumer(options: Namespace) -> Iterator[tuple[Consumer, EndOfTopics]]:
     """A consumer at the position that the options name."""
     settings = given_settings(options, CONSUMER)
     settings.setdefault("client_id", "pabal-consume")
-    start = options.since or options.start or "earliest"
+    start = options.since or "earliest"
     if options.group is not None:
         if options.partition or start not in ("earliest", "latest"):
             raise PabalError(
                 "--group continues at the committed offsets: it cannot be combined with "
-                "--partition, or with --since or --from other than earliest and latest"
+                "--partition, or with --since other than earliest and latest"
             )
         settings["group_id"] = options.group
     settings.setdefault("auto_offset_reset", "latest" if start == "latest" else "earliest")

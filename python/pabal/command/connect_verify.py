@@ -27,8 +27,6 @@ def add_verify_options(command: CommandParser) -> None:
     add("--repair", action="store_true", help="have the rows that differ sent again")
     add(
         "--limit",
-        "--max-rows",
-        dest="max_rows",
         type=whole(0, 10**9),
         default=20,
         metavar="N",
@@ -61,7 +59,7 @@ def verify(connectors: Connectors, options: Namespace, configs: Mapping[str, Any
             *options.names,
             repair=options.repair,
             configs=configs,
-            max_rows=options.max_rows,
+            limit=options.limit,
             timeout=options.wait,
             progress=line.update,
         )

@@ -50,7 +50,7 @@ def add_options(parser: CommandParser) -> None:
     parser.add_argument("topics", nargs="+", metavar="TOPIC")
     parser.add_argument("-f", "--follow", action="store_true", help="wait for more at the end")
     parser.add_argument(
-        "-n", "--limit", "--count", dest="count", type=count, help="stop after this many records"
+        "-n", "--limit", dest="count", type=count, help="stop after this many records"
     )
     parser.add_argument(
         "--format",
@@ -117,7 +117,7 @@ def _print_records(options: Namespace, sieve: Sieve, times: range, stop: int) ->
                 runs = sieve.poll(consumer, _WAIT)
                 records = [record for run in runs for record in run.records]
             else:  # A group must not read beyond the last record that is printed.
-                records = consumer.poll(timeout=_WAIT, max_records=min(_MOST, wanted or _MOST))
+                records = consumer.poll(timeout=_WAIT, limit=min(_MOST, wanted or _MOST))
                 sieve.read_count += len(records)
                 if options.where is not None:
                     records = list(filter(sieve.matches, records))

@@ -32,13 +32,6 @@ _INT16 = 2**15 - 1
 _INT32 = 2**31 - 1
 _INT64 = 2**63 - 1
 _LONGEST = 1e8  # Three years, in seconds.
-# These came after options with the same first letters, which keep their abbreviations.
-_LATER_OPTIONS = {
-    "pabal backup create": {"--force"},
-    "pabal broker": {"--cluster-id", "--format", "--recover-quorum"},
-    "pabal produce": {"--header"},
-    "pabal topic create": {"--retention"},
-}
 
 if TYPE_CHECKING:
     from argparse import Namespace
@@ -166,11 +159,6 @@ class CommandParser(argparse.ArgumentParser):
             hint = next(filter(None, map(self._hint, names)), "")
             self.error(f"unrecognized arguments: {' '.join(left)}{hint}")
         return options, []
-
-    def _get_option_tuples(self, option_string: str) -> list[Any]:
-        matches = super()._get_option_tuples(option_string)
-        later = _LATER_OPTIONS.get(self.prog, ())
-        return [match for match in matches if match[1] not in later] or matches
 
     def _hint(self, name: str) -> str:
         known = self._option_string_actions

@@ -194,7 +194,7 @@ def _consume(options: Namespace) -> int:
         last_batch = time.perf_counter()
         while options.count is None or records < options.count:
             most = 100_000 if options.count is None else options.count - records
-            batch: Any = poll(timeout=_WAIT, max_records=most)
+            batch: Any = poll(timeout=_WAIT, limit=most)
             now = time.perf_counter()
             if assigned is None and consumer.assignment():
                 assigned = now

@@ -18,7 +18,6 @@ from pabal.connect.api import (
     SourceRecord,
     secret,
 )
-from pabal.connect.config.definition import configured
 from pabal.connect.config.kafka_config import KafkaConnectConfig
 from pabal.connect.config.options import ConnectorOptions
 from pabal.connect.control import Connectors
@@ -82,7 +81,6 @@ __all__ = [
     "UnknownConnector",
     "Verification",
     "Worker",
-    "configured",
     "secret",
 ]
 

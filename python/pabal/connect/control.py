@@ -15,7 +15,6 @@ from pabal import errors
 from pabal._base.arguments import (
     Connected,
     TopicName,
-    either,
     named,
     offset,
     topic_partition,
@@ -358,8 +357,7 @@ class Connectors(Connected):
         *names: str,
         repair: bool = False,
         configs: Mapping[str, Mapping[str, Any]] | None = None,
-        limit: int | None = None,
-        max_rows: int = 20,
+        limit: int = 20,
         timeout: Duration = 600.0,
         progress: Callable[[str], None] | None = None,
     ) -> Verification:
@@ -373,7 +371,7 @@ class Connectors(Connected):
             Have the rows that differ sent again, and compare once more.
         configs : mapping, optional
             The configurations of connectors by name, if the stored ones lack a secret.
-        limit, max_rows : int
+        limit : int
             How many rows the result names for each table.
         timeout : timedelta or float
             How long a connector may take to catch up, in seconds.
@@ -382,8 +380,7 @@ class Connectors(Connected):
         """
         from pabal.connect.verify.verifier import Verifier
 
-        most = either(20, limit=limit, max_rows=max_rows)
-        limits = whole(most, "limit or max_rows"), seconds(timeout, "timeout")
+        limits = whole(limit, "limit"), seconds(timeout, "timeout")
         entries = self._entries()
         defined = {name: partial(self._define, name, entry) for name, entry in entries.items()}
         for name, config in (configs or {}).items():

@@ -37,7 +37,6 @@ from pabal.explore.advising.advice import Advice, advise
 from pabal.explore.advising.results import Chart, HotKey, Measures, Option, Replay
 from pabal.explore.batches import BatchFill, batch_fill
 from pabal.explore.comparison import Comparison, compare
-from pabal.explore.controls import Controls
 from pabal.explore.exercises import Verdict, check
 from pabal.explore.live_topics import examine
 from pabal.explore.sketches import sketch
@@ -57,7 +56,6 @@ __all__ = [
     "BatchFill",
     "Chart",
     "Comparison",
-    "Controls",
     "Examination",
     "Growth",
     "HotKey",

@@ -14,11 +14,10 @@ from pabal._base.duration import Duration, seconds
 from pabal._base.guesses import checking_keywords
 from pabal._base.plurals import counted
 from pabal._client.partitioners import MAX_COUNT, partition_for
-from pabal.display import html_table, plot_axes, rich_table
+from pabal.display import html_table, rich_table
 from pabal.settings import PartitionerName
 
 if TYPE_CHECKING:
-    from matplotlib.axes import Axes
     from rich.table import Table
 
 __all__ = ["BatchFill", "batch_fill"]
@@ -30,8 +29,6 @@ STICKY_BYTES = 16_384  # After these, pabal and Java choose another partition fo
 # The default of librdkafka's sticky.partitioning.linger.ms.
 STICKY_SECONDS = 0.01
 # The limits of a plot: its length as a multiple of the linger time, and its number of bars.
-_LINGERS_SHOWN = 8
-_MAX_BATCHES_SHOWN = 1000
 
 
 @dataclass(frozen=True, repr=False)
@@ -50,9 +47,6 @@ class BatchFill:
         How many records each partition gets.
     mean_wait : timedelta
         How long a record waits in its batch, on average.
-    first_batches : tuple of (int, float, float)
-        For the first of `batches`: the partition, and the seconds at which the batch got its first
-        record and was sent.
     """
 
     partitioner: PartitionerName
@@ -60,7 +54,6 @@ class BatchFill:
     batches: tuple[int, ...]
     counts: tuple[int, ...]
     mean_wait: timedelta
-    first_batches: tuple[tuple[int, float, float], ...] = ()
 
     @property
     def fill(self) -> float:
@@ -71,35 +64,6 @@ class BatchFill:
     def records_per_batch(self) -> float:
         """Mean number of records in a batch."""
         return sum(self.counts) / len(self.batches)
-
-    def plot(self, ax: Axes | None = None) -> Axes:
-        """Plot the first batches: a lane for each partition, a bar for each batch.
-
-        A bar lasts from a batch's first record until the batch is sent, and is darker the fuller
-        the batch is. Needs matplotlib.
-        """
-        axes = plot_axes(ax)
-        from matplotlib import cm, colors  # plot_axes has checked for matplotlib.
-
-        shades = cm.ScalarMappable(colors.Normalize(0, 100), "Blues")
-        axes.barh(
-            [partition for partition, _, _ in self.first_batches],
-            [1000 * (sent - began) for _, began, sent in self.first_batches],
-            left=[1000 * began for _, began, _ in self.first_batches],
-            color=[
-                shades.cmap(size / self.batch_size)
-                for size in self.batches[: len(self.first_batches)]
-            ],
-            edgecolor="0.3",
-            linewidth=0.6,
-        )
-        axes.figure.colorbar(shades, ax=axes, label="fill of a batch, %")
-        axes.set_ylim(len(self.counts) - 0.4, -0.6)
-        axes.locator_params(axis="y", integer=True, min_n_ticks=1)
-        axes.set_xlabel("milliseconds")
-        axes.set_ylabel("partition")
-        axes.set_title(f"{self._name()}: {self._batch_count()}, {self.fill:.0%} full")
-        return axes
 
     def __str__(self) -> str:
         return (
@@ -189,15 +153,11 @@ def batch_fill(
     counts = [0] * partitions
     growing: dict[int, list[float]] = {}  # When the records of each open batch came.
     sent: list[int] = []
-    first: list[tuple[int, float, float]] = []
-    shown_until = _LINGERS_SHOWN * max(patience, 1 / rate)
     waited = 0.0
 
     def leave(partition: int, now: float) -> None:
         nonlocal waited
         times = growing.pop(partition)
-        if len(first) == len(sent) < _MAX_BATCHES_SHOWN and now <= shown_until:
-            first.append((partition, times[0], now))
         sent.append(len(times) * record_size)
         waited += sum(now - time for time in times)
 
@@ -222,7 +182,7 @@ def batch_fill(
     for partition in list(growing):
         leave(partition, growing[partition][0] + patience)
     mean_wait = timedelta(seconds=waited / records)
-    return BatchFill(partitioner, batch_size, tuple(sent), tuple(counts), mean_wait, tuple(first))
+    return BatchFill(partitioner, batch_size, tuple(sent), tuple(counts), mean_wait)
 
 
 def _keyless_partitions(

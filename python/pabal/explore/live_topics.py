@@ -45,7 +45,7 @@ def examine(
     No key lies in several partitions.
     """
     if not isinstance(topic, Topic):
-        raise TypeError(f"topic must be a pabal.Topic(name, servers), not {type(topic).__name__}")
+        raise TypeError(f"topic must be a cluster.topic(name), not {type(topic).__name__}")
     return examination_of(
         admin_of(topic), scan_of(topic, TO_THE_END.copy()), partitions, partitioner, limit
     )

@@ -11,7 +11,7 @@ from pabal._base.arguments import TopicName, whole
 from pabal._base.guesses import checking_keywords, guiding
 from pabal._base.plurals import counted
 from pabal._client.partitioners import MAX_COUNT
-from pabal.display import COLORS, WARNING_COLOR, html_table, legend_below, plot_axes, rich_table
+from pabal.display import html_table, rich_table
 from pabal.partitioning.drawn import Drawn, above_table, with_fillings
 from pabal.partitioning.filling import Filling, filling_from, filling_of
 from pabal.partitioning.key_counts import Tally, key_text, tally
@@ -21,7 +21,6 @@ from pabal.serializers import Format, Serializer
 from pabal.settings import Partitioner, PartitionerName
 
 if TYPE_CHECKING:
-    from matplotlib.axes import Axes
     from rich.table import Table
 
 __all__ = ["HOT", "Spread", "is_hot_key", "skew_of", "spread", "spread_of"]
@@ -82,27 +81,6 @@ class Spread(Drawn):
         return draw_keys(
             keys if any(self.keys) or not self.scattered else "scattered", self._filling()
         )
-
-    def plot(self, ax: Axes | None = None) -> Axes:
-        """Plot `counts` and their mean, with hot partitions in red. Needs matplotlib."""
-        axes = plot_axes(ax)
-        mean, share = self.records / self.partitions, self.scattered / self.partitions
-        hot = {at: count for at, count in enumerate(self.counts) if count + share > HOT * mean}
-        others = {at: count for at, count in enumerate(self.counts) if at not in hot}
-        axes.bar(list(others), list(others.values()), color=COLORS[0])
-        if hot:
-            label = f"over {HOT} times the mean"
-            axes.bar(list(hot), list(hot.values()), color=WARNING_COLOR, label=label)
-        if self.scattered:
-            every = range(self.partitions)
-            axes.bar(every, share, bottom=self.counts, color="0.75", label="scattered")
-        axes.axhline(mean, color="0.3", linewidth=1, linestyle="--", label="mean")
-        axes.locator_params(integer=True, min_n_ticks=1)
-        axes.set_xlabel("partition")
-        axes.set_ylabel("records")
-        axes.set_title(f"{counted(self.partitions, 'partition')}, skew {self.skew:.2f}")
-        legend_below(axes)
-        return axes
 
     def __str__(self) -> str:
         lines = [self._headline()]

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
@@ -11,7 +10,7 @@ from pabal._base.arguments import TopicName, whole
 from pabal._base.guesses import checking_keywords, guiding
 from pabal._base.plurals import counted
 from pabal._client.partitioners import MAX_COUNT
-from pabal.display import html_table, legend_below, percent, plot_axes, rich_table
+from pabal.display import html_table, percent, rich_table
 from pabal.partitioning.distribution import Spread, spread_of
 from pabal.partitioning.drawn import Drawn, above_table, with_fillings
 from pabal.partitioning.filling import Filling
@@ -22,7 +21,6 @@ from pabal.serializers import Format, Serializer
 from pabal.settings import Partitioner, PartitionerName
 
 if TYPE_CHECKING:
-    from matplotlib.axes import Axes
     from rich.table import Table
 
 __all__ = ["Growth", "add_partitions"]
@@ -82,28 +80,6 @@ class Growth(Drawn):
             sheet.add(10)
             notes += bars.legend()
         return sheet.finished(notes)
-
-    def plot(self, ax: Axes | None = None) -> Axes:
-        """Plot the old and new partitions of the keys that move. Needs matplotlib."""
-        axes = plot_axes(ax, size=(6, 3.6))
-        from matplotlib.ticker import MaxNLocator  # plot_axes has checked for matplotlib.
-
-        flows = Counter(self.moved.values())
-        if flows:
-            olds, news = zip(*flows, strict=True)
-            dots = axes.scatter(
-                olds, news, c=list(flows.values()), vmin=0, cmap="Blues", edgecolors="0.3"
-            )
-            ticks = MaxNLocator(5, integer=True)
-            axes.figure.colorbar(dots, ax=axes, label="keys that move", ticks=ticks)
-        last = min(self.before.partitions, self.after.partitions) - 1
-        axes.plot([0, last], [0, last], "--", color="0.4", linewidth=1, label="keys that stay")
-        axes.set_xlabel("partition before")
-        axes.set_ylabel("partition after")
-        axes.locator_params(integer=True, min_n_ticks=1)
-        axes.set_title(f"{self._headline()}: {percent(self.moved_keys_share)} of the keys move")
-        legend_below(axes)
-        return axes
 
     def __str__(self) -> str:
         keys = counted(sum(self.before.keys), "key", commas=True)

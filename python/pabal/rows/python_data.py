@@ -54,13 +54,6 @@ def key_bytes(key: object) -> bytes | None:
     return None if data is None else to_text(_whole(data)).encode()
 
 
-def is_respelled(key: object) -> bool:
-    """Return whether a key has a NumPy time whose bytes differ from its own text."""
-    parts = key.values() if isinstance(key, dict) else [key]
-    times = (part for part in parts if type(part).__name__ == "datetime64")
-    return any(key_bytes(time) != key_bytes(as_data(time)) for time in times)
-
-
 def _as_time(value: Any) -> object:
     """Return a time of NumPy as a frame has it, so that its unit does not change the key."""
     if type(value).__name__ != "datetime64":

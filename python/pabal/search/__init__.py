@@ -2,6 +2,6 @@
 
 from pabal.search.report import Found, Report
 from pabal.search.terms import FilterError
-from pabal.search.topic_search import Search, newest, search
+from pabal.search.topic_search import Search
 
-__all__ = ["FilterError", "Found", "Report", "Search", "newest", "search"]
+__all__ = ["FilterError", "Found", "Report", "Search"]

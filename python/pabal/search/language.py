@@ -12,8 +12,8 @@ from itertools import pairwise
 
 from pabal._base.arguments import timestamp
 from pabal._base.notices import log_once
+from pabal._base.positions import parse_time
 from pabal.display import printable
-from pabal.reset import parse_time
 from pabal.search import terms
 from pabal.search.terms import KEY, NULL, VALUE, FilterError, Term, call, constant
 

@@ -327,16 +327,15 @@ def search(
 def newest(
     bootstrap_servers: Address,
     topic: TopicName,
-    count: int | None = None,
-    *,
     limit: int | None = None,
+    *,
     partitions: Iterable[int] | None = None,
     max_bytes: int = 32 << 20,
     **options: Any,
 ) -> Found:
     """Return the newest records of a topic, the newest first.
 
-    It stops at ``limit`` (or ``count``) records, or at ``max_bytes``. Partitions that cannot be
+    It stops at ``limit`` records, or at ``max_bytes``. Partitions that cannot be
     read are listed in ``report.problems``. The other options are those of `Search`.
 
     Examples
@@ -346,8 +345,7 @@ def newest(
     >>> [record.value for record in newest(cluster.bootstrap_servers, "orders", 2)]
     [b'milk', b'coffee']
     """
-    most = either(limit=limit, count=count)
     running = Search(
-        bootstrap_servers, topic, limit=most, partitions=partitions, max_bytes=max_bytes, **options
+        bootstrap_servers, topic, limit=limit, partitions=partitions, max_bytes=max_bytes, **options
     )
     return Found(list(running), running.report)

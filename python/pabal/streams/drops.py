@@ -35,8 +35,7 @@ class Drops(Mapping[tuple[str, str], int]):
         counts: Counter[tuple[str, str]] = Counter()
         for task in active_tasks(reports):
             for step in task["steps"]:
-                # An instance of an earlier version has two reasons.
-                reasons = step.get("dropped") or {"failed": step["failed"], "late": step["late"]}
+                reasons = step["dropped"]
                 counts.update({(step["label"], reason): n for reason, n in reasons.items()})
         self._counts = dict(+counts)
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar
 
-from pabal._base.arguments import TopicName, either, mapping_of, text, topic_name
+from pabal._base.arguments import TopicName, mapping_of, text, topic_name
 from pabal._base.duration import Duration
 from pabal._base.guesses import guiding
 from pabal.rows.column_types import Type, hidden
@@ -166,7 +166,6 @@ class Flow(Generic[T]):
         *,
         topics: Iterable[TopicName] | None = None,
         value_serializer: Serializer | Format | None = None,
-        serializer: Serializer | Format | None = None,
         key_serializer: Serializer | Format | None = None,
     ) -> None:
         """Write the rows to a topic, with their keys, timestamps and headers.
@@ -182,7 +181,7 @@ class Flow(Generic[T]):
         topics : list of str, optional
             Those that an expression may choose; another fails its row. By default they are its
             constants, or else the topics that exist when the program starts.
-        value_serializer, serializer : str or callable, optional
+        value_serializer : str or callable, optional
             Turns a row into bytes instead, e.g. a `pabal.schemas.AvroSerializer`.
         key_serializer : str or callable, optional
             Turns a key into bytes, e.g. ``long_serializer``. It gets the value of the key's column,
@@ -192,11 +191,12 @@ class Flow(Generic[T]):
         --------
         >>> from pabal.streams import Streams
         >>> text = Streams("text")
-        >>> text.stream("words", str).to("copy", serializer=lambda word: word.encode("utf-16-be"))
+        >>> words = text.stream("words", str)
+        >>> words.to("copy", value_serializer=lambda word: word.encode("utf-16-be"))
         >>> text.apply(words=["a"])["copy"]
         [b'\\x00a']
         """
-        serializer = either(value_serializer=value_serializer, serializer=serializer)
+        serializer = value_serializer
         if isinstance(serializer, str):
             serializer = serializer_of(serializer, "value_serializer")
         if isinstance(key_serializer, str):
@@ -237,12 +237,12 @@ class Flow(Generic[T]):
         chosen = choice.cast(str)
         for name in names:
             branch = self.filter(chosen == name)
-            branch.to(name, serializer=serializer, key_serializer=key_serializer)
+            branch.to(name, value_serializer=serializer, key_serializer=key_serializer)
         # The others fail there.
         self.filter(~chosen.is_in(names).fill_null(False)).to(choice, topics=names)
 
     def head(
-        self, n: int = 5, *, limit: int | None = None, servers: Servers | None = None
+        self, limit: int = 5, *, bootstrap_servers: Servers | None = None
     ) -> preview.Preview:
         """Compute the first rows of this step now. Nothing is written or committed.
 
@@ -250,9 +250,9 @@ class Flow(Generic[T]):
 
         Parameters
         ----------
-        n, limit : int
+        limit : int
             The number of rows.
-        servers : str or Cluster, optional
+        bootstrap_servers : str or Cluster, optional
             By default those on which the program was last started, or those given to `Streams`.
 
         Examples
@@ -260,10 +260,10 @@ class Flow(Generic[T]):
         >>> from pabal.streams import Streams
         >>> producer.send("words", b"tea").result().offset
         0
-        >>> Streams("text", servers=cluster).stream("words", str).head()
+        >>> Streams("text", bootstrap_servers=cluster).stream("words", str).head()
         ['tea']
         """
-        return preview.head(with_local_bounds(self._node), either(5, limit=limit, n=n), servers)
+        return preview.head(with_local_bounds(self._node), limit, bootstrap_servers)
 
     def _select(self, exprs: Iterable[Exprs], named: Mapping[str, IntoExpr]) -> Node:
         node, columns = with_other_rows(self._node, named_expressions(*exprs, **named))

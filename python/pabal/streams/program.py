@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Literal, TypeVar
 
 from pabal import _core
 from pabal._base import greenlets
-from pabal._base.arguments import TopicName, either, flag, topic_name
+from pabal._base.arguments import TopicName, flag, topic_name
 from pabal._base.duration import Duration
 from pabal._base.guesses import guiding
 from pabal._base.plurals import counted
@@ -86,7 +86,7 @@ class Streams:
     on_drop : {"skip", "stop"} or callable, optional
         Like `on_error`, for rows that are late, outdated or lost. One `Failure` may stand for
         several rows.
-    bootstrap_servers, servers : str or Cluster, optional
+    bootstrap_servers : str or Cluster, optional
         The cluster that `start`, `run` and `Flow.head` use by default. A source for which you name
         no type also looks up its columns in this cluster.
     **settings
@@ -110,7 +110,6 @@ class Streams:
         on_error: OnError | None = None,
         on_drop: OnError | None = None,
         bootstrap_servers: Servers | None = None,
-        servers: Servers | None = None,
         **settings: Unpack[StreamsSettings],
     ) -> None:
         for name, policy in (("on_error", on_error), ("on_drop", on_drop)):
@@ -121,7 +120,7 @@ class Streams:
         self.dead_letters = None if dead_letters is None else topic_name(dead_letters)
         self.on_error: OnError | None = on_error
         self.on_drop: OnError | None = on_drop
-        self.servers = either(bootstrap_servers=bootstrap_servers, servers=servers)
+        self.servers = bootstrap_servers
         self.settings: StreamsSettings = settings
         self._steps = Steps()
         self._source_types: dict[str, RowType] = {}
@@ -135,7 +134,6 @@ class Streams:
         time: Expr | str | None = None,
         idle: Duration | None = None,
         value_deserializer: Deserializer | Format | None = None,
-        deserializer: Deserializer | Format | None = None,
         repartition: bool = False,
         key: Key | None = None,
         key_deserializer: Deserializer | Format | None = None,
@@ -153,7 +151,7 @@ class Streams:
             with a ``Literal`` tells apart; see `Stream.of_type`.
             ``str``, ``bytes``, ``int``, ``float`` and ``dict`` give the single column ``value``.
             By default the columns and the key are those that the topic's records declare or show,
-            which needs the program's ``servers``.
+            which needs the program's ``bootstrap_servers``.
         time : str or expression, optional
             When the event happened: a datetime, or milliseconds since 1970. By default the
             record's timestamp. ``record.processing_time`` is the time at which it is read.
@@ -162,7 +160,7 @@ class Streams:
             of the clock, so that windows close without a further record. Rows that are delayed for
             longer may be late. By default windows wait for each partition that has had a record.
             Timers then wait with them; without windows they follow the clock after one second.
-        value_deserializer, deserializer : str or callable, optional
+        value_deserializer : str or callable, optional
             Turns the bytes of a value into a ``kind``, e.g. a `pabal.schemas.AvroDeserializer`.
         repartition : bool
             Set it if the keys were not partitioned by Kafka's default hash, as by librdkafka.
@@ -185,8 +183,7 @@ class Streams:
         >>> Streams("shop").stream("orders", Order)
         <pabal.streams.Stream orders (item: str, amount: int)>
         """
-        deserializer = either(value_deserializer=value_deserializer, deserializer=deserializer)
-        reading = Reading.of(topic, kind, key, deserializer, key_deserializer, registry)
+        reading = Reading.of(topic, kind, key, value_deserializer, key_deserializer, registry)
         return Stream(self._source(reading, time, idle, repartition))
 
     def table(
@@ -201,7 +198,6 @@ class Streams:
         time: Expr | str | None = None,
         idle: Duration | None = None,
         value_deserializer: Deserializer | Format | None = None,
-        deserializer: Deserializer | Format | None = None,
         repartition: bool = False,
         key: Key | None = None,
         key_deserializer: Deserializer | Format | None = None,
@@ -229,14 +225,13 @@ class Streams:
         <pabal.streams.Table prices (value: float)>
         """
         table = {"is_table": True, "is_global": flag(everywhere, "everywhere")}
-        deserializer = either(value_deserializer=value_deserializer, deserializer=deserializer)
-        reading = Reading.of(topic, kind, key, deserializer, key_deserializer, registry)
+        reading = Reading.of(topic, kind, key, value_deserializer, key_deserializer, registry)
         source = self._source(reading, time, idle, repartition, **table)
         return Table(stored(source, reading.topic if name is None else name, history, ttl))
 
     def start(
         self,
-        servers: Servers | None = None,
+        bootstrap_servers: Servers | None = None,
         **settings: Unpack[StreamsSettings],
     ) -> running.Running:
         """Run the program in the background, until the result is stopped or its ``with`` ends.
@@ -252,12 +247,12 @@ class Streams:
         ...     "amounts" in cluster.topics()
         True
         """
-        servers = self._starting(servers, settings)
+        servers = self._starting(bootstrap_servers, settings)
         return running.start(self._defined, FailureHandler(self), servers, self._started_with)
 
     def run(
         self,
-        servers: Servers | None = None,
+        bootstrap_servers: Servers | None = None,
         *,
         until: Literal["end"] | None = None,
         close_windows: bool = True,
@@ -281,11 +276,12 @@ class Streams:
             raise ValueError(f"until must be 'end' or None, not {until!r}")
         if not flag(close_windows, "close_windows") and until is None:
             raise ValueError("close_windows=False is for until='end'; other runs never close them")
-        servers, end = self._starting(servers, settings), running.End(bool(until), close_windows)
+        servers = self._starting(bootstrap_servers, settings)
+        end = running.End(bool(until), close_windows)
         running.run(self._defined, FailureHandler(self), servers, self._started_with, end)
 
     def changes(
-        self, servers: Servers | None = None, **settings: Unpack[StreamsSettings]
+        self, bootstrap_servers: Servers | None = None, **settings: Unpack[StreamsSettings]
     ) -> list[StateChange]:
         """Return what a start would do with the state that the cluster has. Nothing is changed.
 
@@ -297,12 +293,13 @@ class Streams:
         >>> print(*shop.changes(cluster))
         prices: new
         """
-        with Clients(self._servers(servers), merged_settings(self.settings, settings)) as clients:
+        servers = self._servers(bootstrap_servers)
+        with Clients(servers, merged_settings(self.settings, settings)) as clients:
             return preparation_of(self, clients).changes
 
     def reset(
         self,
-        servers: Servers | None = None,
+        bootstrap_servers: Servers | None = None,
         *,
         dry_run: bool = False,
         **settings: Unpack[StreamsSettings],
@@ -320,7 +317,8 @@ class Streams:
         >>> "shop-prices-changelog" in shop.reset().topics
         True
         """
-        with Clients(self._servers(servers), merged_settings(self.settings, settings)) as clients:
+        servers = self._servers(bootstrap_servers)
+        with Clients(servers, merged_settings(self.settings, settings)) as clients:
             return reset(clients, self.plan(), dry_run=flag(dry_run, "dry_run"))
 
     def apply(
@@ -330,7 +328,6 @@ class Streams:
         *,
         key: Mapping[str, str | Sequence[str]] | None = None,
         time: Mapping[str, str] | None = None,
-        at: Mapping[str, str] | None = None,
         **more: Any,
     ) -> dict[str, Any]:
         """Run the program on data in memory, without a broker, and close all windows.
@@ -342,7 +339,7 @@ class Streams:
             in their order, so sort them by time: one whose window has closed gives a warning.
         key : mapping, optional
             For a source, the column that holds its records' keys. A table needs one.
-        time, at : mapping, optional
+        time : mapping, optional
             For a source without ``time=``, the column that holds its records' timestamps. By
             default the rows of a stream are from now, and those of a table have always been there.
 
@@ -365,7 +362,7 @@ class Streams:
         data = {**(inputs or {}), **more}
         if time is not None and "time" in self._source_types.keys() - data.keys():
             data["time"], time = time, None  # The rows of a topic with this name.
-        return applying.apply(self, data, key or {}, either(time=time, at=at) or {})
+        return applying.apply(self, data, key or {}, time or {})
 
     def plan(self) -> _core.Plan:
         """Return the program as the engine runs it. Raises a ValueError if it cannot run."""
@@ -467,7 +464,7 @@ class Streams:
         if servers is None:
             raise TypeError(
                 f"the columns of {reading.topic} are not known: pass a class after the topic, or "
-                "servers= to Streams() to take them from the cluster"
+                "bootstrap_servers= to Streams() to take them from the cluster"
             )
         with Clients(servers, settings) as clients:
             return ClusterCatalog(clients).described(self.id, reading)

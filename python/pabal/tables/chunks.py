@@ -18,12 +18,11 @@ from pabal.records import Record
 from pabal.registry_client import RegistryClient, urls_of
 from pabal.rows.changes import Headers
 from pabal.rows.layout import TYPES
-from pabal.rows.python_data import as_data, is_respelled, key_bytes
+from pabal.rows.python_data import as_data, key_bytes
 from pabal.rows.registry_formats import SCHEMA_IDS, Part, framed
 from pabal.serializers import Format, Serializer, serialized, serializer_of
-from pabal.tables import ambiguities
 from pabal.tables.copied_headers import copied_headers
-from pabal.tables.decoding import Original, parsed, text_or_bytes
+from pabal.tables.decoding import Original
 from pabal.tables.encoding import encoded
 from pabal.tables.row import METADATA, Row
 
@@ -158,8 +157,6 @@ class Recipe:
     def encode_key(self, key: object) -> bytes | None:
         """Return the bytes of a key."""
         if self.key_serializer is None or key is None:
-            if type(key) not in (str, int) and key is not None and is_respelled(key):
-                ambiguities.log_time_keys(self.topic)
             return key_bytes(key)
         return serialized(self.key_serializer, key, self.topic, "key")
 
@@ -301,8 +298,6 @@ def _kept_parts(row: Any, recipe: Recipe) -> tuple[dict[Part, bytes | None], Hea
         has_schema = (frame := framed(original, part)) and frame[0] and not isinstance(shown, bytes)
         is_unchanged = not serializer and original.is_shown_by(row, part)
         is_kept = is_unchanged and original.decoder.shows_all(original, part)
-        if is_unchanged and (has_schema or not _is_spelled_by(shown, getattr(original, part))):
-            ambiguities.log_copy(recipe.topic, part, is_as_stored=is_kept)
         if is_kept:
             kept[part] = getattr(original, part)
             own, other = original.decoder.registry, recipe.registry
@@ -319,9 +314,3 @@ def _kept_parts(row: Any, recipe: Recipe) -> tuple[dict[Part, bytes | None], Hea
                 f"JSON: pass {part}_serializer= to choose the format"
             )
     return kept, headers
-
-
-def _is_spelled_by(shown: object, data: bytes | None) -> bool:
-    """Return whether the data is just the bytes, the text or the JSON of what a row shows."""
-    text = text_or_bytes(data or b"")
-    return as_data(shown) in (data, text, parsed(text) if isinstance(text, str) else data)

@@ -23,7 +23,7 @@ from pabal.rows.column_types import ANY, NULL, Columns, Type, structure_of
 from pabal.rows.inference import PLAIN, USUAL_DIGITS
 from pabal.search.decoding import Part
 from pabal.search.terms import VALUE, Term, member
-from pabal.tables import ambiguities, change_notices
+from pabal.tables import change_notices
 from pabal.tables.core_columns import nulls
 from pabal.tables.declarations import distinct_headers, frame_columns, pandas_notes
 from pabal.tables.decoding import RowDecoder
@@ -148,8 +148,6 @@ class FrameReader:
         library("pandas", "pandas")
         table = self.to_arrow()
         is_bare = not self._has_metadata and self._wanted is None
-        if not self._values.is_deserialized:
-            ambiguities.log_maps_in_pandas(self.topic, self._values.types)
         return to_pandas(table, self._notes, has_index=is_bare)
 
     def narrow(self, scan: Scan) -> None:

@@ -61,11 +61,6 @@ def newest_records(read: Read, decoder: RowDecoder) -> _core.NewestRecords:
             return newest
 
 
-def newest_offsets(read: Read, decoder: RowDecoder) -> tuple[_core.OffsetSet, int]:
-    """Return the offsets of the current rows, and for how many keys the timestamps are tied."""
-    return newest_records(read, decoder).result()
-
-
 def _refuse_keyless(record: Record, decoder: RowDecoder) -> None:
     reason = _NO_KEY
     with suppress(ValueError):

@@ -14,7 +14,6 @@ from pabal._base.notices import log_once, warn
 from pabal.rows.arrow_types import pa
 from pabal.rows.json_values import to_json
 from pabal.rows.pandas_columns import NULLABLE_DTYPES, series_of
-from pabal.tables import ambiguities
 
 MOST_CATEGORY_LETTERS = 500  # Each record repeats the list of categories.
 _CHECKED_AT_ONCE = 128  # So few lists are freed before the garbage collector has to look at them.
@@ -112,7 +111,6 @@ def _noted_dtype(column: Any) -> str | list[object] | None:
             return None
         if len(to_json(listed, unknown=str)) <= MOST_CATEGORY_LETTERS:
             return listed
-        ambiguities.log_categories(column.name)
         return None
     if isinstance(column.dtype, library("pandas", "pandas").ArrowDtype):
         return "pyarrow"

@@ -32,7 +32,6 @@ from pabal.rows.protobuf_types import message_fields, message_type
 from pabal.rows.python_data import as_data
 from pabal.rows.registry_formats import SCHEMA_IDS, Part
 from pabal.rows.unwrapping import SCHEMA_START, with_declared_columns
-from pabal.tables import ambiguities
 from pabal.tables.avro_texts import AvroTexts
 from pabal.tables.core_columns import read_json
 from pabal.tables.declarations import (
@@ -201,7 +200,6 @@ class PartColumns:
             if not digits:
                 continue  # It is text already.
             is_text = digits > self.most_digits or name in map(self._fields.blamed, reasons)
-            ambiguities.log_decimals(self._decoder.topic, name, is_text=is_text)
             if is_text:
                 self._fields.types = self._fields.types | {name: _replaced(kind, "decimal", TEXT)}
                 return True
@@ -237,8 +235,6 @@ class PartColumns:
                 declaring[field] = pc.or_(mask, declaring.get(field, False))
 
         columns, misfits = self._read_objects(texts, types, declaring)
-        undeclared = self._learned_types(types.keys() - declared)
-        ambiguities.log_schema_types(self._decoder.topic, undeclared)
         unreadable = {row: f"cannot be deserialized: {why}" for row, why in failures.items()}
         return columns, misfits | unreadable
 

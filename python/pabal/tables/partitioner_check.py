@@ -14,7 +14,7 @@ from pabal._client.placement import HASHES, explain
 from pabal._requests import Client
 from pabal.descriptions import PartitionState
 from pabal.errors import PabalError
-from pabal.search import newest
+from pabal.search.topic_search import newest
 
 _SAMPLE_COUNT = 200
 _SAMPLE_BYTES = 1 << 20
@@ -59,5 +59,5 @@ class PartitionerCheck:
             return []
         self._due_size = 2 * size
         options: dict[str, Any] = {**login, "max_bytes": _SAMPLE_BYTES, "timeout": _SECONDS}
-        records = newest(topic=self._topic, count=_SAMPLE_COUNT, **options)
+        records = newest(topic=self._topic, limit=_SAMPLE_COUNT, **options)
         return sorted({(one.key, one.partition) for one in records if one.key})

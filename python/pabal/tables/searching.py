@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING, Any
 from pabal._base.arguments import items
 from pabal._requests import Client
 from pabal.records import Record
-from pabal.search import Found, search
+from pabal.search import Found
 from pabal.search.filtering import RecordTest
+from pabal.search.topic_search import search
 from pabal.settings import AdminSettings
 from pabal.tables.decoding import RowDecoder
 from pabal.tables.options import ReadOptions

@@ -26,9 +26,8 @@ from pabal.rows.csv_blocks import block_writer, blocks_of, observe_blocks
 from pabal.rows.csv_rows import CsvFormat, CsvRows
 from pabal.rows.file_rows import BadRow, FileRows, JsonRows, written
 from pabal.rows.inference import OF_CLASS
-from pabal.rows.json_values import from_json, to_text
+from pabal.rows.json_values import from_json
 from pabal.rows.layout import Layout
-from pabal.tables import ambiguities
 from pabal.tables.chunks import CHUNK_ROWS, Chunk, Recipe, chunks_of_values, timestamps_of
 from pabal.tables.frame_marks import marked
 
@@ -113,8 +112,6 @@ def _chunk(values: list[bytes], types: Columns, recipe: Recipe, headers: Headers
             for name in () if recipe.key_serializer else recipe.key_fields:
                 if types[name].kind == "timestamp":  # Its key must be that of the same in a frame.
                     for row, time in zip(rows, column(name, types[name]).column(name), strict=True):
-                        if time and time.microsecond and to_text(time) != row[name]:
-                            ambiguities.log_csv_time_keys(recipe.topic, name)
                         row[name] = time
             keys = list(map(recipe.key_of, rows))
     if (field := recipe.timestamp) is not None:

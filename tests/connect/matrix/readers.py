@@ -111,7 +111,7 @@ def _sql(bench: Bench, topic: pabal.Topic, names: list[str]) -> Faults:
 
 
 def _program(bench: Bench, topic: pabal.Topic, names: list[str]) -> Faults:
-    app = pabal.Streams(f"reader-{topic.name}", servers=bench.cluster)
+    app = pabal.Streams(f"reader-{topic.name}", bootstrap_servers=bench.cluster)
     app.stream(topic.name).with_columns(twice=col("id") * 2).to(f"{topic.name}-out")
     app.run(until="end")
     return _wrong_columns(bench.cluster.topic(f"{topic.name}-out").to_arrow(), names, "program")

@@ -214,7 +214,7 @@ def _database(bench: Bench, topic: str) -> list[str]:
 
 
 def _program(bench: Bench, topic: str) -> list[str]:
-    app = pabal.Streams("writer", servers=bench.cluster)
+    app = pabal.Streams("writer", bootstrap_servers=bench.cluster)
     rows = app.stream(_TABLE_TOPIC)
     if bench.key:
         others = [col(name).last() for name in rows.columns if name not in bench.key]

@@ -238,7 +238,8 @@ class Analyst:
         outputs, pipeline = self._outputs(), self._pipeline
         lines = [
             "from pabal.streams import Streams, col, concat, concat_str, lit, when",
-            f"program = Streams('reports', servers={pipeline.servers!r}, commit_interval_ms=20)",
+            f"settings = dict(bootstrap_servers={pipeline.servers!r}, commit_interval_ms=20)",
+            "program = Streams('reports', **settings)",
         ]
         for name in sorted({name for report in outputs.values() for name in report.tables}):
             topic = self._application.topic_of(name)

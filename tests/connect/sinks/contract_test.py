@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from connect.sinks.targets import ALL, COLUMNAR, ORDERS, SQL, TEXT, Target, numbered
-from pabal.connect import Context, configured
+from pabal.connect import Context
+from pabal.connect.config.definition import configured
 from pabal.connect.sinks.targets import Fenced
 from pabal.records import TopicPartition
 

@@ -10,7 +10,8 @@ from pathlib import Path
 import pytest
 
 from connect.sinks.targets import TEXT, FileTarget, Target, debezium, numbered, record
-from pabal.connect import ConfigError, configured
+from pabal.connect import ConfigError
+from pabal.connect.config.definition import configured
 from pabal.connect.sinks.lines import LinesSink
 from pabal.connect.sinks.stores import S3Store
 from pabal.records import TopicPartition

@@ -13,7 +13,8 @@ import pytest
 import pabal
 from connect.samples import QUICK_BROKERS
 from connect.sinks.targets import Row, SqlTarget, debezium, record
-from pabal.connect import ConfigError, configured
+from pabal.connect import ConfigError
+from pabal.connect.config.definition import configured
 from pabal.connect.transforms import ConnectRecord
 
 KAFKA = "org.apache.kafka.connect"

@@ -18,7 +18,8 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 
 from connect.databases import Server
-from pabal.connect import Context, Sink, configured
+from pabal.connect import Context, Sink
+from pabal.connect.config.definition import configured
 from pabal.connect.tasks.batches import place_of
 from pabal.connect.transforms import ConnectRecord, encoded, header_list
 from pabal.records import TopicPartition

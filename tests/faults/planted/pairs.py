@@ -78,7 +78,7 @@ def test_writes_once(servers, application, wrong):
     confluent.reordering,
     kafka_python.too_few_retries,
     aiokafka.no_acknowledgement,
-    pytest.param(confluent.leader_alone, marks=pytest.mark.pabal(brokers=3)),
+    pytest.param(confluent.leader_alone, marks=pytest.mark.pabal_cluster(brokers=3)),
 )
 def test_writes_in_order(servers, application, wrong):
     call(application, servers, VALUES, wrong)

@@ -78,7 +78,7 @@ class Bill:
         context.call_later(timedelta(minutes=10))
 
     def on_time(self, context: Context) -> Iterator[str]:
-        yield f"{context.key} owes {self.due} for {self.orders} at {context.time:%H:%M}"
+        yield f"{context.key} owes {self.due} for {self.orders} at {context.timestamp:%H:%M}"
         context.forget()
 
 

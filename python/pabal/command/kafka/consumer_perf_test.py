@@ -116,7 +116,7 @@ class _Progress:
             consumer.subscribe(pattern=options.include)
         last_batch = time.time()
         while self._records < options.count:
-            batch = consumer.poll_arrow(timeout=0.1, max_records=options.count - self._records)
+            batch = consumer.poll_arrow(timeout=0.1, limit=options.count - self._records)
             now = time.time()
             if len(batch):
                 last_batch = now

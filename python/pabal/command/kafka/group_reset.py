@@ -25,7 +25,7 @@ from pabal.command.kafka.tool import ToolParser, leaders_of
 from pabal.command.parser import partition, whole
 from pabal.descriptions import TopicPartition
 from pabal.errors import GroupIdNotFoundError, PabalError, UnknownTopicOrPartitionError
-from pabal.reset import parse_time
+from pabal._base.positions import parse_time
 
 __all__ = [
     "POSITIONS",

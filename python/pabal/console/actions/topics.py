@@ -41,7 +41,7 @@ def add_partitions(source: Source, topic: str, total: int) -> str:
     return f"Topic {topic} now has {counted(total, 'partition', commas=True)}."
 
 
-@action("pabal.Topic({topic}, servers).clear()", is_dangerous=True)
+@action("pabal.Cluster.connect(servers).topic({topic}).clear()", is_dangerous=True)
 def clear_topic(source: Source, topic: str, confirm: str) -> str:
     """Delete the records of a topic."""
     check_confirmed(topic, confirm)

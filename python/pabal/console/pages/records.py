@@ -223,10 +223,8 @@ def _foot(visit: Visit, found: Results) -> Child:
         options["unwrap"] = True
     arguments = [*where, *(f"{name}={value!r}" for name, value in options.items())]
     call = f"search({', '.join([*arguments, f'limit={PAGE_COUNT}'])})"
-    if visit.source.cluster is None:
-        python = f"pabal.search.{call.replace('(', f'(servers, {query.topic!r}, ', 1)}"
-    else:
-        python = f"cluster.topic({query.topic!r}).{call}"
+    cluster = "pabal.Cluster.connect(servers)" if visit.source.cluster is None else "cluster"
+    python = f"{cluster}.topic({query.topic!r}).{call}"
     is_oldest = query.order == "oldest"
     has_more = (
         report.ending and query.order != "live" and report.rest.keys() - report.problems.keys()

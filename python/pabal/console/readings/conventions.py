@@ -18,8 +18,8 @@ from pabal.errors import KafkaError
 from pabal.health.finding import named
 from pabal.registry_client import RegistryError
 from pabal.schemas.typed_json import encode_json
-from pabal.search import newest
 from pabal.search.decoding import Part, decoder_for
+from pabal.search.topic_search import newest
 
 __all__ = ["Draft", "draft_of", "encoded", "partition_of", "usual_drafts"]
 
@@ -70,7 +70,7 @@ def usual_drafts(reading: Reading, topic: str) -> dict[Part, Draft]:
 
 
 def _usual_drafts(source: Source, topic: str) -> dict[Part, Draft]:
-    records = newest(topic=topic, count=5, timeout=TIMEOUT, **source.connection)
+    records = newest(topic=topic, limit=5, timeout=TIMEOUT, **source.connection)
     decoder, drafts = decoder_for(topic, source.registry), {}
     for part in _PARTS:
         views = (view_of(record, part, "", decoder) for record in records)

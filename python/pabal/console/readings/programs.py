@@ -13,7 +13,7 @@ from pabal.console.source import TIMEOUT, Source
 from pabal.console.watch import Reading, subject
 from pabal.errors import KafkaError, PabalError
 from pabal.links.commit_log import is_program_key
-from pabal.search import newest
+from pabal.search.topic_search import newest
 
 if TYPE_CHECKING:
     from pabal.streams.changes import StoreDescription
@@ -52,7 +52,7 @@ def found_programs(reading: Reading) -> Found:
             continue
         if topic.id not in verdicts:
             try:
-                last = newest(topic=name, count=1, timeout=TIMEOUT, **reading.source.connection)
+                last = newest(topic=name, limit=1, timeout=TIMEOUT, **reading.source.connection)
                 if last:
                     verdicts[topic.id] = is_program_key(last[0].key)
                 elif last.report.problems:

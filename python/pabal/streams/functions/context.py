@@ -63,11 +63,6 @@ class Context:
         return timestamp
 
     @property
-    def time(self) -> datetime:
-        """The same as `timestamp`."""
-        return self.timestamp
-
-    @property
     def topic(self) -> str | None:
         """The topic of the record."""
         topic: str | None = self._read(hidden("topic"))

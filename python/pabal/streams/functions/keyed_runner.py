@@ -231,7 +231,7 @@ class KeyedContext(Context):
         if self._batch.runner.on_time is None:
             raise TypeError("a timer was set, but the class has no method on_time")
         if self._row is None and due <= self._time:
-            raise ValueError("a timer that on_time sets must be later than context.time")
+            raise ValueError("a timer that on_time sets must be later than context.timestamp")
         at = bisect.bisect_left(self._timers, due)
         if self._timers[at : at + 1] != [due]:
             self._timers.insert(at, due)

@@ -109,10 +109,8 @@ class Running(Connected):
         self,
         clients: Clients,
         plan: _core.Plan,
-        failures: FailureHandler | None = None,
-        end: End | None = None,
-        *,
-        stops_at_end: bool = False,
+        failures: FailureHandler,
+        end: End,
     ) -> None:
         self.id = plan.id
         self._failures = failures
@@ -124,7 +122,7 @@ class Running(Connected):
         self._is_stopped = False
         with contextlib.ExitStack() as stack:
             stack.enter_context(clients)
-            self._start(stack, end or End(stops_at_end))
+            self._start(stack, end)
             self._resources = stack.pop_all()
         _instances[self._place] = self
         ending.register(self, ending.Stage.SERVICES, _stop_at_exit)
@@ -166,8 +164,7 @@ class Running(Connected):
             "url": self._address,
         }
         self._core, self.state_dir = _open(clients, preparation.layout, options)
-        if self._failures is not None:
-            stack.callback(self._failures.sum_up, is_final=True)
+        stack.callback(self._failures.sum_up, is_final=True)
         stack.callback(self._core.stop, _BRIEF_SECONDS)
         self._tables = tables_of(preparation.layout)
         self._router = Router(
@@ -396,8 +393,7 @@ class Running(Connected):
         watch, next_report = Watch(self.id), 0.0
         while not self._ends_within(_WATCH_SECONDS) and not self._is_stopped:
             self._core.outages.warn()
-            if self._failures is not None:
-                self._failures.sum_up()
+            self._failures.sum_up()
             if monotonic() < next_report:
                 continue
             report = self._report()

@@ -41,7 +41,7 @@ def apply(
     failures = Failures(program)
     program._plan(steps, failures)  # Its errors come before those of the inputs.
     sources = in_memory.sources_of(steps)
-    for argument, columns in (("key", key), ("at", at)):
+    for argument, columns in (("key", key), ("time", at)):
         if not isinstance(columns, Mapping):
             raise TypeError(
                 f'{argument} names a column for a source: {argument}={{"TOPIC": "COLUMN"}}'

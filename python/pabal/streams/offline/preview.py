@@ -44,10 +44,10 @@ class Preview(list[Any]):
 
 def head(node: Node, n: int, servers: Servers | None) -> Preview:
     """Carry out `Flow.head`."""
-    program, n = node.program, whole(n, "n")
+    program, n = node.program, whole(n, "limit")
     if servers is None and (servers := program.servers) is None:
         raise ValueError(
-            "head() needs a cluster: pass servers= to it or to Streams(), or start the program"
+            "head() needs a cluster: pass bootstrap_servers= to it or to Streams(), or start it"
         )
     options: dict[str, Any] = {
         "topics": [],

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from pabal import _core
 from pabal._base import deferred_checks
-from pabal._base.arguments import INT32, TopicName, either, flag, text, whole
+from pabal._base.arguments import INT32, TopicName, flag, text, whole
 from pabal._base.duration import Duration
 from pabal._base.real_time import since_1970
 from pabal.streams.changes import StateChange, continuation, require_compatible
@@ -182,15 +182,14 @@ class TestDriver:
         *,
         key: str | Sequence[str] | None = None,
         time: str | None = None,
-        at: str | None = None,
         process: bool = True,
     ) -> None:
-        """Send a list of rows or a frame, like `send`. ``key`` and ``time`` (``at``) name columns.
+        """Send a list of rows or a frame, like `send`. ``key`` and ``time`` name columns.
 
         With ``process=False`` they are only appended. At the start of a test, that makes a replay:
         the program finds all records in its topics.
         """
-        topic, time = text(topic, "topic"), either(time=time, at=at)
+        topic = text(topic, "topic")
         kind = self._version.source_type(topic)
         records = in_memory.records_of(rows, kind, key, time, self._driver.now())
         if flag(process, "process"):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import codecs
 import io
 import zlib
 from array import array
@@ -10,22 +9,16 @@ from collections.abc import Callable
 from datetime import datetime, timedelta
 from typing import TypeVar
 
-from pabal.connect.api import ConfigError
 from pabal.connect.sources.rows import Table
 
 T = TypeVar("T")
 
 _BYTES_FOR_DIGITS = (0, 1, 1, 2, 2, 3, 3, 4, 4, 4)
 _CODECS = {
-    **dict.fromkeys(("utf8mb3", "utf8mb4"), "utf-8"),
+    **dict.fromkeys(("utf8", "utf8mb3", "utf8mb4"), "utf-8"),
     **dict.fromkeys(("ucs2", "utf16"), "utf-16-be"),
     "utf16le": "utf-16-le",
     "utf32": "utf-32-be",
-    "euckr": "cp949",
-    "eucjpms": "euc-jp",
-    "koi8r": "koi8-r",
-    "koi8u": "koi8-u",
-    "macce": "mac-latin2",
 }
 # MySQL's latin1 is cp1252, with the five unassigned bytes as control characters.
 _LATIN1 = {byte: bytes([byte]).decode("cp1252", "ignore") or chr(byte) for byte in range(128, 160)}
@@ -67,15 +60,12 @@ def bytes_text(data: bytes) -> str:
 
 
 def decoder(charset: str) -> Callable[[bytes], str]:
-    """Return Python's decoder for a character set of MySQL; `charsets` knows where it is exact."""
+    """Return Python's decoder for a character set of MySQL for which it is exact."""
     if charset == "binary":
         return bytes_text
     if charset == "latin1":
         return lambda data: data.decode("latin-1").translate(_LATIN1)
-    try:
-        codec = codecs.lookup(_CODECS.get(charset, charset)).name
-    except LookupError:
-        raise ConfigError(f"character set {charset} is not supported: use utf8mb4") from None
+    codec = _CODECS[charset]
     return bytes.decode if codec == "utf-8" else lambda data: data.decode(codec)
 
 
