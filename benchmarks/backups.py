@@ -61,10 +61,8 @@ def copying(report: Report, options: Options, folder: Path) -> None:
     with running(1) as (node,):
         measure(report, "verification", gigabytes, node, "backup", "verify", str(folder))
         measure(report, "restore", gigabytes, node, "restore", str(folder), "-b", node.address)
-        assert (
-            sum(end for _, end in pabal.Cluster.connect(node.address).topic("log").offsets())
-            == count
-        )
+        restored = pabal.Cluster.connect(node.address).topic("log")
+        assert sum(end for _, end in restored.offsets()) == count
 
 
 def opening(report: Report, _: Options, folder: Path) -> None:

@@ -34,11 +34,8 @@ def first_look(name: str, address: str, registry: str | None = None) -> object:
     """The first query of a new handle, which knows no columns yet."""
     import duckdb
 
-    return (
-        duckdb.from_arrow(pabal.Cluster.connect(address, registry=registry).topic(name))
-        .limit(5)
-        .fetchall()
-    )
+    topic = pabal.Cluster.connect(address, registry=registry).topic(name)
+    return duckdb.from_arrow(topic).limit(5).fetchall()
 
 
 def write_avro(address: str, registry: str, count: int) -> None:
@@ -88,9 +85,7 @@ def selections(topic: pabal.Topic, count: int) -> dict[str, Callable[[], object]
 
 def measure(report: Report, address: str, registry: str, count: int) -> None:
     """Adds one run to the report."""
-    topic, unique, mixed = (
-        pabal.Cluster.connect(address).topic(name) for name in ("orders", "unique", "mixed")
-    )
+    topic, unique, mixed = map(pabal.Cluster.connect(address).topic, ("orders", "unique", "mixed"))
     avro = pabal.Cluster.connect(address, registry=registry).topic("avro")
     avro.to_polars(limit=1)  # These two load the libraries.
     first_look("orders", address)

@@ -87,10 +87,7 @@ def aggregate(topic: pabal.Topic) -> object:
 
 def prepare(step: str, address: str, count: int) -> Callable[[], object]:
     """Returns the work of a step, after a small run that loads the libraries."""
-    topic, scratch = (
-        pabal.Cluster.connect(address).topic("orders"),
-        pabal.Cluster.connect(address).topic("scratch"),
-    )
+    topic, scratch = map(pabal.Cluster.connect(address).topic, ("orders", "scratch"))
     if step == "duckdb":
         aggregate(scratch)
         return partial(aggregate, topic)
@@ -150,9 +147,7 @@ def run(options: Options) -> None:
                 if size:
                     report.add("read, that growth / frame", "pabal", (after - before) / size, "≤ 2")
             report.add("DuckDB, peak MB", "pabal", measured("duckdb", address, count)[2], "< 300")
-            large, small = (
-                pabal.Cluster.connect(address).topic(name) for name in ("orders", "tenth")
-            )
+            large, small = map(pabal.Cluster.connect(address).topic, ("orders", "tenth"))
             small.write(orders(count // 10), key="customer")
             report.add("`tail(5)`, processor ms", "pabal", 1000 * tail_seconds(large))
             report.add("`tail(5)` of a tenth, processor ms", "pabal", 1000 * tail_seconds(small))

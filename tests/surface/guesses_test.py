@@ -29,7 +29,7 @@ GUESSES = {
     "pabal.Cluster('host:9092')": "pabal.Cluster.connect('host:9092')",
     "pabal.Producer(servers='host:9092')": "did you mean bootstrap_servers?",
     "pabal.Consumer('orders', cluster)": 'pabal.Consumer(cluster, "orders")',
-    "pabal.Streams('shop').run(bootstrap_servers=cluster)": "program.run(cluster)",
+    "pabal.Streams('shop').run(servers=cluster)": "did you mean bootstrap_servers?",
     "cluster.create_topic('t', num_partitions=3)": "did you mean partitions?",
     "cluster.create_topic('t', zzz=3)": "it takes name, partitions",
     "cluster.creat_topic": "did you mean create_topic?",
@@ -303,10 +303,11 @@ def test_a_mixin_still_supplies_attributes(names: dict[str, Any]) -> None:
         def __getattr__(self, name: str) -> str:
             return name
 
-    class Mine(pabal.Group, Echo):
+    class Mine(pabal.Admin, Echo):
         pass
 
-    assert Mine("kitchen", names["cluster"]).tea == "tea"
+    with Mine(names["cluster"]) as mine:
+        assert mine.tea == "tea"
 
 
 def test_dir_shows_only_public_names() -> None:

@@ -22,7 +22,7 @@ from surface.signatures import keywords
 # For each keyword, the signs that a signature has its idea. A signature is written as
 # "Class.method name:annotation name:annotation ".
 IDEAS = {
-    "time": r" (at|timestamp|time_column|event_time):(Mapping\[)?str\b",
+    "time": r" (time|at|timestamp|time_column|event_time):(Mapping\[)?str\b",
     "limit": r" (n|max_records|max_rows|max_messages|top|ranges):",
     "where": r" (filter|predicate|query):| since:.* partitions:| partition:.* since:",
     "retention": r" replication_factor:.* config:|^(TopicConfig.update|Admin.alter_configs) ",

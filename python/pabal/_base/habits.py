@@ -383,7 +383,6 @@ LINES = {
         ),
     },
     "Streams": {
-        "program.run(cluster)": "bootstrap_servers",
         'program.stream("orders")': "topic source dataframe",
         "running = program.start(); running.wait_until_caught_up()": "wait_until_caught_up wait",
         "running = program.start(); running.stop()": "stop close shutdown",

@@ -29,6 +29,7 @@ ADMIN: Mapping[str, Setting] = table_of(AdminSettings)
 
 # What each client takes besides its settings, for hints.
 _ARGUMENTS = {
+    "Streams": ("bootstrap_servers",),
     "Producer": ("bootstrap_servers", "key_serializer", "value_serializer", "partitioner"),
     "Consumer": (
         *("bootstrap_servers", "key_deserializer", "value_deserializer", "since"),

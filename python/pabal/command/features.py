@@ -70,7 +70,7 @@ def _update(options: Namespace) -> int:
                 other = "downgrade" if options.is_upgrade else "upgrade"
                 raise PabalError(f"{name} is {before[name]}: use `pabal feature {other}` instead")
         admin.update_features(
-            levels, downgrade=None if options.is_upgrade else kind, validate_only=options.dry_run
+            levels, downgrade=None if options.is_upgrade else kind, dry_run=options.dry_run
         )
     if options.json:
         changes = [{"name": one, "before": before[one], "level": levels[one]} for one in levels]

@@ -127,6 +127,6 @@ def _prepared_topic(clients: Clients, group: str, topics: Collection[str]) -> st
     if (topic := dead_letters.topic_of(group)) in topics:
         raise ValueError(f"{topic} is one of its own topics; name another with dead_letters=")
     # A user who cannot set the group up leaves no topic behind.
-    clients.admin.alter_configs("group", group, {DEAD_LETTER_TOPIC: topic}, validate_only=True)
+    clients.admin.alter_configs("group", group, {DEAD_LETTER_TOPIC: topic}, dry_run=True)
     dead_letters.prepare_topic(clients, topic)
     return topic

@@ -128,7 +128,7 @@ def _update(admin: Admin, levels: dict[str, int], options: Namespace) -> int:
     refusal = None
     try:
         admin.update_features(
-            levels, downgrade=None if action == "upgrade" else kind, validate_only=options.dry_run
+            levels, downgrade=None if action == "upgrade" else kind, dry_run=options.dry_run
         )
     except UNREACHABLE:
         raise
