@@ -99,7 +99,7 @@ def test_settings_are_changed_one_by_one(admin: pabal.Admin) -> None:
         "1048576",
         "topic",
     )
-    assert settings["retention.ms"].source == "default"
+    assert settings["retention.bytes"].source == "default"
     admin.alter_configs("topic", topic, subtract={"cleanup.policy": ["delete"]})
     eventually(lambda: cleanup() == "compact", "the value was not removed")
     admin.alter_configs("topic", topic, {"segment.bytes": 2_097_152}, dry_run=True)

@@ -67,7 +67,8 @@ def test_topic_commands(run: Run, pabal_cluster: pabal.Cluster) -> None:
 
 def test_config_commands(run: Run, pabal_topic: pabal.Topic) -> None:
     name = pabal_topic.name
-    (one_for_all,) = json.loads(run(f"config get topic {name} --json"))
+    one_for_all, retention = json.loads(run(f"config get topic {name} --json"))
+    assert retention == {"name": "retention.ms", "value": "-1", "from": "file"}
     assert (one_for_all["name"], one_for_all["from"]) == ("min.insync.replicas", "brokers")
     assert run(f"config set topic {name} retention.ms=5 cleanup.policy=delete")
     assert run(f"config get topic {name} retention.ms") == "5\n"
@@ -77,7 +78,7 @@ def test_config_commands(run: Run, pabal_topic: pabal.Topic) -> None:
         "retention.ms",
     ]
     assert run(f"config unset topic {name} retention.ms") == "retention.ms is back to its default\n"
-    assert run(f"config get topic {name} retention.ms") == "604800000\n"
+    assert run(f"config get topic {name} retention.ms") == "-1\n"
     assert "segment.bytes" in run(f"config get topic {name} --all")
     assert "node.id" in run("config get broker 0")
     assert "did you mean retention.ms?" in run(f"config get topic {name} retention.mss", 1)

@@ -32,6 +32,7 @@ from conformance.scripts import (
     telemetry,
     topics,
 )
+from support.kafkas_retention import seven_day_cluster
 from support.wire import Plain, Wire
 
 # Importing them registers their scripts.
@@ -82,7 +83,7 @@ def pabal_broker() -> Iterator[tuple[int, Callable[[float], None]]]:
         return
     import pabal
 
-    with pabal.Cluster(config={"node.id": 1}) as cluster:
+    with seven_day_cluster(config={"node.id": 1}) as cluster:
         yield int(cluster.bootstrap_servers.rpartition(":")[2]), cluster.clock.advance
 
 

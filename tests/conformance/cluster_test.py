@@ -13,6 +13,7 @@ import pytest
 import pabal
 from support.clients_world import eventually
 from support.kafka import KafkaReference
+from support.kafkas_retention import seven_day_cluster
 from support.propagation import await_applied_at
 from support.wire import Wire
 
@@ -28,7 +29,7 @@ DUMP = TOOLS + "DumpLogSegments"
 
 @pytest.fixture
 def cluster() -> Iterator[pabal.Cluster]:
-    with pabal.Cluster(brokers=3, isolation="process") as cluster:
+    with seven_day_cluster(brokers=3, isolation="process") as cluster:
         yield cluster
 
 

@@ -14,6 +14,7 @@ import pytest
 
 import pabal
 from support.kafka import KafkaBroker, KafkaReference
+from support.kafkas_retention import seven_day_cluster
 from support.propagation import await_applied_at
 
 TOOLS = "org.apache.kafka.tools."
@@ -42,7 +43,7 @@ BY_NATURE = [
 
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[pabal.Cluster]:
-    with pabal.Cluster(isolation="process", config={"node.id": 1}) as cluster:
+    with seven_day_cluster(isolation="process", config={"node.id": 1}) as cluster:
         yield cluster
 
 

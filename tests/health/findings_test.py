@@ -260,6 +260,7 @@ def test_an_offset_beyond_the_end_is_reported(admin):
 
 
 def test_ages_that_were_not_read_yet_are_unchecked(cluster, admin, monkeypatch):
+    cluster.topic("orders").config["retention.ms"] = "7d"
     monkeypatch.setattr("pabal._requests.counting._MARKS_AT_FIRST", 1)
     send_old(cluster, 160)
     with cluster.producer() as producer:

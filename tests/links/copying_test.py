@@ -39,14 +39,14 @@ def test_later_topics_partitions_and_settings_follow(seoul, tokyo, link):
     with seoul.admin() as admin:
         admin.alter_configs("topic", "payments", {"retention.ms": None, "segment.ms": 60_000})
     link.wait_until_in_sync()
-    assert setting(tokyo, "retention.ms", "payments") == "604800000"
+    assert setting(tokyo, "retention.ms", "payments") == "-1"
     assert setting(tokyo, "segment.ms", "payments") == "60000"
 
 
 def test_the_defaults_of_this_cluster_do_not_delete_what_the_source_keeps(seoul):
     with small_cluster(config={"log.retention.ms": 1000, "log.cleanup.policy": "compact"}) as tokyo:
         tokyo.link(seoul).wait_until_in_sync()
-        assert setting(tokyo, "retention.ms") == "604800000"
+        assert setting(tokyo, "retention.ms") == "-1"
         assert setting(tokyo, "cleanup.policy") == "delete"
 
 

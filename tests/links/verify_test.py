@@ -56,7 +56,7 @@ def test_a_paused_link_differs_in_everything(run, seoul, tokyo, link):
         admin.alter_configs("topic", "orders", {"retention.ms": 5000})
     seoul.topic("orders").add_partitions(3)
     found = link.verify("orders", timeout=5).differences
-    assert "topic orders: retention.ms is 604800000 here, 5000 at the source" in found
+    assert "topic orders: retention.ms is -1 here, 5000 at the source" in found
     assert "orders-2: this cluster lacks it" in found
 
 

@@ -92,7 +92,7 @@ def test_instances_that_start_at_once_create_the_topics(
     }
     assert kinds == {
         *((name, "delete", "-1") for name in ("entries", "copies", "repartition")),
-        *((name, "compact", "604800000") for name in ("balances", "changelog", "program")),
+        *((name, "compact", "-1") for name in ("balances", "changelog", "program")),
     }
     assert cluster.topic("copies").partitions == 3
 

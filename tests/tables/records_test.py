@@ -116,7 +116,7 @@ def test_a_compacted_topic_under_the_clock_of_its_cluster() -> None:
 
 
 def test_times_that_would_mislead_are_warnings(cluster: Cluster) -> None:
-    topic = cluster.create_topic("flights")
+    topic = cluster.create_topic("flights", retention="7d")
     with pytest.warns(RuntimeWarning, match="older than the retention"):
         topic.write({"at": "2013-01-01T05:00:00Z"}, time="at")
     with pytest.warns(RuntimeWarning, match="taken for an offset"):

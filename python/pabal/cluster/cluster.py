@@ -69,22 +69,24 @@ class Cluster(BaseCluster):
         `Broker.kill` ends by SIGKILL.
     data_dir : path, optional
         Where the brokers keep their data. A cluster that you open there later has the same topics,
-        records, groups and brokers. By default, the cluster uses a temporary directory, and removes
-        it at the end.
+        records, groups and brokers, and the limits on retention that ``config`` has set. By
+        default, the cluster uses a temporary directory, and removes it at the end.
     config : mapping, optional
         Broker properties under Kafka's names, e.g. ``{"num.partitions": 3}``. With several brokers,
         topics have up to three replicas by default (``default.replication.factor``,
         ``offsets.topic.replication.factor``); with three or more, ``acks=all`` needs two of them
         (``min.insync.replicas``). ``node.id``, ``listeners``, ``advertised.listeners`` and
-        ``log.dirs`` are possible with a single broker only.
+        ``log.dirs`` are possible with a single broker only. Records are kept until a topic or
+        ``config`` sets a retention.
     security : Security, optional
         Turns on TLS, users and ACLs. Clients then connect with `client_settings`.
     like_kafka : bool or str
         True makes the brokers use Kafka's defaults and none of pabal's shortcuts, so that a test
         cannot rely on those. A missing topic is first reported as unknown, a new group waits three
-        seconds, a killed leader is replaced after nine seconds, and topics have one replica.
-        ``config`` still applies. With a release from ``"3.3"`` to ``"4.4"``, clients also see only
-        that release's requests, features and settings, and get its defaults.
+        seconds, a killed leader is replaced after nine seconds, and topics have one replica and
+        keep records for seven days. ``config`` still applies. With a release from ``"3.3"`` to
+        ``"4.4"``, clients also see only that release's requests, features and settings, and get
+        its defaults.
     restore : path, Backups or dict, optional
         Start with the latest backup in this folder or ``s3://bucket/prefix``. A dict has the
         arguments of `pabal.restore`, such as ``{"path": "shop", "topics": "orders"}``.

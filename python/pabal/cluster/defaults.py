@@ -7,9 +7,10 @@ from collections.abc import Mapping
 from pabal._base.like_kafka import RELEASE_SETTING
 from pabal._base.local_clusters import OWN_CLIENT_ID, OWNER_CLIENT_ID
 
-__all__ = ["default_properties", "operating_client_id"]
+__all__ = ["default_properties", "keeping_properties", "operating_client_id"]
 
 REPLICATION_FACTORS = ("default.replication.factor", "offsets.topic.replication.factor")
+_TWO_CENTURIES_MINUTES = 200 * 365 * 24 * 60  # Kafka has no value for offsets that never expire.
 
 
 def default_properties(
@@ -17,9 +18,9 @@ def default_properties(
 ) -> dict[str, str]:
     """The defaults for a cluster of this many brokers, where they differ from a server's.
 
-    Only an ``embedded`` cluster, a `pabal.Cluster`, removes killed group members early, and keeps
-    no deleted topics. A cluster that is ``like_kafka`` has Kafka's defaults instead of pabal's;
-    the brokers know those in which a release differs.
+    Only an ``embedded`` cluster, a `pabal.Cluster`, removes killed group members early. A cluster
+    that is ``like_kafka`` has Kafka's defaults instead of pabal's; the brokers know those in which
+    a release differs.
 
     Examples
     --------
@@ -31,8 +32,6 @@ def default_properties(
     properties: dict[str, str] = {}
     if embedded or brokers >= 2:
         properties["pabal.shards"] = "1"  # The brokers share the cores of one machine.
-    if embedded:
-        properties["pabal.deleted.topics.retention.ms"] = "0"
     if isinstance(like_kafka, str):
         properties[RELEASE_SETTING] = like_kafka
     if like_kafka:
@@ -43,6 +42,22 @@ def default_properties(
         properties |= dict.fromkeys(REPLICATION_FACTORS, str(min(brokers, 3)))
     if brokers >= 3:
         properties["min.insync.replicas"] = "2"
+    return properties
+
+
+def keeping_properties(*, is_temporary: bool, like_kafka: bool | str) -> dict[str, str]:
+    """The defaults for what a cluster keeps, where they differ from a server's.
+
+    Examples
+    --------
+    >>> keeping_properties(is_temporary=False, like_kafka=False)["log.retention.hours"]
+    '-1'
+    """
+    properties = {"pabal.deleted.topics.retention.ms": "0"} if is_temporary else {}
+    if not like_kafka:
+        properties["log.retention.hours"] = "-1"  # A limit in any other unit takes precedence.
+        if not is_temporary:
+            properties["offsets.retention.minutes"] = str(_TWO_CENTURIES_MINUTES)
     return properties
 
 

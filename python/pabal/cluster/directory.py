@@ -9,7 +9,9 @@ from pathlib import Path
 
 from pabal._base import watchdog
 from pabal._base.ids import id_text
+from pabal._base.private import make_private_folder
 from pabal._base.properties import list_items, read_properties
+from pabal.errors import PabalError
 
 __all__ = ["ClusterDirectory", "check_parent_of_logs", "new_cluster_id"]
 
@@ -33,6 +35,13 @@ class ClusterDirectory:
     def __init__(self, path: str | os.PathLike[str] | None = None) -> None:
         self.is_temporary = path is None
         self.path = watchdog.make_directory() if path is None else Path(path).absolute()
+
+    def create(self) -> None:
+        """Create the directory if it is missing, closed to other users."""
+        try:
+            make_private_folder(self.path)
+        except OSError as error:
+            raise PabalError(f"cannot create the folder {self.path}: {error.strerror}") from None
 
     def of_broker(self, broker_id: int) -> Path:
         """The log directory of one broker."""

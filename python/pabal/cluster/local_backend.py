@@ -22,13 +22,14 @@ from pabal.cluster.backend import PLAN_SECONDS, Backend
 from pabal.cluster.broker import Broker, BrokerRun, Isolation, raise_crashes, start_brokers
 from pabal.cluster.broker_changes import Roster
 from pabal.cluster.clock import Clock
-from pabal.cluster.defaults import default_properties, operating_client_id
+from pabal.cluster.defaults import default_properties, keeping_properties, operating_client_id
 from pabal.cluster.descriptors import warn_of_few_descriptors
 from pabal.cluster.directory import ClusterDirectory, check_parent_of_logs, new_cluster_id
 from pabal.cluster.disk_faults import DiskFaults
 from pabal.cluster.fetch_counters import FetchCounters
 from pabal.cluster.keyring import Keyring
 from pabal.cluster.layout import Layout, Ports
+from pabal.cluster.limits import Limits
 from pabal.cluster.logins import Logins
 from pabal.cluster.network import BrokerNetwork
 from pabal.cluster.process import ServerProcess
@@ -109,6 +110,7 @@ class LocalBackend(Backend):
         self.has_chosen_id = self.layout.first_id != 0
         self._isolation = isolation
         self._directory = ClusterDirectory(data_dir)
+        self._directory.create()
         self.keyring: Keyring | None = None
         if security is not None:
             self.keyring = Keyring(security, self._directory.of_keys())
@@ -132,7 +134,10 @@ class LocalBackend(Backend):
         self._admin_client: Client | None = None
         self.timeline: Timeline | None = None  # The latest one.
         left = len(self.roster.indexes(brokers))
-        self.properties = default_properties(min(brokers, left), like_kafka=like_kafka) | properties
+        defaults = default_properties(min(brokers, left), like_kafka=like_kafka)
+        defaults |= keeping_properties(is_temporary=data_dir is None, like_kafka=like_kafka)
+        self._limits = Limits(self._directory.path, defaults, properties)
+        self.properties = self._limits.properties
         has_dynamic_voters = self._directory.has_dynamic_voters()
         self.quorum = MetadataQuorum(self.admin, has_dynamic_voters=has_dynamic_voters)
         if has_dynamic_voters:
@@ -153,6 +158,8 @@ class LocalBackend(Backend):
         """Start the brokers and call ``prepare``. If either fails, nothing is left behind."""
         try:
             start_brokers(self.brokers, time_until(deadline))
+            if not self._directory.is_temporary:
+                self._limits.save()
             prepare(self, deadline)
         except BaseException:
             self._warn_of_few_descriptors()

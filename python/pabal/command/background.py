@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from pabal._base.ports import free_port
+from pabal._base.private import write_private
 from pabal._base.real_time import is_readable_by, is_true_by, monotonic
 from pabal._base.state import make_state_directory, state_directory
 from pabal._base.watchdog import start_time
@@ -32,6 +33,7 @@ from pabal.errors import PabalError
 if TYPE_CHECKING:
     from pabal.cluster.client_settings import Login
     from pabal.cluster.keyring import Keyring
+    from pabal.cluster.limits import Limits
 
 __all__ = ["BackgroundBroker", "BackgroundCluster", "clusters", "locked", "state_directory"]
 
@@ -143,6 +145,16 @@ class BackgroundCluster:
         return state_directory() / self.name
 
     @property
+    def data_dir(self) -> Path:
+        """The folder that holds the brokers' log directories."""
+        return Path(self.brokers[0].directory).parent
+
+    @property
+    def is_like_kafka(self) -> bool:
+        """Whether the brokers have none of pabal's shortcuts."""
+        return self.config.get("pabal.shortcuts.enable") == "false"
+
+    @property
     def fault_file(self) -> Path:
         """The file through which ``pabal fault`` reaches the brokers."""
         return self.folder / "faults"
@@ -156,7 +168,7 @@ class BackgroundCluster:
         """Decide this for the next start, without earlier faults. No broker may be running."""
         self.fault_file.unlink(missing_ok=True)
         if wanted:
-            self.folder.mkdir(parents=True, exist_ok=True)
+            make_state_directory(self.name)
             self.fault_file.touch(0o600)
 
     @property
@@ -311,19 +323,24 @@ class BackgroundCluster:
         PabalError, TimeoutError
             If one cannot start; those that were started are killed.
         """
+        from pabal.cluster.directory import ClusterDirectory
+
         self._check_directory()
-        self.folder.mkdir(parents=True, exist_ok=True)
+        make_state_directory(self.name)
+        ClusterDirectory(self.data_dir).create()
+        limits = self._limits()
         deadline = monotonic() + timeout
         begun = [broker for broker in brokers or self.brokers if not broker.is_running]
         running = len(begun) + sum(broker.is_running for broker in self.brokers)
         processes = []
         try:
             for broker in begun:
-                processes.append(self._begin(broker))
+                processes.append(self._begin(broker, limits.properties))
                 self.save()  # Now, in case this command is killed.
             for broker, (process, reader) in zip(begun, processes, strict=True):
                 if 2 * running > len(self.brokers):
                     self._await_ready(broker, process, reader, deadline)
+            limits.save()
             for process, _ in processes:
                 process.returncode = 0  # It outlives this command: no warning that it still runs.
         except BaseException:
@@ -340,16 +357,25 @@ class BackgroundCluster:
         from pabal.cluster.directory import check_parent_of_logs
 
         if "log.dirs" not in self.config:
-            parent = Path(self.brokers[0].directory).parent
             with user_errors():
                 check_parent_of_logs(
-                    parent, "XDG_STATE_HOME" if parent == self.folder else "--data-dir"
+                    self.data_dir,
+                    "XDG_STATE_HOME" if self.data_dir == self.folder else "--data-dir",
                 )
 
-    def _begin(self, broker: BackgroundBroker) -> tuple[subprocess.Popen[bytes], int]:
+    def _limits(self) -> Limits:
+        from pabal.cluster.defaults import keeping_properties
+        from pabal.cluster.limits import Limits
+
+        defaults = keeping_properties(is_temporary=False, like_kafka=self.is_like_kafka)
+        return Limits(self.data_dir, defaults, self.config)
+
+    def _begin(
+        self, broker: BackgroundBroker, config: Mapping[str, str]
+    ) -> tuple[subprocess.Popen[bytes], int]:
         from pabal.cluster.process import properties_text, start_server
 
-        listeners, config = f"PLAINTEXT://{broker.address}", self.config
+        listeners = f"PLAINTEXT://{broker.address}"
         if self._keyring is not None:
             listeners = f"CLIENT://{broker.address},INTERNAL://127.0.0.1:{broker.internal_port}"
             config = self._keyring.broker_properties(config)
@@ -443,11 +469,8 @@ class BackgroundCluster:
 
     def save(self) -> None:
         """Write ``cluster.json``."""
-        self.folder.mkdir(parents=True, exist_ok=True)
-        path = self.folder / _FILE
-        new = path.with_suffix(".new")
-        new.write_text(json.dumps(asdict(self), indent=2) + "\n", encoding="utf-8")
-        new.replace(path)
+        make_state_directory(self.name)
+        write_private(self.folder / _FILE, json.dumps(asdict(self), indent=2) + "\n")
 
 
 @contextlib.contextmanager

@@ -244,7 +244,7 @@ def _reconfigure(cluster: BackgroundCluster, options: Namespace, config: dict[st
         )
     if options.racks is not None:
         raise PabalError(f"cluster {name} exists: --racks can only be set for a new cluster")
-    if options.like_kafka and cluster.config.get("pabal.shortcuts.enable") != "false":
+    if options.like_kafka and not cluster.is_like_kafka:
         raise PabalError(f"cluster {name} exists: --like-kafka can only be set for a new cluster")
     if isinstance(options.like_kafka, str):  # Like any setting, it can change while all are down.
         config = {RELEASE_SETTING: options.like_kafka} | config

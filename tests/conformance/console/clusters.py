@@ -10,6 +10,7 @@ from contextlib import ExitStack, contextmanager
 import pabal
 from pabal.records import OffsetAndMetadata
 from support.clients_world import eventually
+from support.kafkas_retention import seven_day_cluster
 from support.share_member import ACCEPT, ShareMember
 from support.share_workers import take, worker
 from support.streams_member import StreamsMember, counting
@@ -29,7 +30,7 @@ def shop(more: Mapping[str, int] | None = None) -> Iterator[pabal.Cluster]:
         "group.consumer.min.heartbeat.interval.ms": 200,
         **(more or {}),
     }
-    with pabal.Cluster(config=config) as cluster:
+    with seven_day_cluster(config=config) as cluster:
         with cluster.admin() as admin:
             admin.create_topic("orders", 3, config=KEPT)
             admin.create_topic("mixed", config=KEPT)
@@ -151,7 +152,7 @@ def shop_with_share_groups() -> Iterator[pabal.Cluster]:
 @contextmanager
 def broker_down() -> Iterator[pabal.Cluster]:
     """Three brokers; the last one is stopped, and a partition is being moved to it."""
-    with pabal.Cluster(brokers=3, config={"offsets.topic.num.partitions": 1}) as cluster:
+    with seven_day_cluster(brokers=3, config={"offsets.topic.num.partitions": 1}) as cluster:
         with cluster.admin() as admin:
             admin.create_topic("single", replicas=[[0], [2]])
             admin.create_topic("double", replicas=[[0, 1], [1, 2]])
@@ -173,7 +174,7 @@ def broker_down() -> Iterator[pabal.Cluster]:
 def broker_back() -> Iterator[pabal.Cluster]:
     """Three brokers; the second one has lost its leaderships in a restart."""
     config = {"auto.leader.rebalance.enable": False}
-    with pabal.Cluster(brokers=3, config=config) as cluster, cluster.admin() as admin:
+    with seven_day_cluster(brokers=3, config=config) as cluster, cluster.admin() as admin:
         admin.create_topic("orders", replicas=[[0, 1], [1, 0], [1, 2], [1, 0], [1, 2]])
         cluster.broker(1).stop()
         cluster.broker(1).restart()
@@ -184,5 +185,5 @@ def broker_back() -> Iterator[pabal.Cluster]:
 @contextmanager
 def secured() -> Iterator[pabal.Cluster]:
     """One broker with TLS and ACLs, and the user alice, who has no rights."""
-    with pabal.Cluster(security=pabal.Security(users=["alice"])) as cluster:
+    with seven_day_cluster(security=pabal.Security(users=["alice"])) as cluster:
         yield cluster
