@@ -127,8 +127,8 @@ def run(options: Options) -> None:
             admin.create_topic("changes", 1)
             for key, value in changes(count):
                 producer.send("changes", value, key=key)
-        changes = pabal.Cluster.connect(address).topic("changes")
-        first = changes.to_polars(unwrap=True, metadata=False, limit=100)
+        topic = pabal.Cluster.connect(address).topic("changes")
+        first = topic.to_polars(unwrap=True, metadata=False, limit=100)
         assert first.rows() == read_with_confluent(address, len(first)).rows()
         for _ in range(options.runs):
             own, other = seconds("unwrap"), seconds("confluent")
